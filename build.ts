@@ -31,6 +31,8 @@ const entries = [
   'test/benchmarks/main.ts',
   'test/benchmarks/suite/simulation-process.ts',
   'test/campaign/main.ts',
+  'test/soak/main.ts',
+  'test/soak/soak-loop.ts',
   ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'trainers-thread'].map(
     (name) => `runner/simulator/trainer/${name}.ts`,
   ),

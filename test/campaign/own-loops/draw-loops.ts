@@ -1,6 +1,8 @@
+import { BUDGET_SHARE, ROUND_OVERHEAD_BYTES } from '../../../peer/planner/round-plan.ts';
 import type { LinkSettings } from '../../../protocols/transports/simulated/link-settings.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';
 import { type LoopInit, STEP_MS } from '../../support/simulated-loops.ts';
+import type { ModelShape } from './loop-model.ts';
 
 /** Faults begin within this many steps, and last at most that long. The loops then train undisturbed until `STEPS`. */
 const FAULTY_STEPS = 50;
@@ -14,12 +16,20 @@ const SPEEDS = [0.25, 0.5, 1, 1, 2];
 const FORWARDED_SIZE = 800;
 export const HOME_BUDGET = 2_000;
 
+/** The size of a model that is mostly frozen, unused or sparse. */
+const PADDED_SIZE = 12_000;
+/** Bits per parameter, step and receiver. `auto` streams below 0.125, so it switches as peers come and go. */
+const AUTO_RATES = [0.07, 0.1, 0.14];
+
 /** The factors by which a `bad batch` scales the inputs, and a `bad rate` the learning rate, for one step. */
 const HOSTILE_NUMBERS = [1e3, 1e4, 1e8, 1e20, 1e38, -1e4, Number.POSITIVE_INFINITY, Number.NaN];
 
-/** `crash` kills a peer, and `leave` preempts it. A peer restarts after either, and after it has diverged. */
+/**
+ * `crash` kills a peer, and `leave` preempts it. A peer restarts after either, and after it has diverged.
+ * During a `pause`, it takes no step and sends nothing.
+ */
 export interface LoopFault {
-  readonly kind: 'crash' | 'leave' | 'bad batch' | 'bad rate' | 'partition' | 'disconnect';
+  readonly kind: 'crash' | 'leave' | 'bad batch' | 'bad rate' | 'partition' | 'disconnect' | 'pause';
   readonly shard: number;
   readonly atMs: number;
   readonly forMs: number;
@@ -29,7 +39,9 @@ export interface LoopFault {
 export interface DrawnLoops {
   readonly peers: number;
   readonly link: LinkSettings;
-  readonly loop: Required<Pick<LoopInit, 'size' | 'optimizer' | 'logBytes' | 'measuresSteps' | 'streaming'>>;
+  readonly model: ModelShape;
+  readonly loop: Required<Pick<LoopInit, 'optimizer' | 'logBytes' | 'measuresSteps' | 'streaming'>> &
+    Pick<LoopInit, 'budget'>;
   /** Which shards have a state folder. */
   readonly hasState: readonly boolean[];
   /** The time at which one more peer joins, or null if none does. */
@@ -57,12 +69,19 @@ export function drawLoops(seed: number): DrawnLoops {
       'partition',
       'partition',
       'disconnect',
+      'pause',
+      'pause',
     ] as const),
     shard: random.below(peers),
     atMs: time(),
     forMs: 100 + time(),
     factor: pick(random, HOSTILE_NUMBERS),
   });
+  const streaming = pick(random, ['never', 'always', 'always', 'auto'] as const);
+  const kind = pick(random, [streaming === 'auto' ? 'unused' : 'dense', 'unused', 'frozen', 'sparse'] as const);
+  const classifierSize = pick(random, [64, 200]);
+  const budgetAt = (rate: number) =>
+    ((peers - 1) * 1000 * (ROUND_OVERHEAD_BYTES + (rate * PADDED_SIZE) / 8)) / STEP_MS / BUDGET_SHARE;
   const drawn: Omit<DrawnLoops, 'speeds' | 'forwarder'> = {
     peers,
     link: {
@@ -70,22 +89,28 @@ export function drawLoops(seed: number): DrawnLoops {
       jitterMs: pick(random, [0, 20, 200]),
       ...(random.below(4) === 0 && { bytesPerSecond: 10_000 + random.below(50_000) }),
     },
+    model: { kind, classifierSize, size: kind === 'dense' ? classifierSize : PADDED_SIZE },
     loop: {
-      size: pick(random, [64, 200]),
       optimizer: pick(random, ['linear', 'adaptive'] as const),
       logBytes: pick(random, LOG_BYTES),
       measuresSteps: random.below(3) > 0,
-      // Large models are always streamed, but would take too long.
-      streaming: seed % 3 === 0 ? 'always' : 'never',
+      // Only large models are streamed by default, but they would take too long.
+      streaming,
+      ...(streaming === 'auto' && { budget: budgetAt(pick(random, AUTO_RATES)) }),
     },
     hasState: Array.from({ length: peers + 1 }, () => random.below(3) > 0),
     lateMs: random.below(3) === 0 ? time() : null,
     faults: Array.from({ length: 1 + random.below(4) }, fault).sort((a, b) => a.atMs - b.atMs),
   };
   const speeds = random.below(2) === 0 ? drawn.hasState.map(() => pick(random, SPEEDS)) : null;
-  if (peers < 3 || random.below(3) > 0) return { ...drawn, speeds, forwarder: null };
+  if (peers < 3 || streaming === 'auto' || random.below(3) > 0) return { ...drawn, speeds, forwarder: null };
   const forwarder = { name: pick(random, ['relay', 'relay', 'p0'] as const), killedAtMs: 2 * time(), forMs: time() };
-  return { ...drawn, speeds, forwarder, loop: { ...drawn.loop, size: FORWARDED_SIZE } };
+  return {
+    ...drawn,
+    speeds,
+    forwarder,
+    model: { kind: 'dense', size: FORWARDED_SIZE, classifierSize: FORWARDED_SIZE },
+  };
 }
 
 function pick<T>(random: Random, from: readonly T[]): T {

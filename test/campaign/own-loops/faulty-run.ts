@@ -1,11 +1,11 @@
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { type LoopWorld, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
-import type { Classifier } from './classifier.ts';
 import { LoopOptimizer } from './classifier.ts';
 import type { DrawnLoops, LoopFault } from './draw-loops.ts';
 import { HOME_BUDGET, STEPS } from './draw-loops.ts';
 import type { FinishedLoop } from './loop-checkers.ts';
+import type { LoopModel } from './loop-model.ts';
 
 const RELAY_BUDGET = 1e6;
 
@@ -13,14 +13,15 @@ const RELAY_BUDGET = 1e6;
 export class FaultyRun {
   readonly #world: LoopWorld;
   readonly #drawn: DrawnLoops;
-  readonly #classifier: Classifier;
+  readonly #model: LoopModel;
   /** The fault that will strike each shard's script at its next step. */
   readonly #pending = new Map<number, LoopFault>();
   readonly #training = new Set<number>();
   readonly #partitioned = new Set<LoopFault>();
+  readonly #paused = new Set<LoopFault>();
 
-  constructor(world: LoopWorld, drawn: DrawnLoops, classifier: Classifier) {
-    this.#classifier = classifier;
+  constructor(world: LoopWorld, drawn: DrawnLoops, model: LoopModel) {
+    this.#model = model;
     this.#world = world;
     this.#drawn = drawn;
   }
@@ -53,6 +54,7 @@ export class FaultyRun {
     const place = { peers: Math.max(peers, shard + 1), shard, join: shard === 0 ? [] : 'p0' };
     return this.#world.join(`p${shard}`, {
       ...loop,
+      ...this.#model.init,
       ...place,
       initial: shard / 20,
       ...(speeds && { maxSteps: STEPS, stepMs: STEP_MS / speeds[shard]! }),
@@ -64,23 +66,24 @@ export class FaultyRun {
   async #script(shard: number, first: SimulatedLoop): Promise<FinishedLoop> {
     for (let loop = first; ; loop = await this.#join(shard)) {
       const fault = await this.#train(shard, loop);
-      if (fault === null) return { loop, result: await loop.finish() };
+      if (fault === null) return { loop, shard, replica: loop.weights.slice(), result: await loop.finish() };
       if (fault.kind === 'crash') await loop.crash();
-      else await loop.sidecar.leave().then(() => loop.sidecar.stop());
+      else await loop.sidecar.leave('the test says so').then(() => loop.sidecar.stop());
       await this.#world.pass(fault.forMs);
     }
   }
 
   /** Trains to the last step, and returns null. If a fault ends the script earlier, returns that fault. */
   async #train(shard: number, loop: SimulatedLoop): Promise<LoopFault | null> {
-    const { size, optimizer: kind, measuresSteps } = this.#drawn.loop;
-    const optimizer = new LoopOptimizer(kind, size);
+    const { optimizer: kind, measuresSteps } = this.#drawn.loop;
+    const optimizer = new LoopOptimizer(kind, this.#drawn.model.classifierSize);
     const random = seededRandom(`batches ${shard} ${loop.steps}`);
     let last: LoopFault | undefined;
     // Only the PyTorch client measures steps, and only it can clear the momentum.
     if (measuresSteps) loop.onDiscarded = () => optimizer.clearMomentum();
     this.#training.add(shard);
     while (loop.progress < STEPS && !loop.sidecar.status.isDone) {
+      while ([...this.#paused].some((pause) => pause.shard === shard)) await this.#world.pass(STEP_MS);
       const fault = this.#pending.get(shard);
       this.#pending.delete(shard);
       if (fault?.kind === 'crash' || fault?.kind === 'leave') return fault;
@@ -88,8 +91,9 @@ export class FaultyRun {
       const factorOf = (wanted: LoopFault['kind']) => (fault?.kind === wanted ? fault.factor : 1);
       try {
         await loop.train(1, () => {
-          const gradient = this.#classifier.gradient(loop.weights, random, factorOf('bad batch'));
-          optimizer.step(loop.weights, gradient, (1 - loop.progress / STEPS) * factorOf('bad rate'));
+          const gradient = this.#model.gradient(loop.weights, random, factorOf('bad batch'));
+          const rate = (1 - loop.progress / STEPS) * factorOf('bad rate');
+          this.#model.step(loop.weights, shard, loop.steps, (weights) => optimizer.step(weights, gradient, rate));
         });
       } catch (error) {
         // Only a peer that was given a hostile number may fail.
@@ -104,12 +108,15 @@ export class FaultyRun {
     const { hub, clock } = this.#world;
     const { kind, shard, forMs } = fault;
     if (kind === 'disconnect') hub.disconnect(`p${shard}`, `p${(shard + 1) % this.#drawn.peers}`);
-    else if (kind === 'partition') {
-      const apply = () => hub.partition(...[...this.#partitioned].map((each) => `p${each.shard}`));
-      this.#partitioned.add(fault);
+    else if (kind === 'partition' || kind === 'pause') {
+      const active = kind === 'pause' ? this.#paused : this.#partitioned;
+      const names = () => [...active].map((each) => `p${each.shard}`);
+      const all = ['relay', ...this.#drawn.hasState.map((_, each) => `p${each}`)];
+      const apply = () => (kind === 'pause' ? hub.block(names(), all) : hub.partition(...names()));
+      active.add(fault);
       apply();
       clock.after(forMs, () => {
-        this.#partitioned.delete(fault);
+        active.delete(fault);
         apply();
       });
     } else if (this.#training.size > 1 && this.#training.delete(shard)) {

@@ -4,6 +4,7 @@ import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
 import type { DrawnLoops } from './draw-loops.ts';
+import type { LoopModel } from './loop-model.ts';
 
 export interface Publication {
   readonly origin: OriginKey;
@@ -15,11 +16,15 @@ export interface Publication {
 
 export interface FinishedLoop {
   readonly loop: SimulatedLoop;
+  readonly shard: number;
+  /** The loop's weights just before `finish`. */
+  readonly replica: Float32Array;
   readonly result: SidecarResult;
 }
 
 interface Ending {
   readonly drawn: DrawnLoops;
+  readonly model: LoopModel;
   readonly finished: readonly FinishedLoop[];
   /** All loops, including those that a fault has ended. */
   readonly loops: readonly SimulatedLoop[];
@@ -31,6 +36,8 @@ interface Ending {
 
 /** A streamed run has only about ten passes, so it ends further from convergence, and varies more. */
 const MAX_ACCURACY_LOSS = { whole: 0.02, streamed: 0.04 };
+/** How much worse than the best replica the final model may be: in accuracy, and on the rows of a table. */
+const MAX_FINISH_LOSS = { accuracy: 0.02, rows: 0.005 };
 /** The warnings that faults cause. */
 const EXPECTED_WARNINGS = [
   'CUT_OFF',
@@ -71,6 +78,18 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
       }
     }
     if (finished.filter(({ result }) => result.isMain).length !== 1) yield 'there is not exactly one main peer';
+  },
+
+  /** The final model is about as good as the best replica was just before `finish`, also on each peer's own rows. */
+  *'finish keeps training'({ finished, model, accuracy }) {
+    for (const { loop, shard, replica } of finished) {
+      const before = model.accuracy(replica);
+      if (accuracy < before - MAX_FINISH_LOSS.accuracy)
+        yield `${loop.name} had an accuracy of ${before}, and ends with ${accuracy}`;
+      const [had, has] = [replica, loop.weights].map((weights) => model.rowError(weights, shard));
+      if (has! > had! + MAX_FINISH_LOSS.rows)
+        yield `${loop.name} had an error of ${had} on its rows, and ends with ${has}`;
+    }
   },
 
   /** A checkpoint from before a peer gave up updates would publish them again, so it is replaced before any new update. */

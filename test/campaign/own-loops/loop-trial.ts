@@ -1,17 +1,17 @@
 import { Replica } from '../../../peer/replica/replica.ts';
 import { LoopWorld } from '../../support/simulated-loops.ts';
 import type { Violation } from '../trial.ts';
-import { Classifier } from './classifier.ts';
 import { type DrawnLoops, drawLoops, withoutFaultyPeers } from './draw-loops.ts';
 import { FaultyRun } from './faulty-run.ts';
 import { type FinishedLoop, loopCheckers, type Publication } from './loop-checkers.ts';
+import { LoopModel } from './loop-model.ts';
 
 /** Simulates the swarm of own loops that a seed draws, and returns the first violation that each checker found. */
 export async function attemptLoops(seed: number, trace: ((line: string) => void) | null): Promise<Violation[]> {
   const drawn = drawLoops(seed);
   const world = new LoopWorld(drawn.link);
-  const classifier = new Classifier(drawn.loop.size);
-  const referenceAccuracy = classifier.accuracy(await finalWeightsOf(withoutFaultyPeers(drawn), classifier));
+  const model = new LoopModel(drawn.model);
+  const referenceAccuracy = model.accuracy(await finalWeightsOf(withoutFaultyPeers(drawn), model));
   const publications: Publication[] = [];
   const { publish } = Replica.prototype;
   Replica.prototype.publish = function (delta) {
@@ -23,11 +23,11 @@ export async function attemptLoops(seed: number, trace: ((line: string) => void)
   let finished: FinishedLoop[] = [];
   try {
     await world.run(async () => {
-      finished = await new FaultyRun(world, drawn, classifier).run();
+      finished = await new FaultyRun(world, drawn, model).run();
     });
-    const accuracy = classifier.accuracy(finished[0]!.loop.weights);
+    const accuracy = model.accuracy(finished[0]!.loop.weights);
     trace?.(`accuracy ${accuracy}, and ${referenceAccuracy} without the faulty peers`);
-    const ending = { drawn, finished, loops: world.loops, publications, accuracy, referenceAccuracy };
+    const ending = { drawn, model, finished, loops: world.loops, publications, accuracy, referenceAccuracy };
     return Object.entries(loopCheckers).flatMap(([checker, check]) => {
       const [problem] = check(ending);
       return problem === undefined ? [] : { checker, problem };
@@ -42,8 +42,8 @@ export async function attemptLoops(seed: number, trace: ((line: string) => void)
   }
 }
 
-async function finalWeightsOf(drawn: DrawnLoops, classifier: Classifier): Promise<Float32Array> {
+async function finalWeightsOf(drawn: DrawnLoops, model: LoopModel): Promise<Float32Array> {
   const world = new LoopWorld(drawn.link);
-  await world.run(async () => void (await new FaultyRun(world, drawn, classifier).run()));
+  await world.run(async () => void (await new FaultyRun(world, drawn, model).run()));
   return world.loops[0]!.weights;
 }
