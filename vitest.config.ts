@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
+import { FileTimes } from './test/support/file-times.ts';
 
 // `npm test` runs the projects `waiting` and `virtual-time` beside all other tests, so that no core stays idle.
 
@@ -42,6 +43,8 @@ const common = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
   maxWorkers: availableParallelism(),
+  // Almost all objects are short-lived, and with a worker per core, parallel garbage collection only adds contention.
+  execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
 };
 
 /** At the lowest priority, a test may get almost no processor time until the other projects have finished. */
@@ -49,6 +52,7 @@ const STARVED_TIMEOUT_MS = 1_800_000;
 
 export default defineConfig({
   test: {
+    reporters: ['default', new FileTimes()],
     projects: [
       {
         plugins: [plantedBugsPlugin],

@@ -1,4 +1,6 @@
+import collections
 import os
+from pathlib import Path
 
 import pytest
 import torch
@@ -8,6 +10,8 @@ from murmuration import _live_swarms
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
 os.environ["OMP_NUM_THREADS"] = "1"
+# The tests start hundreds of peer processes, each of which would compile the same bundle.
+os.environ["NODE_COMPILE_CACHE"] = str(Path(__file__).parents[2] / "node_modules/.cache/compiled")
 torch.set_num_threads(1)
 
 # The tests must not join the run of a launcher that started them.
@@ -22,3 +26,13 @@ def _close_sidecars():
     yield
     for swarm in list(_live_swarms._live):
         swarm.leave()
+
+
+def pytest_terminal_summary(terminalreporter):
+    """Prints the time of each test file, slowest first."""
+    seconds = collections.Counter()
+    for reports in terminalreporter.stats.values():
+        for report in (each for each in reports if isinstance(each, pytest.TestReport)):
+            seconds[report.location[0]] += report.duration
+    for file, total in seconds.most_common():
+        terminalreporter.write_line(f"{total:7.1f} s  python/{file}")

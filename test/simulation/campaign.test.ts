@@ -2,7 +2,12 @@ import { expect, test } from 'vitest';
 import { type Failure, runCampaign, runLoopCampaign } from '../campaign/campaign.ts';
 import { digitsWorkload } from '../campaign/digits-workload.ts';
 import { drawSwarm } from '../campaign/draw-swarm.ts';
+import { drawLoops } from '../campaign/own-loops/draw-loops.ts';
+import { FaultyRun } from '../campaign/own-loops/faulty-run.ts';
+import type { FinishedLoop } from '../campaign/own-loops/loop-checkers.ts';
+import { LoopModel } from '../campaign/own-loops/loop-model.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
+import { LoopWorld } from '../support/simulated-loops.ts';
 
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 40;
@@ -33,6 +38,28 @@ test.each(OWN_LOOP_SEEDS)('the invariants of own loops hold under the faults of 
   const onFailure = (failure: Failure) => failures.push(failure);
   const passed = await runLoopCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
   expect([passed, failures]).toEqual([1, []]);
+});
+
+test('most swarms of own loops stream, with every kind of model and with pauses', () => {
+  const drawn = Array.from({ length: 200 }, (_, seed) => drawLoops(seed));
+  const streamed = drawn.filter(({ loop }) => loop.streaming !== 'never');
+  expect(streamed.length).toBeGreaterThan(drawn.length / 2);
+  expect(new Set(streamed.map(({ model }) => model.kind))).toEqual(new Set(['dense', 'unused', 'frozen', 'sparse']));
+  expect(streamed.some(({ faults }) => faults.some(({ kind }) => kind === 'pause'))).toBe(true);
+});
+
+test('a loop with `auto` switches to streaming when a joiner takes a part of its budget, and keeps its training', async () => {
+  const auto = drawLoops(
+    Array.from({ length: 200 }, (_, seed) => seed).find((seed) => drawLoops(seed).loop.streaming === 'auto')!,
+  );
+  const drawn = { ...auto, peers: 2, lateMs: 10_000, faults: [], speeds: null, loop: { ...auto.loop, budget: 750 } };
+  const world = new LoopWorld();
+  const model = new LoopModel(drawn.model);
+  await world.run(async () => {
+    const [{ loop, replica }] = (await new FaultyRun(world, drawn, model).run()) as [FinishedLoop];
+    expect(loop.modes).toEqual([false, true]);
+    expect(model.accuracy(loop.weights)).toBeGreaterThan(model.accuracy(replica) - 0.02);
+  });
 });
 
 test('the same seed gives a byte-identical trace, and different seeds give varied swarms', async () => {

@@ -1,4 +1,3 @@
-/** @module-tag long */
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, test, vi } from 'vitest';
 import { plantedBugs } from './catalogue.ts';
