@@ -31,7 +31,8 @@ export class StepMonitor {
   /** Whether this peer joined a swarm that had trained already, and so defers to the step size of the others. */
   isLate = false;
   readonly #node: SwarmNode;
-  readonly #guard: UpdateGuard;
+  /** Measured steps are relative to the weights and the others are absolute, so each kind is compared with its own. */
+  readonly #guards: { readonly measured: UpdateGuard; readonly unmeasured: UpdateGuard };
   /** The largest optimizer step of the current sync, or null if the client cannot measure it. */
   #measured: number | null = null;
   #rejection: MurmurError | null = null;
@@ -52,7 +53,7 @@ export class StepMonitor {
 
   constructor(node: SwarmNode, replica: Replica) {
     this.#node = node;
-    this.#guard = new UpdateGuard(replica, null);
+    this.#guards = { measured: new UpdateGuard(replica, null), unmeasured: new UpdateGuard(replica, null) };
   }
 
   /** @param measured The largest optimizer step since the last sync. See `relativeStep`. */
@@ -102,6 +103,10 @@ export class StepMonitor {
     this.#compared.add(member.name);
     if (theirs > MISMATCH_FACTOR * stepSize && this.#isNearby(member))
       this.#node.reporter.largerSteps(member, theirs / stepSize);
+  }
+
+  get #guard(): UpdateGuard {
+    return this.#measured === null ? this.#guards.unmeasured : this.#guards.measured;
   }
 
   #record(size: number): void {

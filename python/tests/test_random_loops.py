@@ -5,6 +5,7 @@ For a longer campaign, set LOOP_SEEDS to the number of seeds.
 
 import os
 import random
+import time
 
 import pytest
 import torch
@@ -18,6 +19,8 @@ SEEDS = int(os.environ.get("LOOP_SEEDS", "10"))
 EDIT = 40.0
 MAX_ACTIONS = 4
 ACTIONS = ["optimizer", "new optimizer", "swarm.step", "uncounted", "edit", "replace parameters", "unfreeze"]
+# The task converges in 20 steps. Without a pause, a loop would be over before the first update of the other arrives.
+STEP_SECONDS = 0.005
 BALLASTS = [STREAMED, 1, SWITCHING, STREAMED]
 
 
@@ -82,6 +85,7 @@ class Loop:
         if action in ("new optimizer", "replace parameters", "unfreeze"):
             self.optimizer = self.new_optimizer()
         for _ in range(40):
+            time.sleep(STEP_SECONDS)
             self.model.zero_grad()
             loss_of(self.model, next(self.batches)).backward()
             if action not in ("swarm.step", "uncounted"):
