@@ -20,6 +20,8 @@ export class WorkMeter {
   readonly #swarm: SwarmClock;
   #counts = new Map<PeerName, Count>();
   #own: number | null = null;
+  /** The totals at the end of the first window, and how much they still count. They are too coarse for a speed. */
+  #first = { totals: new Map<PeerName, number>(), own: 0, weight: 0 };
 
   constructor({ members, swarm }: { readonly members: Members; readonly swarm: SwarmClock }) {
     this.#members = members;
@@ -46,8 +48,11 @@ export class WorkMeter {
     const workOf = ({ name, samples }: Member) => {
       const count = this.#counts.get(name);
       if (count === undefined && this.#own !== null) return 0;
-      const theirs = count?.total ? count.recent + samples - count.total : samples;
-      const ours = Math.max(1, count?.total ? count.ownRecent + own - this.#own! : own);
+      const { totals, own: ownFirst, weight } = this.#first;
+      const early = totals.get(name) ?? 0;
+      const theirs = count?.total ? weight * early + count.recent + samples - count.total : samples;
+      const ownEarly = early > 0 ? weight * ownFirst : 0;
+      const ours = Math.max(1, count?.total ? ownEarly + count.ownRecent + own - this.#own! : own);
       return Math.max(theirs, Math.min(ours, theirs + lag)) / ours;
     };
     const contributors = this.#members.live().filter(({ status }) => contributes(status));
@@ -65,6 +70,8 @@ export class WorkMeter {
       return { total, recent, ownRecent: RETENTION * last.ownRecent + ownIncrease };
     };
     this.#counts = new Map(this.#working().map((member) => [member.name, next(member)]));
+    if (this.#own !== null) this.#first.weight *= RETENTION;
+    else this.#first = { totals: new Map(this.#working().map(({ name, samples }) => [name, samples])), own, weight: 1 };
     this.#own = own;
   }
 

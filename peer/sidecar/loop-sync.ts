@@ -96,9 +96,9 @@ export class LoopSync {
     components.core.onPublished = (delta) => this.#fairness.conflict.published(delta);
     components.core.onReceived = (delta) => {
       this.#fairness.conflict.received(delta);
-      this.finalShare.received(delta, components.core.replica.residual);
       if (components.engine.rounds.plan.passRounds === 1) return;
       components.weights.queue.add(delta);
+      this.finalShare.overlap.received(delta);
       this.#factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
     };
   }
@@ -195,13 +195,14 @@ export class LoopSync {
   commitLast(loss: number): void {
     const { node, rounds } = this.#components.engine;
     const hadBaseline = this.#jumps.hasBaseline;
+    const hasSteps = this.#lastSteps !== 0 || this.#cursor.stepsSince(this.#range) > 0;
     this.commit({ steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] }, loss);
     this.#components.average.withhold();
     const hasStreamed = rounds.plan.passRounds > 1 && node.metrics.counters.rounds > 1;
     if (this.#hasChanged && !this.#jumps.hasClassifiedFirst && !hasStreamed)
       rounds.addJump({ low: 0, high: this.#parameters });
     if (this.#factors.members === 1) return;
-    if (this.#lastSteps === 0 && !hadBaseline && this.#jumps.hasBaseline) {
+    if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) {
       const problem =
         'the weights changed without a counted step, so the peers trained apart and are only averaged now';
       node.reporter.warn('STEPS_UNCOUNTED', `${problem}; call swarm.step() after each update of the weights`);
@@ -260,7 +261,7 @@ export class LoopSync {
   #endPass(): void {
     this.#factors.stream.endPass();
     this.#fairness.endPass();
-    this.finalShare.endPass();
+    this.finalShare.overlap.endPass();
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
 
@@ -290,7 +291,7 @@ export class LoopSync {
 
   /** Applies the guard, sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
   #inspect(values: Float32Array, offset: number): void {
-    const { weights, engine, status, average, monitor } = this.#components;
+    const { weights, engine, core, status, average, monitor } = this.#components;
     const before = weights.handedOut(offset, values.length);
     weights.compressor?.dropPrunedSteps(before, values, offset);
     const isLast = this.#lastSteps !== null;
@@ -300,6 +301,7 @@ export class LoopSync {
     // An edit just before the end is no step.
     monitor.correct(before, values, offset, this.#lastSteps === 0 ? 0 : steps);
     status.sketch.addStep(before, values);
+    this.finalShare.overlap.uploaded(before, values, offset, core.replica.residual);
     for (const jump of this.#jumps.jumpsIn(before, values, offset, steps, isLast)) {
       if (isLast) average.add(jump);
       else {

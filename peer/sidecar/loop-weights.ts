@@ -97,6 +97,19 @@ export class LoopWeights {
     addScaled(residual, residual, factor - 1);
   }
 
+  /**
+   * Keeps the residual, which holds `share` of the loop's change, from overshooting that change together with the queued
+   * updates. The loop has not seen those, so it has learned the same again.
+   */
+  limitByQueued(range: Range, share: number): void {
+    const { residual, unit } = this.#replica;
+    for (const [position, queued] of this.queue.sumsWithin(range)) {
+      const own = Math.abs(residual[position]!);
+      const sign = Math.sign(residual[position]!);
+      residual[position] = sign * Math.max(0, Math.min(own, own / share - sign * unit * queued));
+    }
+  }
+
   /** Moves as many queued entries as fit into a chunk, and counts them as handed out. */
   collect(chunk: Float32Array): SparsePiece[] {
     const { tensors } = this.#layout;

@@ -12,7 +12,7 @@ export interface SparseUpdate {
 }
 
 /**
- * The top-k updates that are in the shared sum, but not yet in the loop's weights. An update that is dense or does not
+ * The sparse updates that are in the shared sum, but not yet in the loop's weights. An update that is dense or does not
  * fit is skipped, and reaches the weights when their partition is synced next.
  */
 export class UpdateQueue {
@@ -28,11 +28,23 @@ export class UpdateQueue {
     return this.#updates.length === 0;
   }
 
-  add({ positions, values }: Delta): void {
-    if (positions === null || positions.length === 0) return;
+  add(delta: Delta): void {
+    const update = sparseOf(delta);
+    if (update === null || update.values.length === 0) return;
+    const { positions, values } = update;
     if (this.#entries + values.length > this.#capacity) return;
     this.#updates.push({ positions, values });
     this.#entries += values.length;
+  }
+
+  /** Returns the sum of the queued entries at each position of a range. */
+  sumsWithin({ low, high }: Range): Map<number, number> {
+    const sums = new Map<number, number>();
+    for (const update of this.#updates) {
+      const [{ positions, values }] = splitAt(splitAt(update, low)[1], high);
+      for (const [k, position] of positions.entries()) sums.set(position, (sums.get(position) ?? 0) + values[k]!);
+    }
+    return sums;
   }
 
   /** Drops the entries of a range whose weights have been computed from the shared sum. */
@@ -57,6 +69,19 @@ export class UpdateQueue {
     this.#entries -= taken.values.length;
     return taken;
   }
+}
+
+/** Returns the nonzero entries of an update, or null if it is dense. One in a dense code may still be mostly zeros. */
+function sparseOf({ positions, offset, values }: Delta): SparseUpdate | null {
+  if (positions !== null) return { positions, values };
+  const indices: number[] = [];
+  for (let k = 0; k < values.length; k++) {
+    if (values[k] !== 0 && indices.push(k) > MAX_SHARE * values.length) return null;
+  }
+  return {
+    positions: Uint32Array.from(indices, (k) => offset + k),
+    values: Int32Array.from(indices, (k) => values[k]!),
+  };
 }
 
 /** Returns the entries below a position, and the others. */

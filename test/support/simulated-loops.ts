@@ -122,7 +122,7 @@ export class SimulatedLoop {
   readonly #world: LoopWorld;
   readonly #tensors: readonly ModelTensor[];
   readonly #optimizer: 'linear' | 'adaptive';
-  readonly #measuresSteps: boolean;
+  measuresSteps: boolean;
   /** The weights whose steps are measured. As in the PyTorch client, an embedding table is left out. */
   readonly #measured: Float32Array;
   readonly #stepMs: number;
@@ -137,7 +137,7 @@ export class SimulatedLoop {
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, headSize = 0, initial = shard, precision = 'float32' } = init;
     this.#optimizer = init.optimizer ?? 'linear';
-    this.#measuresSteps = init.measuresSteps ?? true;
+    this.measuresSteps = init.measuresSteps ?? true;
     this.#stepMs = init.stepMs ?? STEP_MS;
     const trainable = (name: string, length: number): ModelTensor[] =>
       length === 0 ? [] : [{ name, shape: [length], role: 'trainable', precision, probe: [] }];
@@ -286,7 +286,7 @@ export class SimulatedLoop {
   #takeStepSize(): number | null {
     const size = this.#largestStep;
     this.#largestStep = 0;
-    return this.#measuresSteps ? size : null;
+    return this.measuresSteps ? size : null;
   }
 
   #collect(): void {

@@ -61,6 +61,20 @@ for (const steps of [3, 12, 40]) {
   });
 }
 
+scenario('a run that ends before the head is first synced counts its steps', FAST, { headSize: 40 }, async (loops) => {
+  await trainAll(loops, 4, HEAD.slice(-40), 0.25);
+  await expectKept(loops, HEAD.slice(-40));
+  expect(loops.flatMap(({ warnings }) => warnings)).not.toContain('STEPS_UNCOUNTED');
+});
+
+scenario('what one peer has published in full and another learns again is not added twice', FAST, {}, async (loops) => {
+  const entries = range(0, 100);
+  await trainAll(loops, 30, range(300, 400), 0.1);
+  await trainAll(loops.slice(0, 1), 30, entries, 0.1);
+  pull(loops[1]!, entries, 1);
+  await expectKept(loops, entries);
+});
+
 scenario('rows that one peer has seen once keep their whole change', FAST, {}, async (loops) => {
   const rowOf = (shard: number, step: number) => range(0, 512).map((at) => 512 * ((74 * step + shard) % 128) + at);
   const rowsOf = (shard: number) => range(0, 64).flatMap((step) => rowOf(shard, step));

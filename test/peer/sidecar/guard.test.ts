@@ -56,6 +56,14 @@ describe.each([true, false])('a bad step of a loop that measures its steps: %s',
   });
 });
 
+scenario('a loop that stops measuring its steps loses none of them', async (world) => {
+  const loops = await world.joinAll(2, () => ({ initial: 1e4 }));
+  await Promise.all(loops.map((loop) => loop.train(20, noisyStep(loop, 0.001))));
+  for (const loop of loops) loop.measuresSteps = false;
+  await Promise.all(loops.map((loop) => loop.train(20, noisyStep(loop, 0.001))));
+  expect(loops.flatMap(({ warnings }) => warnings)).not.toContain('UPDATE_DISCARDED');
+});
+
 scenario('steps that become far larger for good are soon accepted', async (world) => {
   const loops = await world.joinAll(2);
   await Promise.all(loops.map((loop) => loop.train(8, noisyStep(loop, 1e-6))));
