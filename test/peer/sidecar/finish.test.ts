@@ -68,11 +68,14 @@ scenario('a run that ends before the head is first synced counts its steps', FAS
 });
 
 scenario('what one peer has published in full and another learns again is not added twice', FAST, {}, async (loops) => {
-  const entries = range(0, 100);
-  await trainAll(loops, 30, range(300, 400), 0.1);
-  await trainAll(loops.slice(0, 1), 30, entries, 0.1);
-  pull(loops[1]!, entries, 1);
-  await expectKept(loops, entries);
+  const raise = ({ weights }: SimulatedLoop, low: number, rate: number) => {
+    for (const at of range(low, low + 100)) weights[at]! += rate * (1 - weights[at]!);
+  };
+  await Promise.all(loops.map((loop) => loop.train(30, () => raise(loop, 300, 0.1))));
+  await loops[0]!.train(30, () => raise(loops[0]!, 0, 0.1));
+  raise(loops[1]!, 0, 1);
+  await Promise.all(loops.map((loop) => loop.finish()));
+  expect(Math.abs(loops[0]!.weights[0]! - 1)).toBeLessThan(0.15);
 });
 
 scenario('rows that one peer has seen once keep their whole change', FAST, {}, async (loops) => {

@@ -56,11 +56,12 @@ describe.each([true, false])('a bad step of a loop that measures its steps: %s',
   });
 });
 
-scenario('a loop that stops measuring its steps loses none of them', async (world) => {
-  const loops = await world.joinAll(2, () => ({ initial: 1e4 }));
-  await Promise.all(loops.map((loop) => loop.train(20, noisyStep(loop, 0.001))));
-  for (const loop of loops) loop.measuresSteps = false;
-  await Promise.all(loops.map((loop) => loop.train(20, noisyStep(loop, 0.001))));
+scenario('a loop that begins to measure its steps loses none of them', async (world) => {
+  const loops = await world.joinAll(2, () => ({ initial: 0, measuresSteps: false }));
+  const trainSlowly = () => Promise.all(loops.map((loop) => loop.train(3, noisyStep(loop, 0.01))));
+  await trainSlowly();
+  for (const loop of loops) loop.measuresSteps = true;
+  await trainSlowly();
   expect(loops.flatMap(({ warnings }) => warnings)).not.toContain('UPDATE_DISCARDED');
 });
 
