@@ -40,6 +40,8 @@ export class FailureDetector {
   #lastMs: number;
   /** The longest recent gap between two messages. */
   #pauseMs = 0;
+  /** The local time at which the last connection closed, or null if it never has. */
+  #disconnectedMs: number | null = null;
 
   /** The smallest observed receive time minus send time (clock offset plus latency). Null until the first sample. */
   clockLeadMs: number | null = null;
@@ -62,6 +64,18 @@ export class FailureDetector {
   recordClockSample(nowMs: number, sentAtMs: number): void {
     const leadMs = Math.round(nowMs - sentAtMs);
     if (this.clockLeadMs === null || leadMs < this.clockLeadMs) this.clockLeadMs = leadMs;
+  }
+
+  recordDisconnect(nowMs: number): void {
+    this.#disconnectedMs = nowMs;
+  }
+
+  /**
+   * Returns whether a message was sent after the last connection closed. An earlier one may arrive later by way of
+   * another peer, and does not show that its sender is alive.
+   */
+  isSentAfterDisconnect(sentAtMs: number): boolean {
+    return this.#disconnectedMs === null || sentAtMs + (this.clockLeadMs ?? 0) > this.#disconnectedMs;
   }
 
   /** Restarts the timeout without recording the gap as a pause. */

@@ -131,8 +131,12 @@ export class Members {
   /** Call when the last connection to a peer closes. In the direct topology, this marks the peer as failed. */
   disconnected(name: PeerName): void {
     const member = this.#members.get(name);
-    if (member?.live && !this.#byGossip) this.#suspect(member);
-    else this.changes.notify();
+    if (member?.live && !this.#byGossip) {
+      member.failureDetector.recordDisconnect(this.#clock.nowMs());
+      this.#suspect(member);
+    } else {
+      this.changes.notify();
+    }
   }
 
   /** Handles a status message. In the direct topology, one from a non-member is held until the handshake completes. */
@@ -153,7 +157,7 @@ export class Members {
     member.failureDetector.recordMessage(this.#ageMs);
     if (status.state === 'left') {
       this.#onChange(member, 'left');
-    } else {
+    } else if (member.live || member.failureDetector.isSentAfterDisconnect(status.sentAtMs)) {
       this.#revive(member);
     }
     this.changes.notify();

@@ -84,6 +84,19 @@ test('a disconnected peer is suspected immediately, and recovers with a new hand
   expect(changes).toEqual(['a joined', 'a silent', 'a back']);
 });
 
+test('a status message that was in transit does not revive a disconnected peer, but a later one does', async () => {
+  const pass = (ms: number) => clock.run(sleep(clock, ms));
+  const sentAt = (ms: number) => heard('a', statusOf('a', { sentAtMs: 7_000 + ms, samples: ms }));
+  sentAt(0);
+  await pass(1_000);
+  members.disconnected('a');
+  await pass(300);
+  sentAt(990);
+  expect([members.isLive('a'), members.get('a')!.samples]).toEqual([false, 990]);
+  sentAt(1_200);
+  expect(changes).toEqual(['a joined', 'a silent', 'a back']);
+});
+
 test('a departed peer is revived by a new incarnation, but not by an old status message', () => {
   heard('a', statusOf('a'));
   heard('a', statusOf('a', { state: 'left' }));
