@@ -3,9 +3,9 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { MovingMedian } from '../../src/support/moving-median.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { Member } from '../membership/member.ts';
-import { sampleEntries } from '../replica/guards/step-size.ts';
 import { UpdateGuard } from '../replica/guards/update-guard.ts';
 import type { Replica } from '../replica/replica.ts';
+import { changeOf } from './chunk-change.ts';
 
 /** Steps that are this many times as large as another peer's come from another learning rate, not from other data. */
 const MISMATCH_FACTOR = 40;
@@ -42,7 +42,7 @@ export class StepMonitor {
   #scale = 1;
   #isScaling = false;
 
-  /** For each chunk, by its offset and length, the sampled norm before the last sync that was not a spike. */
+  /** For each chunk, by its offset and length, the root mean square before the last sync that was not a spike. */
   readonly #calmNorms = new Map<string, number>();
   /** The measured steps of the latest syncs that were not discarded. */
   readonly #recent = new MovingMedian(RECENT_SYNCS);
@@ -147,14 +147,14 @@ export class StepMonitor {
   }
 
   #checkUnmeasured(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
-    const [from, to] = [sampleEntries(before), sampleEntries(after)];
-    const change = Math.max(...to.map((value, k) => Math.abs(value - from[k]!))) / steps;
+    const { largest, rmsBefore, rmsAfter } = changeOf(before, after);
+    const change = largest / steps;
     // Weights that are not finite end the loop with an error that names the tensor.
     if (!Number.isFinite(change)) return;
     const key = `${offset}+${after.length}`;
-    const calm = (this.#guard.isSpike(change) ? this.#calmNorms.get(key) : undefined) ?? Math.hypot(...from);
+    const calm = (this.#guard.isSpike(change) ? this.#calmNorms.get(key) : undefined) ?? rmsBefore;
     this.#calmNorms.set(key, calm);
-    const hasGrown = Math.hypot(...to) > GROWTH_FACTOR * Math.max(calm, MIN_WEIGHT_SCALE * Math.sqrt(to.length));
+    const hasGrown = rmsAfter > GROWTH_FACTOR * Math.max(calm, MIN_WEIGHT_SCALE);
     this.#check(change, hasGrown ? 0 : Number.POSITIVE_INFINITY);
   }
 

@@ -56,6 +56,17 @@ describe.each([true, false])('a bad step of a loop that measures its steps: %s',
   });
 });
 
+scenario('a bad step is discarded even if only a few entries of the model train', async (world) => {
+  const loops = await world.joinAll(2, () => ({ size: 2 ** 14, initial: 0, measuresSteps: false }));
+  const pull = ({ weights }: SimulatedLoop, rate: number) => {
+    for (let i = 1; i < 9; i++) weights[i]! += rate * (1 - weights[i]!);
+  };
+  await Promise.all(loops.map((loop) => loop.train(10, () => pull(loop, 0.05))));
+  await loops[1]!.train(1, () => pull(loops[1]!, 100));
+  await Promise.all(loops.map((loop) => loop.train(10, () => pull(loop, 0.05)).then(() => loop.finish())));
+  expect(Math.abs(loops[0]!.weights[1]! - 1)).toBeLessThan(0.5);
+});
+
 scenario('a loop that begins to measure its steps loses none of them', async (world) => {
   const loops = await world.joinAll(2, () => ({ initial: 0, measuresSteps: false }));
   const trainSlowly = () => Promise.all(loops.map((loop) => loop.train(3, noisyStep(loop, 0.01))));
