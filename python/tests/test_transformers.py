@@ -239,14 +239,14 @@ def test_an_optimizer_that_updates_in_the_backward_pass(tmp_path):
     torch.testing.assert_close(joined.state_dict(), plain.state_dict(), rtol=0, atol=1e-3)
 
 
-def test_an_interrupted_trainer_leaves(tmp_path):
-    class Interrupt(TrainerCallback):
-        def on_step_end(self, *_, **__):
-            raise KeyboardInterrupt
+@pytest.mark.parametrize("event", ["on_train_begin", "on_step_end"])
+def test_an_interrupted_trainer_leaves(tmp_path, event):
+    def interrupt(*_, **__):
+        raise KeyboardInterrupt
 
     callback = SwarmCallback()
     trainer = trainer_of(tiny_gpt2(), tmp_path, callback)
-    trainer.add_callback(Interrupt())
+    trainer.add_callback(type("Interrupt", (TrainerCallback,), {event: interrupt})())
     with pytest.raises(KeyboardInterrupt):
         trainer.train()
     assert not psutil.pid_exists(callback.swarm._peer.sidecar.pid)

@@ -60,6 +60,9 @@ def leave_on_exception(trainer: Any, swarm: Swarm) -> None:
     for name in PHASES:
         wrap(trainer, name, swarm, guard)
     wrap(trainer.callback_handler, "call_event", swarm, guard)
+    # The event in which the peer has joined is still being delivered to the later callbacks.
+    for callback in trainer.callback_handler.callbacks:
+        wrap(callback, "on_train_begin", swarm, guard)
 
 
 def lift_limits(trainer: Any, swarm: Swarm, variables: Mapping[str, Any]) -> None:

@@ -57,19 +57,13 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         step = _loaded_progress(state, kwargs["lr_scheduler"]) if is_shared else state.global_step
         batch_size = args.train_batch_size * args.gradient_accumulation_steps * args.world_size
         swarm = self._join(kwargs["model"], [kwargs["optimizer"]], step, state.max_steps, batch_size)
-        if frame is not None:
-            self._extend(trainer, swarm, frame.f_locals)
-        self._folder = OutputFolder(args.output_dir, swarm)
-        args.output_dir = self._folder.path
-        self._was_stopping = False
-        missed_steps = max(0, swarm.steps - state.global_step)
-        swarm._schedule.add(kwargs["lr_scheduler"])
-        if not is_shared:
-            # Raising `global_step` instead would make the Trainer average its first loss over steps that it never took.
-            state.max_steps = max(state.global_step + 1, state.max_steps - missed_steps)
-        missed_batches = missed_steps * args.gradient_accumulation_steps * args.world_size
-        seed = args.seed if args.data_seed is None else args.data_seed
-        self._split_loader(kwargs["train_dataloader"], swarm, seed, missed_batches, _repeated_samples(args))
+        try:
+            if frame is not None:
+                self._extend(trainer, swarm, frame.f_locals)
+            self._prepare(swarm, args, state, kwargs["lr_scheduler"], kwargs["train_dataloader"])
+        except BaseException as error:
+            swarm._leave_after(error, is_acknowledged=True)
+            raise
 
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         if self.swarm is None or self.summary is not None:
@@ -106,6 +100,20 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         if self.swarm is not None:
             self.summary = self.swarm.finish()
             self._folder.wait_for_owner()
+
+    def _prepare(self, swarm: Swarm, args: TrainingArguments, state: TrainerState, scheduler: Any, loader: Any) -> None:
+        """Adapts the output folder, the schedule and the data to this peer's place in the swarm."""
+        self._folder = OutputFolder(args.output_dir, swarm)
+        args.output_dir = self._folder.path
+        self._was_stopping = False
+        missed_steps = max(0, swarm.steps - state.global_step)
+        swarm._schedule.add(scheduler)
+        if self._max_steps is None:
+            # Raising `global_step` instead would make the Trainer average its first loss over steps that it never took.
+            state.max_steps = max(state.global_step + 1, state.max_steps - missed_steps)
+        missed_batches = missed_steps * args.gradient_accumulation_steps * args.world_size
+        seed = args.seed if args.data_seed is None else args.data_seed
+        self._split_loader(loader, swarm, seed, missed_batches, _repeated_samples(args))
 
     def _extend(self, trainer: Any, swarm: Swarm, variables: dict[str, Any]) -> None:
         # This callback has to see the decisions of all others, such as early stopping, before the Trainer saves.
