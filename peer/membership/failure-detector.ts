@@ -75,7 +75,7 @@ export class FailureDetector {
    * another peer, and does not show that its sender is alive.
    */
   isSentAfterDisconnect(sentAtMs: number): boolean {
-    return this.#disconnectedMs === null || sentAtMs + (this.clockLeadMs ?? 0) > this.#disconnectedMs;
+    return this.#disconnectedMs === null || sentAtMs + (this.clockLeadMs ?? 0) >= this.#disconnectedMs;
   }
 
   /** Restarts the timeout without recording the gap as a pause. */
