@@ -303,7 +303,10 @@ export class Sidecar {
     if (this.#state !== null) this.#state.isFinished = false;
     const loss = this.#scores.loss ?? 0;
     const isDiscarded = this.sync.commit(synced, loss);
-    await this.sync.conclude(synced.steps, loss, isDiscarded);
+    const concluding = this.sync.conclude(synced.steps, loss, isDiscarded);
+    // A streamed partition may turn out to have diverged, which `leave` has to know.
+    this.#supervise(concluding);
+    await concluding;
     this.status.advance(synced.steps);
     this.#slowLink.check();
     if (this.#compression !== null) this.#supervise(this.#compression.refreshIfDue());

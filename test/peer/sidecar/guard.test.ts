@@ -114,13 +114,20 @@ describe('weights that move far', () => {
     });
   }
 
-  scenario('beyond the limit stop the peer, which still leaves a checkpoint', async (world) => {
-    const loop = await world.join('p0', { peers: 1, shard: 0, state: 'state' });
-    const { message } = await failureOf(loop.train(5, noisyStep(loop, 0.5, 1e7)), 'TRAINING_DIVERGED');
-    expect(message).toMatch(/^weight: a weight has moved by more than 1,048,576/);
-    await loop.sidecar.leave('the test says so');
-    expect(loop.events.map(({ type }) => type)).toContain('checkpointed');
-  });
+  for (const streaming of ['never', 'always'] as const) {
+    scenario(`beyond the limit stop the peer, with a sound checkpoint; streaming: ${streaming}`, async (world) => {
+      const place = { peers: 1, shard: 0, state: 'state', streaming };
+      const loop = await world.join('p0', place);
+      const { message } = await failureOf(loop.train(5, noisyStep(loop, 0.5, 1e7)), 'TRAINING_DIVERGED');
+      expect(message).toMatch(/^weight: a weight has moved by more than 1,048,576/);
+      await loop.sidecar.leave('the test says so');
+      await loop.sidecar.stop();
+      expect(loop.events.map(({ type }) => type)).toContain('checkpointed');
+      const resumed = await world.join('p0', place);
+      await resumed.finish(30);
+      expect(resumed.error).toBeLessThan(0.05);
+    });
+  }
 });
 
 scenario('a corrupt shared sum is replaced with a snapshot', async (world) => {
