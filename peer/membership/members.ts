@@ -79,11 +79,15 @@ export class Members {
     return this.#members.get(name)?.live ?? false;
   }
 
-  /** Returns whether rounds should wait for a peer: it is live, in an awaited state, and recently active. */
-  isAwaited(name: PeerName): boolean {
+  /** Returns whether a peer is live, and has sent something recently. One that has not is probably paused. */
+  isActive(name: PeerName): boolean {
     const member = this.#members.get(name);
-    if (!member?.live || !isAwaited(member.status)) return false;
-    return member.failureDetector.isActive(this.#ageMs);
+    return member?.live === true && member.failureDetector.isActive(this.#ageMs);
+  }
+
+  /** Returns whether rounds should wait for a peer: it is active, and in an awaited state. */
+  isAwaited(name: PeerName): boolean {
+    return this.isActive(name) && isAwaited(this.#members.get(name)!.status);
   }
 
   live(): Member[] {
