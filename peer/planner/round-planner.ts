@@ -93,7 +93,8 @@ export class RoundPlanner {
 
   constructor(components: RoundPlannerComponents, init: RoundPlannerInit) {
     const { clock, source, members } = components;
-    const receivedCounts = () => source.receivedCounts((peer) => members.isActive(peer) || peer === this.forwarder?.name);
+    const receivedCounts = () =>
+      source.receivedCounts((peer) => members.isActive(peer) || peer === this.forwarder?.name);
     const isLinkBound = () => this.isLinkBound;
     this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts, isLinkBound });
     this.#components = components;

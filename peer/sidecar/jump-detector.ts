@@ -32,6 +32,9 @@ export class JumpDetector {
   /** The number of syncs in which a sampled entry has changed, and their steps. */
   #changes = 0;
   #steps = 0;
+  /** The tensors of concluded syncs, and all that were uploaded. The partitions of a stream's first pass may miss some. */
+  readonly #known = new Set<string>();
+  readonly #uploaded = new Set<string>();
 
   constructor(layout: TensorLayout) {
     this.#layout = layout;
@@ -54,13 +57,16 @@ export class JumpDetector {
     const warmUp = Math.max(1, steps / (WARM_UP_SPAN * Math.max(1, this.#steps)));
     const baseline = warmUp * Math.max(...this.#recent.map((change) => change.largest * scaleOf(change)));
     const jumps: Range[] = [];
-    for (const { low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
+    for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
       let change = 0;
       for (let k = Math.min(SAMPLES, high - low) - 1; k >= 0; k--) {
         const at = low - offset + sampleIndex(k, high - low);
         change = Math.max(change, Math.abs(after[at]! - before[at]!));
       }
-      const isJump = this.hasBaseline && change > (isLast ? LAST_JUMP_FACTOR : JUMP_FACTOR) * baseline;
+      this.#uploaded.add(tensor.name);
+      // The steps of a tensor that is not in the baseline, such as a head, may be far larger than those of the others.
+      const isComparable = this.hasBaseline && (isLast || this.#known.has(tensor.name));
+      const isJump = isComparable && change > (isLast ? LAST_JUMP_FACTOR : JUMP_FACTOR) * baseline;
       if (isJump) jumps.push({ low, high });
       // Each jump doubles the baseline, so that steps that have become larger for good soon count as steps again.
       const largest = Math.max(this.#current.largest, isJump ? 2 * baseline : change);
@@ -71,6 +77,7 @@ export class JumpDetector {
 
   /** Concludes a sync. Returns true if it shows that the first change was a jump. */
   endSync(): boolean {
+    for (const name of this.#uploaded) this.#known.add(name);
     const current = this.#current;
     this.#current = { largest: 0, steps: 1 };
     if (!(current.largest > 0)) return false;

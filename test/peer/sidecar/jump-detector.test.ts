@@ -42,3 +42,13 @@ test.each([32, 512])('a linear warm-up is no jump, even if the second sync comes
   detector.endSync();
   expect(jumpsOf(steps, (steps * (steps + 3)) / 2)).toEqual([]);
 });
+
+test('the large steps of a head that the first pass has missed are no jump, but a later edit of it is', () => {
+  const detector = new JumpDetector(concatenate(['body', 'head'].map((name) => ({ name, shape: [1] }))));
+  const jumpsOf = (offset: number, change: number) =>
+    detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), offset, 8, false);
+  jumpsOf(0, 1);
+  detector.endSync();
+  expect([jumpsOf(1, 50), detector.endSync(), jumpsOf(1, 50)]).toEqual([[], false, []]);
+  expect(jumpsOf(1, 5_000)).toEqual([{ low: 1, high: 2 }]);
+});

@@ -59,6 +59,19 @@ test('neither tiny updates nor a paused receiver make a fast link count as too s
   });
 });
 
+test('the planned rate returns while the only receiver is still paused', () => {
+  const world = new LoopWorld({ latencyMs: 1, bytesPerSecond: 100_000 });
+  return world.run(async () => {
+    const loops = await world.joinAll(2, () => LARGE);
+    const rate = () => loops[0]!.sidecar.activity.estimate!.plan.rate;
+    await Promise.all(loops.map((loop) => loop.train(120)));
+    const before = rate();
+    world.hub.block(['p1'], ['p0']);
+    await loops[0]!.train(120);
+    expect(rate()).toBeGreaterThan(0.7 * before);
+  });
+});
+
 test('a link that is too slow is reported once, without a budget', () => {
   const world = new LoopWorld({ latencyMs: 10, bytesPerSecond: 4_000 });
   return world.run(async () => {
