@@ -81,6 +81,7 @@ export class LoopSync {
   /** The number of steps in the last upload of the run, once the loop has announced it. */
   #lastSteps: number | null = null;
   #beginsAtStart = false;
+  #isFirst = true;
   #hasChanged = false;
 
   constructor(components: LoopSyncComponents, layout: TensorLayout) {
@@ -235,13 +236,16 @@ export class LoopSync {
 
   /** Call after `commit`, unless the sync is the last one. It publishes a streamed partition, and plans the next sync. */
   async conclude(steps: number, loss: number, isDiscarded: boolean): Promise<void> {
-    const { engine, priority, probe } = this.#components;
+    const { engine, priority, probe, monitor } = this.#components;
     if (this.#partition !== null) {
       priority.release();
       await engine.rounds.stream(this.#partition.index);
     }
+    // If the first partition is frozen, the guard would otherwise wait for up to a pass to see a step.
+    const needsBaseline = this.#isFirst && this.#partition !== null && monitor.lacksBaseline;
+    this.#isFirst = false;
     // The other partitions still hold the discarded steps, and their momentum is easier to follow in the whole model.
-    const conditions = this.#planNext(isDiscarded);
+    const conditions = this.#planNext(isDiscarded || needsBaseline);
     probe?.onSync(steps, loss, conditions);
   }
 

@@ -38,6 +38,8 @@ export class StepMonitor {
   #rejection: MurmurError | null = null;
   /** Whether the rejected steps have been taken out of one partition only, so that the next sync has to drop the rest. */
   #isRejectionPartial = false;
+  /** Whether the previous sync was discarded. A spike is then its momentum, and no edit. */
+  #followsRejection = false;
   /** The factor by which the steps of the current sync are scaled down. */
   #scale = 1;
   #isScaling = false;
@@ -56,9 +58,15 @@ export class StepMonitor {
     this.#guards = { measured: new UpdateGuard(replica, null), unmeasured: new UpdateGuard(replica, null) };
   }
 
+  /** Whether the client does not measure its steps, and no upload has shown one yet. Any step would then be accepted. */
+  get lacksBaseline(): boolean {
+    return this.#measured === null && !this.#guards.unmeasured.hasSeenStep;
+  }
+
   /** @param measured The largest optimizer step since the last sync. See `relativeStep`. */
   beginSync(measured: number | null): void {
     this.#measured = measured;
+    this.#followsRejection = this.#rejection !== null;
     this.#rejection = this.#isRejectionPartial ? this.#rejection : null;
     if (measured !== null && this.#rejection === null) this.#check(measured);
     this.#scale = measured === null || this.#rejection !== null ? 1 : this.#scaleFor(measured);
@@ -155,7 +163,7 @@ export class StepMonitor {
     const calm = (this.#guard.isSpike(change) ? this.#calmNorms.get(key) : undefined) ?? rmsBefore;
     this.#calmNorms.set(key, calm);
     const hasGrown = rmsAfter > GROWTH_FACTOR * Math.max(calm, MIN_WEIGHT_SCALE);
-    this.#check(change, hasGrown ? 0 : Number.POSITIVE_INFINITY);
+    this.#check(change, hasGrown || this.#followsRejection ? 0 : Number.POSITIVE_INFINITY);
   }
 
   #check(size: number, harmless?: number): void {

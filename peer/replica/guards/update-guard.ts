@@ -85,6 +85,10 @@ export class UpdateGuard {
     this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
   }
 
+  get hasSeenStep(): boolean {
+    return this.#peakStep !== null;
+  }
+
   /** Whether a step of this size would be far larger than the recent ones. */
   isSpike(size: number): boolean {
     return this.#peakStep !== null && size > STEP_SPIKE_FACTOR * this.#peakStep;
