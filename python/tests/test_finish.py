@@ -59,5 +59,5 @@ def test_rows_that_are_seen_once_end_better_than_on_one_peer_alone():
 
     in_threads(run, tables, optimizers, swarms)
     finish_all(swarms)
-    # One peer alone learns its half of the rows exactly, and nothing of the other.
-    assert (tables[0].weight - target).square().sum() / target.square().sum() < 0.5
+    # One peer alone learns its half of the rows exactly, and nothing of the other, which leaves 0.5.
+    assert (tables[0].weight - target).square().sum() / target.square().sum() < 0.3

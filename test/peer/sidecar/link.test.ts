@@ -40,7 +40,7 @@ function expectRecovery({ mbits, size, stepMs, ...path }: (typeof LINKS)[number]
 
 const TITLE = 'the planned rate returns to 70% of the link after a quiet phase and a paused receiver';
 test.each(LINKS)(`${TITLE}, at $mbits Mbit/s`, expectRecovery);
-test(`${TITLE}, at 1,000 Mbit/s`, { tags: ['long'] }, () => expectRecovery(GIGABIT));
+test(`${TITLE}, at 1,000 Mbit/s`, { tags: ['long'], timeout: 600_000 }, () => expectRecovery(GIGABIT));
 
 const LARGE = { size: 2 ** 18, initial: 0, stepMs: 100, streaming: 'always' } as const;
 const nudge = ({ weights }: SimulatedLoop) => {

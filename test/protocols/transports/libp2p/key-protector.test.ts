@@ -27,9 +27,9 @@ async function expectToArrive(from: MessageStream, to: MessageStream, length: nu
   expect(Buffer.concat(pieces).equals(sent)).toBe(true);
 }
 
-/** Ciphers that grow their memory for each other fail after about a hundred messages. */
+/** Ciphers that grow their memory for each other fail within a thousand messages. */
 async function expectManyMessagesToArrive([one, other]: MessageStream[]) {
-  for (let count = 0; count < 300; count++) await expectToArrive(one!, other!, 100);
+  for (let count = 0; count < 1_000; count++) await expectToArrive(one!, other!, 100);
 }
 
 test('a write that is larger than the memory of the ciphers leaves the connection usable', async () => {
