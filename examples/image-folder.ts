@@ -5,6 +5,13 @@ import { loadModel, run, tf } from 'murmuration';
 const SIZE = 16;
 const folder = 'runs/examples/stripes';
 
+// The Park-Miller generator makes every run draw the same images.
+let seed = 1;
+function random(): number {
+  seed = (48271 * seed) % 2147483647;
+  return seed / 2147483647;
+}
+
 /** Draws a noisy striped image as a 24-bit BMP file. PNG, JPEG and WebP files work too. */
 function stripes(direction: string): Buffer {
   const headerBytes = 54;
@@ -14,10 +21,10 @@ function stripes(direction: string): Buffer {
   [file.length, 0, headerBytes, 40, SIZE, SIZE].forEach((value, index) => file.writeUInt32LE(value, 2 + 4 * index));
   file.writeUInt16LE(1, 26); // Color planes.
   file.writeUInt16LE(24, 28); // Bits per pixel.
-  const shift = Math.floor(4 * Math.random());
+  const shift = Math.floor(4 * random());
   for (let pixel = 0; pixel < SIZE * SIZE; pixel++) {
     const position = direction === 'horizontal' ? Math.floor(pixel / SIZE) : pixel % SIZE;
-    const red = ((position + shift) % 4 < 2 ? 180 : 0) + Math.floor(70 * Math.random());
+    const red = ((position + shift) % 4 < 2 ? 180 : 0) + Math.floor(70 * random());
     file.set([0, 80, red], headerBytes + 3 * pixel); // Blue, green, red.
   }
   return file;
