@@ -32,8 +32,9 @@ export class JumpDetector {
   /** The number of syncs in which a sampled entry has changed, and their steps. */
   #changes = 0;
   #steps = 0;
-  /** The tensors of concluded syncs, and all that were uploaded. The partitions of a stream's first pass may miss some. */
+  /** The tensors that the baseline covers. The partitions of a stream's first pass may miss some. */
   readonly #known = new Set<string>();
+  /** The tensors uploaded so far. They become known when the current sync ends. */
   readonly #uploaded = new Set<string>();
 
   constructor(layout: TensorLayout) {

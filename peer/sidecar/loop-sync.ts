@@ -81,7 +81,7 @@ export class LoopSync {
   /** The number of steps in the last upload of the run, once the loop has announced it. */
   #lastSteps: number | null = null;
   #beginsAtStart = false;
-  #isFirst = true;
+  #isFirstSync = true;
   #hasChanged = false;
 
   constructor(components: LoopSyncComponents, layout: TensorLayout) {
@@ -242,8 +242,8 @@ export class LoopSync {
       await engine.rounds.stream(this.#partition.index);
     }
     // If the first partition is frozen, the guard would otherwise wait for up to a pass to see a step.
-    const needsBaseline = this.#isFirst && this.#partition !== null && monitor.lacksBaseline;
-    this.#isFirst = false;
+    const needsBaseline = this.#isFirstSync && this.#partition !== null && monitor.lacksBaseline;
+    this.#isFirstSync = false;
     // The other partitions still hold the discarded steps, and their momentum is easier to follow in the whole model.
     const conditions = this.#planNext(isDiscarded || needsBaseline);
     probe?.onSync(steps, loss, conditions);

@@ -2,8 +2,9 @@ import type { Delta } from '../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt } from '../../src/sum/tensor-layout.ts';
 import { CHUNK_VALUES } from './loop-weights.ts';
 
-/** The entries of each received update that are sampled, and the most that wait for the sync of one chunk. */
+/** The number of entries that are sampled from each received update. */
 const SAMPLES = 256;
+/** Bounds the memory for samples while the loop does not upload their chunk. */
 const MAX_WAITING = 1024;
 /** The fraction of its past that a count keeps with each pass. */
 const RETENTION = 0.9;
