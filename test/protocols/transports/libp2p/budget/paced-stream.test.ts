@@ -104,7 +104,12 @@ test('a temporary feed stays open while a slow batch of forwarded updates arrive
     onUpdates() {},
   };
   const running = runner.run(feed, end);
-  await soon(() => expect(client.traffic().bulkBytesMoved).toBeGreaterThan(8 * MIN_PROGRESS_BYTES));
+  // The budget that the server has saved while connecting sends the start of the batch in one piece with the message
+  // before it. Only the bytes that follow count as progress of the batch.
+  const moved = () => client.traffic().bulkBytesMoved!;
+  await soon(() => expect(moved()).toBeGreaterThan(8 * MIN_PROGRESS_BYTES));
+  const firstPiece = moved();
+  await soon(() => expect(moved()).toBeGreaterThan(firstPiece + MIN_PROGRESS_BYTES));
   // This is longer than the idle timeout.
   await clock.run(sleep(clock, 6_000));
   await running;
