@@ -1,20 +1,13 @@
 import type { Range } from '../../src/sum/delta.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
-import { drainTimeoutMs } from '../engine/graceful-shutdown.ts';
-import type { RoundDriver } from '../engine/round-driver.ts';
-import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { Member } from '../membership/member.ts';
+import { type ArrivalComponents, awaitUpdates, missingUpdates } from './arrivals.ts';
 import type { LoopWeights } from './loop-weights.ts';
 
-const POLL_MS = 100;
 /** If this fraction of the entries has jumped, the rest was probably loaded too, and only changed less. */
 const WHOLE_MODEL_SHARE = 0.25;
 
-export interface FinalAverageComponents {
-  readonly node: SwarmNode;
-  readonly clock: Clock;
+export interface FinalAverageComponents extends ArrivalComponents {
   readonly weights: LoopWeights;
-  readonly rounds: RoundDriver;
 }
 
 /**
@@ -60,24 +53,15 @@ export class FinalAverage {
 
   /** Waits for this peer's turn, and publishes its updates. Call it once all live peers are finishing. */
   async takeTurn(planned: number, signal: AbortSignal): Promise<void> {
-    const { node, clock, weights, rounds } = this.#components;
-    const { members, exchange } = node;
+    const { node, weights, rounds } = this.#components;
+    const { members } = node;
     const precedes = ({ name, status }: Member) => {
       const order = (status?.shard ?? 0) - node.shard.number;
       return !status?.loop?.final?.averages || order < 0 || (order === 0 && name < node.metrics.network.self);
     };
     const hasPublished = (member: Member) => !precedes(member) || Boolean(member.status?.applied);
-    const hasArrived = ({ status }: Member) =>
-      status === null || exchange.inbox.taken.get(status.origin) >= status.published;
     while (!signal.aborted && !members.everyLive(hasPublished)) await members.changes.wait(signal);
-    // As in the final drain, the wait for updates times out only if none moves.
-    for (let idleMs = 0; !signal.aborted && idleMs < drainTimeoutMs(planned) && !members.everyLive(hasArrived); ) {
-      const { activity } = exchange;
-      await sleep(clock, POLL_MS, signal);
-      idleMs = exchange.activity === activity ? idleMs + POLL_MS : 0;
-    }
-    signal.throwIfAborted();
-    await rounds.absorb();
+    await awaitUpdates(this.#components, (member) => missingUpdates(node, member) === 0, planned, signal);
     // Peers that have left since this one finished are not counted, but their training is in the shared weights.
     const fraction = 1 / (1 + members.live().filter(precedes).length);
     const allAverage = members.everyLive(({ status }) => Boolean(status?.loop?.final?.averages));

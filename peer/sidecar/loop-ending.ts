@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Network } from '../../protocols/network.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
@@ -7,12 +8,14 @@ import type { Engine } from '../engine/engine.ts';
 import { reportOf } from '../engine/metrics.ts';
 import type { PeerReport } from '../events/events.ts';
 import type { Member } from '../membership/member.ts';
+import { awaitUpdates, missingUpdates } from './arrivals.ts';
 import type { ClosingPasses } from './closing-passes.ts';
 import type { FinalAverage } from './final-average.ts';
 import { FinalModel, type Outcome } from './final-model.ts';
 import type { CompressedReplica, LoopCompression } from './loop-compression.ts';
 import type { LoopState } from './loop-state.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
+import type { LoopWeights } from './loop-weights.ts';
 import type { SharedTensors } from './shared-tensors.ts';
 import type { StreamedReplica } from './streamed-replica.ts';
 
@@ -26,6 +29,7 @@ export interface LoopEndingComponents {
   readonly engine: Engine;
   readonly replica: StreamedReplica;
   readonly tensors: SharedTensors;
+  readonly weights: LoopWeights;
   readonly status: LoopStatusBoard;
   readonly average: FinalAverage;
   readonly closing: ClosingPasses;
@@ -80,13 +84,31 @@ export class LoopEnding {
     };
     status.final = own;
     const deliver = () => closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), signal);
-    const afterClosing = average.isPending ? undefined : deliver;
+    const afterClosing = average.isPending ? undefined : () => this.#dropRelearned(signal).then(deliver);
     const afterTraining = async () => {
       if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
       companions = node.members.live();
     };
     const completeness = await engine.finish({ reason: 'done', signal, afterClosing, afterTraining });
     return new FinalModel({ ...this.#components, node }, config.peers).agree(own, companions, completeness);
+  }
+
+  /**
+   * A loop that ends more than a pass behind, as after a pause, holds steps that the others have since taken too. Its peer
+   * catches up first, so that it does not add them again.
+   */
+  async #dropRelearned(signal: AbortSignal): Promise<void> {
+    const { engine, clock, replica, weights } = this.#components;
+    const { node, rounds } = engine;
+    const { peers, layout, exchange } = this.#init.config;
+    const { passRounds } = rounds.plan;
+    const isCurrent = (member: Member) => missingUpdates(node, member) <= passRounds;
+    if (passRounds === 1 || node.members.everyLive(isCurrent)) return;
+    await awaitUpdates({ node, clock, rounds }, isCurrent, peers, signal);
+    for (let index = 0; index < exchange.partitions; index++) {
+      const range = partitionRange(index, exchange.partitions, layout.size);
+      if (!rounds.hasJump(range)) await replica.mutex.run(async () => weights.limitByLast(range));
+    }
   }
 
   /** Writes a checkpoint after an unexpected error. Returns false if there is no state folder, or nothing sound to save. */

@@ -110,6 +110,18 @@ export class LoopWeights {
     }
   }
 
+  /** Keeps the residual from moving the shared weights past those of the last upload. */
+  limitByLast({ low, high }: Range): void {
+    const { residual } = this.#replica;
+    for (let offset = low; offset < high; offset += CHUNK_VALUES) {
+      const shared = this.shared(offset, Math.min(CHUNK_VALUES, high - offset));
+      for (let k = 0, at = offset; k < shared.length; k++, at++) {
+        const sign = Math.sign(residual[at]!);
+        residual[at] = sign * Math.max(0, Math.min(sign * residual[at]!, sign * (this.#handedOut[at]! - shared[k]!)));
+      }
+    }
+  }
+
   /** Moves as many queued entries as fit into a chunk, and counts them as handed out. */
   collect(chunk: Float32Array): SparsePiece[] {
     const { tensors } = this.#layout;
@@ -133,7 +145,7 @@ export class LoopWeights {
     addScaled(this.#handedOut.subarray(offset, offset + change.length), change, -1);
   }
 
-  /** Keeps a chunk of the last upload for `moveTowardLast`. Nothing is handed out after it. */
+  /** Keeps a chunk of the last upload for `limitByLast` and `moveTowardLast`. Nothing is handed out after it. */
   keepLast(weights: Float32Array, offset: number): void {
     this.#handedOut.set(weights, offset);
   }

@@ -208,7 +208,18 @@ export class Sidecar {
     const shareOf = (tensor: number) => this.sync.finalShare.of(tensor);
     const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
     this.#ending = new LoopEnding(
-      { ...components, engine, replica, tensors, status, average, closing, state, compression: this.#compression },
+      {
+        ...components,
+        engine,
+        replica,
+        tensors,
+        weights,
+        status,
+        average,
+        closing,
+        state,
+        compression: this.#compression,
+      },
       init,
     );
     this.tensors = tensors;

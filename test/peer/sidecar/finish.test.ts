@@ -107,6 +107,28 @@ scenario(
   },
 );
 
+scenario(
+  'a peer that finishes far behind does not add the steps that another has repeated',
+  FAST,
+  { maxSteps: 170, logBytes: 2 ** 16 },
+  async (loops, world) => {
+    const [worker, sleeper] = loops as [SimulatedLoop, SimulatedLoop];
+    await trainAll(loops, 20, range(0, SIZE), 0.05);
+    await world.pass(200);
+    world.hub.block(['p0', 'p1'], ['p0', 'p1']);
+    world.hub.disconnect('p0', 'p1');
+    await trainAll([worker], 300, range(0, SIZE), 0.1);
+    const before = errorOf(worker, range(0, SIZE));
+    const finishing = worker.finish();
+    while (sleeper.sidecar.activity.peersInReach > 1) await world.pass(100);
+    world.hub.block([], []);
+    while (sleeper.sidecar.activity.peersInReach < 2) await world.pass(1);
+    await world.pass(100);
+    await Promise.all([finishing, sleeper.finish()]);
+    expect(errorOf(worker, range(0, SIZE))).toBeLessThan(before + 0.0001);
+  },
+);
+
 scenario('what a slow link cannot deliver in time is reported, with progress', SLOW, {}, async (loops, world) => {
   await trainAll(loops, 100, range(0, SIZE), 0.01);
   const startMs = world.clock.nowMs();
