@@ -154,19 +154,20 @@ export class LinkEstimate implements Link {
     const { noiseMs } = this.#delay;
     const transferMs = this.#lastTransferMs;
     const explainedMs = round.bytes / this.bandwidth;
+    const bytes = delivered.reduce((sum, each) => sum + each.bytes, 0);
+    // After a pause, a receiver confirms many rounds at once. They are late, but have not kept the link busy.
+    const busyMs = nowMs - Math.max(delivered[0]!.atMs + this.latencyMs, this.#receiptMs);
     if (transferMs <= explainedMs + noiseMs) {
       this.#late.clear();
       // The latency includes the time that the first round took on the link.
       const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
       this.bandwidth = Math.max(this.bandwidth, proven);
-      if (transferMs <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
+      if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;
     } else if (isGrowing && !this.isMeasured && (!round.isAppLimited || this.bandwidth === FIRST_BYTES_PER_MS)) {
       // The estimate was a guess, and the first large round says more.
-      this.bandwidth = round.bytes / transferMs;
+      this.bandwidth = Math.min(this.bandwidth, bytes / busyMs);
     } else {
-      const bytes = delivered.reduce((sum, each) => sum + each.bytes, 0);
-      const busyMs = nowMs - Math.max(delivered[0]!.atMs + this.latencyMs, this.#receiptMs);
       const verdict = this.#late.add(
         { bytes, busyMs, transferMs, isAppLimited: delivered[0]!.isAppLimited },
         this.bandwidth,

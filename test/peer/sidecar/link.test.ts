@@ -84,3 +84,19 @@ test('a link that is too slow is reported once, without a budget', () => {
     expect(loops[0]!.warnings.filter((code) => code === 'LINK_TOO_SLOW')).toHaveLength(1);
   });
 });
+
+test('a short pause of the receiver does not lower the rate of a mostly frozen model', () => {
+  const world = new LoopWorld({ latencyMs: 1, bytesPerSecond: 50_000 });
+  return world.run(async () => {
+    const [loop] = await world.joinAll(2, () => ({ ...LARGE, size: 12_000, headSize: 200, stepMs: 500 }));
+    const train = (steps: number) => loop!.train(steps, () => loop!.weights.fill(1e-3 * loop!.steps, -200));
+    const { sidecar } = loop!;
+    await train(8);
+    const before = sidecar.activity.estimate!.bits;
+    world.hub.block(['p1'], ['p0']);
+    await train(8);
+    world.hub.block([], []);
+    await train(20);
+    expect(sidecar.activity.estimate!.bits).toBeGreaterThan(0.7 * before);
+  });
+});
