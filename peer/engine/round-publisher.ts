@@ -94,7 +94,10 @@ export class RoundPublisher {
     const available = this.#available(wanted);
     if (exchange.catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * updates || available <= 0) return;
     const rate = (8 * available * passRounds) / size;
-    const split = { ...conditions, setting: { ...conditions.setting, partitions: passRounds * updates } };
+    const split = {
+      ...conditions,
+      setting: { ...conditions.setting, partitions: passRounds * updates, isStreamed: true },
+    };
     let bytes = 0;
     let sentMs: number | null = null;
     for (let index = 0; index < updates && !replica.isBusy; index++) {

@@ -4,8 +4,8 @@ import { MovingAverage } from '../../src/support/moving-average.ts';
 /** About this many entries are watched, in runs of 2^RUN_BITS. */
 const SAMPLED_BITS = 15;
 const RUN_BITS = 6;
-/** Windows are compared with the one before the last, because momentum and the residual link adjacent ones. */
-const WINDOW_LAG = 2;
+/** Top-k sends an entry only now and then, so earlier windows fade by this factor instead of being dropped. */
+const RETENTION = 0.7;
 const SMOOTHING = 0.4;
 /** The measurements up to which shards count as mixed, and from which they count as fully in conflict. */
 const NOISE = 0.2;
@@ -24,14 +24,20 @@ export class ShardConflict {
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
   readonly #length: number;
-  /** The sums of the updates in the latest windows. The first one is still open. */
-  #windows: Window[];
+  /** The sums of the updates in the open window. */
+  #open: Window;
+  /** This peer's updates in the last window. They are not compared, because momentum and the residual link adjacent ones. */
+  #last: Float32Array;
+  /** This peer's updates in all windows before that. */
+  readonly #earlier: Float32Array;
   readonly #measured = new MovingAverage(SMOOTHING);
 
   constructor(parameters: number) {
     this.#periodBits = RUN_BITS + Math.max(0, Math.ceil(Math.log2(parameters)) - SAMPLED_BITS);
     this.#length = Math.ceil(parameters / 2 ** this.#periodBits) << RUN_BITS;
-    this.#windows = [this.#emptyWindow()];
+    this.#open = this.#emptyWindow();
+    this.#last = new Float32Array(this.#length);
+    this.#earlier = new Float32Array(this.#length);
   }
 
   /** From 0 for mixed shards to 1 for shards that pull the model apart. */
@@ -40,23 +46,23 @@ export class ShardConflict {
   }
 
   published(delta: Delta): void {
-    this.#add(delta, this.#windows[0]!.own);
+    this.#add(delta, this.#open.own);
   }
 
   received(delta: Delta): void {
-    this.#add(delta, this.#windows[0]!.others);
+    this.#add(delta, this.#open.others);
   }
 
   /** Call after a dozen steps or more, in which every partition has been published. */
   endWindow(): void {
-    const [latest, earlier] = [this.#windows[0]!, this.#windows[WINDOW_LAG]];
-    if (earlier !== undefined) {
-      const persistence = alignment(latest.own, earlier.own);
-      const opposition = -alignment(latest.others, earlier.own);
-      // A window without updates of the others measures nothing.
-      if (!Number.isNaN(persistence + opposition)) this.#measured.add(Math.min(persistence, opposition));
-    }
-    this.#windows = [this.#emptyWindow(), ...this.#windows.slice(0, WINDOW_LAG)];
+    const earlier = this.#earlier;
+    const persistence = alignment(this.#open.own, earlier);
+    const opposition = -alignment(this.#open.others, earlier);
+    // A window without updates of the others measures nothing.
+    if (!Number.isNaN(persistence + opposition)) this.#measured.add(Math.min(persistence, opposition));
+    for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + this.#last[i]!;
+    this.#last = this.#open.own;
+    this.#open = this.#emptyWindow();
   }
 
   #emptyWindow(): Window {

@@ -2,6 +2,7 @@ import type { Range } from '../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import type { LoopWeights } from './loop-weights.ts';
 import { RangeMap } from './range-map.ts';
+import type { TensorFactors } from './sync-factors.ts';
 import { UpdateOverlap } from './update-overlap.ts';
 
 /**
@@ -12,7 +13,7 @@ import { UpdateOverlap } from './update-overlap.ts';
 export class FinalShare {
   readonly overlap: UpdateOverlap;
   readonly #layout: TensorLayout;
-  /** The multiple of the residual that the loop's weights hold. It differs between partitions. */
+  /** The multiple of the residual that the loop's weights hold. It differs between tensors and partitions. */
   readonly #lookahead: RangeMap;
   /** How much the replicas of all other peers count, relative to this one. Set it before the last upload. */
   others = 0;
@@ -23,8 +24,9 @@ export class FinalShare {
     this.#lookahead = new RangeMap(layout.size, 1);
   }
 
-  handedOut(range: Range, lookahead: number): void {
-    this.#lookahead.set(range, lookahead);
+  /** Records the factors of the adjacent parts that a sync has handed out. */
+  handedOut(parts: readonly (Range & TensorFactors)[]): void {
+    this.#lookahead.set(parts.map(({ low, high, lookahead }) => ({ low, high, value: lookahead.residual })));
   }
 
   /** Returns the share of the tensor with this index. */

@@ -16,7 +16,7 @@ import type { LoopWeights, SparsePiece } from './loop-weights.ts';
 import { type Partition, PartitionCursor } from './partition-cursor.ts';
 import { bytesOf } from './region.ts';
 import type { StepMonitor } from './step-monitor.ts';
-import { SyncFactors } from './sync-factors.ts';
+import { SyncFactors, type TensorFactors } from './sync-factors.ts';
 import { SyncTimer } from './sync-timer.ts';
 
 export interface LoopSyncComponents {
@@ -64,12 +64,12 @@ export interface SyncPlan {
  */
 export class LoopSync {
   readonly finalShare: FinalShare;
+  readonly factors: SyncFactors;
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
   readonly #jumps: JumpDetector;
   readonly #cursor: PartitionCursor;
   readonly #fairness: LoopFairness;
-  readonly #factors: SyncFactors;
   readonly #timer: SyncTimer;
   /** The partitions of the next sync and of the current or last one. Null stands for the whole model. */
   #nextPartition: Partition | null = null;
@@ -90,9 +90,9 @@ export class LoopSync {
     const { counters } = components.engine.node.metrics;
     this.#timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
     this.#fairness = new LoopFairness(components.engine.node, layout.size, components.status.batchSize);
-    this.#factors = new SyncFactors(components.engine, components.core, this.#fairness);
     this.#jumps = new JumpDetector(layout);
     this.finalShare = new FinalShare(layout);
+    this.factors = new SyncFactors(components.engine, components.core, this.#fairness, layout);
     this.#cursor = new PartitionCursor(layout.size);
     components.core.onPublished = (delta) => this.#fairness.conflict.published(delta);
     components.core.onReceived = (delta) => {
@@ -100,7 +100,7 @@ export class LoopSync {
       if (components.engine.rounds.plan.passRounds === 1) return;
       components.weights.queue.add(delta);
       this.finalShare.overlap.received(delta);
-      this.#factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
+      this.factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
     };
   }
 
@@ -135,8 +135,11 @@ export class LoopSync {
     const { localSteps, passRounds } = engine.rounds.plan;
     this.#beginChunk(offset, localSteps === 1 && passRounds === 1, stepSize);
     this.#inspect(values, offset);
-    this.#factors.history?.record(weights.handedOut(offset, values.length), values, offset, this.#factors.contribution);
-    const next = weights.exchange(values, offset, this.#factors.contribution, this.#factors.lookahead);
+    const next = weights.handedOut(offset, values.length);
+    this.factors.history?.record(next, values, offset, this.factors.contribution);
+    for (const { low, high, contribution, lookahead } of this.#factorsOf(offset, values.length)) {
+      weights.exchange(values.subarray(low - offset, high - offset), low, contribution, lookahead);
+    }
     this.#endChunk(offset + values.length);
     return next;
   }
@@ -157,11 +160,12 @@ export class LoopSync {
     const { weights, engine } = this.#components;
     const isLastOfStream = this.#lastSteps !== null && engine.rounds.plan.passRounds > 1;
     this.#beginChunk(offset, false, stepSize);
-    const { decay, contribution } = this.#factors;
-    if (decay < 1 && !isLastOfStream) weights.scaleResidual(offset, values.length, decay);
+    const parts = isLastOfStream ? [] : [...this.#factorsOf(offset, values.length)];
+    for (const { low, high, decay } of parts) if (decay < 1) weights.scaleResidual(low, high - low, decay);
     this.#inspect(values, offset);
     if (isLastOfStream) this.finalShare.take(weights, values, offset, (range) => engine.rounds.hasJump(range));
-    else weights.takeSteps(values, offset, contribution);
+    for (const { low, high, contribution } of parts)
+      weights.takeSteps(values.subarray(low - offset, high - offset), low, contribution);
     if (this.#lastSteps !== null) weights.keepLast(values, offset);
   }
 
@@ -170,11 +174,12 @@ export class LoopSync {
     const { weights, priority } = this.#components;
     priority.extend();
     const isStart = this.#beginsAtStart && !this.#timer.hasBegun;
-    const next = isStart
-      ? weights.handOutStart(offset, count)
-      : weights.handOut(offset, count, this.#factors.lookahead);
+    if (isStart) weights.handOutStart(offset, count);
+    for (const { low, high, lookahead } of isStart ? [] : this.#factorsOf(offset, count)) {
+      weights.handOut(low, high - low, lookahead);
+    }
     this.#endChunk(offset + count);
-    return next;
+    return weights.handedOut(offset, count);
   }
 
   /** Announces that the next upload is the last one, and contains this many counted steps. */
@@ -202,7 +207,7 @@ export class LoopSync {
     const hasStreamed = rounds.plan.passRounds > 1 && node.metrics.counters.rounds > 1;
     if (this.#hasChanged && !this.#jumps.hasClassifiedFirst && !hasStreamed)
       rounds.addJump({ low: 0, high: this.#parameters });
-    if (this.#factors.members === 1) return;
+    if (this.factors.members === 1) return;
     if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) {
       const problem =
         'the weights changed without a counted step, so the peers trained apart and are only averaged now';
@@ -226,7 +231,8 @@ export class LoopSync {
     if (endsPass) this.#endPass();
     status.endSync(gradient, optimizer === 'adaptive');
     if (steps > 0) {
-      const lookahead = `${Number(this.#factors.lookahead.residual.toFixed(1))} x residual`;
+      const [first] = this.factors.within(this.#range);
+      const lookahead = `${Number(first!.lookahead.residual.toFixed(1))} x residual`;
       const times = { ...this.#timer.times, codecMs: 0 };
       const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
       supervise(engine.sync({ ...round, ...times, skew: this.#fairness.conflict.level }));
@@ -255,15 +261,19 @@ export class LoopSync {
     const step = engine.node.metrics.swarm.own;
     priority.release();
     this.#timer.waited(await engine.rounds.wait());
-    this.#factors.setLookahead(({ samples }) => samples !== step);
+    this.factors.setLookahead(({ samples }) => samples !== step);
   }
 
   get #range(): Range {
     return this.#partition ?? { low: 0, high: this.#parameters };
   }
 
+  #factorsOf(offset: number, count: number): Iterable<Range & TensorFactors> {
+    return this.factors.within({ low: offset, high: offset + count });
+  }
+
   #endPass(): void {
-    this.#factors.stream.endPass();
+    this.factors.stream.endPass();
     this.#fairness.endPass();
     this.finalShare.overlap.endPass();
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
@@ -290,7 +300,7 @@ export class LoopSync {
     // The first change may turn out to be a jump, which is averaged, and has to be published in full.
     const scaling = this.#jumps.hasBaseline ? this.#optimizer : 'linear';
     const mayDecay = this.#jumps.hasClassifiedFirst && !engine.rounds.hasJump(this.#range);
-    this.#factors.beginSync({ scaling, isSingleStep, mayDecay });
+    this.factors.beginSync({ scaling, isSingleStep, mayDecay });
   }
 
   /** Applies the guard, sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
@@ -309,7 +319,7 @@ export class LoopSync {
     for (const jump of this.#jumps.jumpsIn(before, values, offset, steps, isLast)) {
       if (isLast) average.add(jump);
       else {
-        weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.#factors.members);
+        weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.factors.members);
         engine.rounds.addJump(jump);
       }
     }
@@ -317,7 +327,7 @@ export class LoopSync {
 
   #endChunk(end: number): void {
     if (end < this.#range.high) return;
-    this.finalShare.handedOut(this.#range, this.#factors.lookahead.residual);
+    this.finalShare.handedOut([...this.factors.within(this.#range)]);
     this.#components.priority.release();
     this.#timer.end();
   }

@@ -12,9 +12,10 @@ export class RangeMap {
     this.#ranges = [{ low: 0, high: size, value }];
   }
 
-  set({ low, high }: Range, value: number): void {
-    const rest = { low: high, high: Number.POSITIVE_INFINITY };
-    this.#ranges = [...this.within({ low: 0, high: low }), { low, high, value }, ...this.within(rest)];
+  /** Assigns the values of adjacent, ascending ranges. */
+  set(ranges: readonly MappedRange[]): void {
+    const rest = { low: ranges.at(-1)!.high, high: Number.POSITIVE_INFINITY };
+    this.#ranges = [...this.within({ low: 0, high: ranges[0]!.low }), ...ranges, ...this.within(rest)];
   }
 
   /** Returns the parts of a range, in order, each with its value. */

@@ -242,6 +242,7 @@ export class Sidecar {
       },
       config.layout,
     );
+    replica.onCaptured = (captures) => this.sync.factors.stream.published(captures);
     const contentOf = (name: RegionName, digest: string) =>
       tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
     serveTensors(

@@ -1,6 +1,7 @@
 import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import type { DecodedUpdate, UpdateReader } from '../../protocols/updates/update-reader.ts';
 import { FrameReader } from '../../protocols/updates/update-reader.ts';
+import type { Capture } from '../../src/codecs/dead-zone-encoder.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
@@ -16,7 +17,7 @@ import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { Publisher } from '../replica/publishing/publisher.ts';
-import { atPlannedRate } from '../replica/publishing/rate-codec.ts';
+import { atPlannedRate, inStream } from '../replica/publishing/rate-codec.ts';
 import { HostEntries } from '../replica/publishing/residual-entries.ts';
 import { ReplicaCore } from '../replica/replica-core.ts';
 import type {
@@ -62,12 +63,15 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly core: ReplicaCore;
   /** Held by everything that changes the shared sum or reads all of it. */
   readonly mutex = new Mutex();
+  /** Called with what each streamed update has captured. */
+  onCaptured: (captures: readonly Capture[]) => void = () => {};
   /** The number of operations over the whole model that hold the mutex or wait for it. */
   #longOperations = 0;
   readonly #components: StreamedReplicaComponents;
   readonly #init: StreamedReplicaInit;
   readonly #reader: FrameReader;
   readonly #publisher: Publisher;
+  readonly #streamPublisher: Publisher;
   readonly #decoded = new Map<Uint8Array, DecodedUpdate>();
 
   constructor(components: StreamedReplicaComponents, init: StreamedReplicaInit) {
@@ -81,6 +85,10 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     this.#init = init;
     this.#reader = new FrameReader(config.layout, replica.unit);
     this.#publisher = new PartitionPublisher(parts, atPlannedRate(parts));
+    this.#streamPublisher = new PartitionPublisher(
+      parts,
+      inStream(parts, (captures) => this.onCaptured(captures)),
+    );
   }
 
   /** A snapshot, a checkpoint or a check of a large model may take many steps. */
@@ -115,7 +123,7 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
       const { layout } = this.#init.config;
       const nowMs = this.#components.clock.nowMs();
       const moment = { round: 0, partition, setting, mask: null, beganMs: nowMs, nowMs };
-      const publication = await this.#publisher.publication(moment);
+      const publication = await (setting.isStreamed ? this.#streamPublisher : this.#publisher).publication(moment);
       const isLarge = isClipped(publication.delta);
       const { replica } = this.core;
       if (isLarge || replica.sum.carries!.size > 0)

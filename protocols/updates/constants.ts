@@ -15,6 +15,9 @@ export const MAX_HEADER_BYTES = 256;
 /** Maximum size of one magnitude in msgpack. Magnitudes are below 2^32. */
 export const MAX_MAGNITUDE_BYTES = 5;
 
+/** The dead-zone codec has the most magnitudes. Its second one takes less room than a dense frame's payload. */
+export const MAGNITUDES_PER_TENSOR = 2;
+
 /** Bytes per parameter for the largest codec, dense fp32. */
 export const MAX_ENTRY_BYTES = 4;
 

@@ -8,7 +8,7 @@ import { MAX_PARTITIONS } from '../../src/swarm-config.ts';
 import { packTuple, unpackTuple } from '../flat-tuple.ts';
 import { MAX_TENSORS } from '../tensors/messages.ts';
 import { MAX_COUNT } from '../tuples.ts';
-import { FRAME_VERSION, MAX_RESIDUAL_MS, maxFrameBytes, SIGNATURE_BYTES } from './constants.ts';
+import { FRAME_VERSION, MAGNITUDES_PER_TENSOR, MAX_RESIDUAL_MS, maxFrameBytes, SIGNATURE_BYTES } from './constants.ts';
 
 /** One published update, or several consecutive updates merged. The stream that carries it identifies the origin. */
 export interface Frame {
@@ -27,7 +27,7 @@ export interface Frame {
   readonly partitions: number;
   /** ID of the codec that encoded the payload. */
   readonly code: number;
-  /** Fixed-point magnitudes, one per updated tensor, in layout order. */
+  /** Fixed-point magnitudes, one or two per updated tensor, in layout order. */
   readonly magnitudes: readonly number[];
   readonly payload: Uint8Array;
   /** Fingerprint of all updates that the origin has published up to `to`, or null if not included. */
@@ -67,9 +67,9 @@ export function encodeFrame(frame: Frame): Uint8Array {
  */
 export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext): Frame {
   if (bytes.length > maxFrameBytes(layout)) throw invalid('length', 'exceeds the maximum frame size for this model');
-  const tensors = layout.tensors.length;
-  // Token limit: the tuple, its fields, one magnitude per tensor, and the two halves of the fingerprint.
-  const fields = unpackTuple(bytes, 1 + MAX_FIELDS + tensors + 2);
+  const maxMagnitudes = MAGNITUDES_PER_TENSOR * layout.tensors.length;
+  // Token limit: the tuple, its fields, the magnitudes, and the two halves of the fingerprint.
+  const fields = unpackTuple(bytes, 1 + MAX_FIELDS + maxMagnitudes + 2);
   if (fields === null) throw invalid('form', 'is not a valid msgpack tuple');
   if (fields[0] !== FRAME_VERSION) throw invalid('version', 'is not supported');
   if (fields.length < MIN_FIELDS || fields.length > MAX_FIELDS) throw invalid('form', 'has the wrong number of fields');
@@ -87,7 +87,7 @@ export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext):
     partition: integer('partition', fields[6], 0, partitions - 1),
     partitions,
     code: integer('code', fields[8], 0, 255),
-    magnitudes: magnitudesOf(fields[9], tensors),
+    magnitudes: magnitudesOf(fields[9], maxMagnitudes),
     payload: bytesOf('payload', fields[10]),
     fingerprint: fingerprintOf(fields[11] ?? null),
     signature: signatureOf(fields[12] ?? null),
@@ -129,9 +129,9 @@ function bytesOf(field: string, value: unknown): Uint8Array {
   return value;
 }
 
-function magnitudesOf(value: unknown, tensors: number): number[] {
+function magnitudesOf(value: unknown, limit: number): number[] {
   if (!Array.isArray(value)) throw invalid('magnitudes', 'are not a list');
-  if (value.length > tensors) throw invalid('magnitudes', 'there are more magnitudes than tensors in the model');
+  if (value.length > limit) throw invalid('magnitudes', 'are too many for the tensors in the model');
   if (!value.every(isMagnitude)) throw invalid('magnitudes', 'a magnitude is out of bounds');
   return value;
 }

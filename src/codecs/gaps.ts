@@ -1,5 +1,6 @@
 import type { BitReader } from '../entropy-coding/bits.ts';
 import type { Range } from '../sum/delta.ts';
+import { type TensorLayout, tensorIndexAt } from '../sum/tensor-layout.ts';
 import { invalidUpdate } from './update-codec.ts';
 
 /** Returns the number of bits needed to store an entry count for the range. */
@@ -56,4 +57,13 @@ export function readPositions(
 
 export function everyPosition({ low, high }: Range): Uint32Array {
   return new Uint32Array(high - low).map((_, i) => low + i);
+}
+
+/** Splits ascending positions by tensor. Each range holds indices into `positions`. */
+export function* runsByTensor(positions: Uint32Array, layout: TensorLayout): Generator<Range> {
+  for (let low = 0, high = 0; low < positions.length; low = high) {
+    const { offset, size } = layout.tensors[tensorIndexAt(layout, positions[low]!)]!;
+    while (high < positions.length && positions[high]! < offset + size) high++;
+    yield { low, high };
+  }
 }

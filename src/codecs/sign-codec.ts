@@ -1,7 +1,6 @@
 import type { Delta } from '../sum/delta.ts';
 import { fixedPointValue, isMagnitude, requireFinite } from '../sum/fixed-point.ts';
-import type { TensorLayout } from '../sum/tensor-layout.ts';
-import { everyPosition } from './gaps.ts';
+import { everyPosition, runsByTensor } from './gaps.ts';
 import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 /** The positions that an update changes, and the direction of each change. */
@@ -48,12 +47,10 @@ function quantizeSigns(
   const positions = selected === null ? everyPosition(range) : selected.slice();
   const magnitudes: number[] = [];
   const values = new Int32Array(positions.length);
-  for (let first = 0; first < positions.length; ) {
-    const last = endOfTensor(positions, first, layout);
+  for (const { low: first, high: last } of runsByTensor(positions, layout)) {
     const magnitude = sharedMagnitude(residual, positions, first, last, unit);
     for (let i = first; i < last; i++) values[i] = residual[positions[i]!]! < 0 ? -magnitude : magnitude;
     magnitudes.push(magnitude);
-    first = last;
   }
   return { magnitudes, delta: { positions, offset: range.low, values } };
 }
@@ -64,24 +61,14 @@ function withMagnitudes(
   { layout, range }: CodecContext,
 ): Delta {
   let touched = 0;
-  for (let first = 0; first < positions.length; touched++) {
-    const last = endOfTensor(positions, first, layout);
-    const magnitude = magnitudes[touched];
+  for (const { low: first, high: last } of runsByTensor(positions, layout)) {
+    const magnitude = magnitudes[touched++];
     if (magnitude === undefined) throw invalidUpdate('magnitudes', 'are fewer than the tensors in the update');
     if (!isMagnitude(magnitude)) throw invalidUpdate('magnitudes', 'contain a value out of bounds');
     for (let i = first; i < last; i++) values[i]! *= magnitude;
-    first = last;
   }
   if (touched < magnitudes.length) throw invalidUpdate('magnitudes', 'outnumber the tensors in the update');
   return { positions, offset: range.low, values };
-}
-
-/** Returns the exclusive end of the run of positions that are in the same tensor as `positions[first]`. */
-function endOfTensor(positions: Uint32Array, first: number, layout: TensorLayout): number {
-  const { offset, size } = layout.tensors.find((slot) => positions[first]! < slot.offset + slot.size)!;
-  let last = first + 1;
-  while (last < positions.length && positions[last]! < offset + size) last++;
-  return last;
 }
 
 /** Returns the mean of `|residual|` over `positions[first]` to `positions[last - 1]`, in fixed-point units. */

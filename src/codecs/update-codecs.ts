@@ -1,5 +1,6 @@
 import { adaptiveSignsCodec } from './adaptive-signs.ts';
 import { blockwiseCodec } from './blockwise.ts';
+import { deadZoneCodec } from './dead-zone.ts';
 import { denseFp32Codec, denseInt32Codec } from './dense.ts';
 import { fixedPointValuesCodec } from './fixed-point-values.ts';
 import { signMagnitudeCodec } from './sign-magnitude.ts';
@@ -15,6 +16,7 @@ export const updateCodecs: readonly UpdateCodec[] = [
   trellisCodec(8),
   denseInt32Codec,
   blockwiseCodec(8),
+  deadZoneCodec,
 ];
 
 /** Returns the codec with the given wire ID. Throws MESSAGE_INVALID if the ID is unknown. */

@@ -130,3 +130,19 @@ test('a checkpoint that is stuck on a slow disk does not hold up a streamed sync
     expect(world.clock.nowMs() - startMs).toBeLessThan(201 * STEP_MS);
   });
 });
+
+scenario(
+  'the head of a frozen model gets the bits of its partition, and nothing of it is forgotten',
+  2,
+  { size: 2 ** 16, headSize: 200, initial: 0, streaming: 'always', optimizer: 'adaptive' },
+  async (loops) => {
+    const pull = ({ weights }: SimulatedLoop) => {
+      const head = weights.subarray(-200);
+      return () => head.set(head.map((value, at) => value + 0.02 * (Math.sin(at) - value)));
+    };
+    await Promise.all(loops.map((loop) => loop.train(150, pull(loop))));
+    const shared = loops[0]!.sidecar.weights.shared(2 ** 16 - 200, 200);
+    // One peer alone has 5% of the way left.
+    expect(Math.max(...shared.map((value, at) => Math.abs(value - Math.sin(at))))).toBeLessThan(0.1);
+  },
+);

@@ -194,7 +194,7 @@ describe('a frame is rejected', () => {
     ['partition', 6, [-1, 4, null]],
     ['partitions', 7, [0, MAX_PARTITIONS + 1]],
     ['code', 8, [-1, 256]],
-    ['magnitudes', 9, ['1', null, 1, [0], [1, -1], [MAX_MAGNITUDE + 1], [1.5], [[1]], [null], [1, 1, 1, 1]]],
+    ['magnitudes', 9, ['1', null, 1, [0], [1, -1], [MAX_MAGNITUDE + 1], [1.5], [[1]], [null], [1, 1, 1, 1, 1, 1, 1]]],
     ['payload', 10, [null, 'text', 1, [1, 2]]],
     ['fingerprint', 11, [1, [], [1], [1, 2, 3], [1, -1], [0.5, 1], [2 ** 32, 1]]],
     ['signature', 12, [1, [1], new Uint8Array(63), new Uint8Array(65)]],
@@ -256,4 +256,10 @@ test('100,000 random and mutated frames yield only valid deltas or MESSAGE_INVAL
     }
     return bytes;
   }
+});
+
+test('a frame may have two magnitudes for each of many tensors', () => {
+  const many = layoutOf(Array.from({ length: 40 }, (_, index) => ({ name: `t${index}`, shape: [10] })));
+  const magnitudes = Array<number>(80).fill(MAX_MAGNITUDE);
+  expect(decodeFrame(encodeFrame({ ...typical, magnitudes }), { layout: many, nowMs }).magnitudes).toEqual(magnitudes);
 });

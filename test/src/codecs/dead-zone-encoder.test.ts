@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest';
+import { deadZoneCodec } from '../../../src/codecs/dead-zone.ts';
+import { encodeWithDeadZone } from '../../../src/codecs/dead-zone-encoder.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { layoutOf } from '../../support/layouts.ts';
+
+const SIZE = 50_000;
+const random = seededRandom('dead zone');
+const tensorOf = (entry: (index: number) => number, length = SIZE) =>
+  Float32Array.from({ length }, (_, index) => 1e-3 * entry(index));
+const TENSORS = {
+  noise: tensorOf(() => random.normal()),
+  'heavy tails': tensorOf(() => random.normal() * Math.exp(2 * random.normal())),
+  'equal magnitudes': tensorOf(() => Math.sign(random.normal())),
+};
+
+function encode(tensors: readonly Float32Array[], rate: number) {
+  const layout = layoutOf(tensors.map(({ length }, index) => ({ name: `t${index}`, shape: [length] })));
+  const residual = Float32Array.from(tensors.flatMap((tensor) => [...tensor]));
+  const context = { layout, range: { low: 0, high: layout.size }, unit: 2 ** -24 };
+  const { encoded, delta, captures } = encodeWithDeadZone(residual, rate, context);
+  expect(deadZoneCodec.decode(encoded, context)).toEqual(delta);
+  for (const [k, position] of delta.positions!.entries()) residual[position]! -= context.unit * delta.values[k]!;
+  return { bits: (8 * encoded.payload.length) / layout.size, captures, residual, positions: delta.positions! };
+}
+
+const energyOf = (values: Float32Array) => values.reduce((sum, value) => sum + value ** 2, 0);
+
+test.each(Object.entries(TENSORS))('an update of %s has its rate, and reports what it leaves', (_, tensor) => {
+  for (const rate of [0.02, 0.1, 0.57]) {
+    const { bits, captures, residual } = encode([tensor], rate);
+    // Heavy tails need fewer bits than the highest rate.
+    expect(bits / rate).toBeGreaterThan(captures[0]!.left < 0.05 ? 0 : 0.85);
+    expect(bits / rate).toBeLessThan(1.05);
+    expect(captures[0]!.left).toBeCloseTo(energyOf(residual) / energyOf(tensor), 4);
+  }
+});
+
+test('the bits of a frozen tensor go to the head beside it', () => {
+  const { captures, bits } = encode([new Float32Array(SIZE), TENSORS.noise.subarray(0, 500)], 0.1);
+  expect(captures).toEqual([{ tensor: 1, left: expect.closeTo(0, 1) }]);
+  expect(bits).toBeLessThan(0.1);
+});
+
+test('rare rows of very different sizes are all captured', () => {
+  const rows = tensorOf((index) => (index % 5_000 < 16 ? random.normal() * 2 ** (index / 5_000) : 0));
+  expect(encode([rows], 0.05).captures[0]!.left).toBeLessThan(0.01);
+});
+
+test('a scalar is sent beside a large tensor at any rate', () => {
+  expect(encode([TENSORS.noise, Float32Array.of(1e-6)], 0.001).positions.at(-1)).toBe(SIZE);
+});
+
+test('a value that is not finite is reported as divergence', () => {
+  expect(() => encode([Float32Array.of(1, Number.NaN)], 0.1)).toThrow(/learningRate/);
+});
