@@ -16,7 +16,7 @@ export interface BenchmarkOptions {
   readonly out: string;
   /** A Python interpreter that has PyTorch, Transformers and PEFT. */
   readonly python: string;
-  /** Restricts the cells that the suite runs. */
+  /** Restricts the cells that the suite runs, and the workloads of `speed-up`. */
   readonly selection: {
     readonly workloads: readonly string[] | undefined;
     readonly seeds: readonly number[] | undefined;

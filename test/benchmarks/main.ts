@@ -6,6 +6,7 @@ import { MANUAL_PAGE } from './benchmark.ts';
 import { benchmarks } from './benchmarks.ts';
 import { fillBlock, NOT_MEASURED } from './blocks.ts';
 import { datasetPath, findDataset } from './local-datasets.ts';
+import { WORKLOAD_TITLES } from './speed-up/speed-up-table.ts';
 import { workloads } from './suite/workloads.ts';
 
 /** Runs the benchmarks and writes their results into the docs. The README in this folder describes the flags. */
@@ -31,7 +32,10 @@ const selection = {
   links: values.links?.split(',').map((link) => positiveNumber('--links', link)),
 };
 checkNames('benchmark', positionals, benchmarks);
-checkNames('workload', selection.workloads ?? [], workloads);
+checkNames('workload', selection.workloads ?? [], [
+  ...workloads,
+  ...Object.keys(WORKLOAD_TITLES).map((name) => ({ name })),
+]);
 const options = {
   datasets: { mnist: values.data, cifar: values.cifar, text: values.text },
   python: process.env['MURMUR_PYTHON'] || 'python3',
@@ -50,7 +54,7 @@ for (const { name, page = MANUAL_PAGE, minutes, isOptional, run } of benchmarks)
 }
 
 function checkNames(noun: string, given: readonly string[], known: readonly { readonly name: string }[]): void {
-  const names = known.map(({ name }) => name);
+  const names = [...new Set(known.map(({ name }) => name))];
   const unknown = given.filter((name) => !names.includes(name));
   if (unknown.length > 0) exitWithUsageError(`unknown ${noun} ${unknown.join(', ')}; choose from ${names.join(', ')}`);
 }

@@ -14,6 +14,7 @@ import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { MemorySpool } from '../../runner/simulator/memory-spool.ts';
+import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
@@ -41,6 +42,12 @@ export interface LoopInit {
   readonly size?: number;
   /** Makes the last weights a tensor of their own. */
   readonly headSize?: number;
+  /** Replaces the two trainable tensors. `size` must be their total. */
+  readonly shapes?: readonly number[][];
+  /** Whether a streamed sync takes effect after the next step, as with the PyTorch client's thread. */
+  readonly overlapsSync?: boolean;
+  /** The initial weights, which replace `initial`. */
+  readonly start?: Float32Array;
   /** The value of every initial weight and constant. Defaults to the shard. */
   readonly initial?: number;
   readonly precision?: ModelTensor['precision'];
@@ -126,6 +133,9 @@ export class SimulatedLoop {
   /** The weights whose steps are measured. As in the PyTorch client, an embedding table is left out. */
   readonly #measured: Float32Array;
   readonly #stepMs: number;
+  readonly #overlapsSync: boolean;
+  /** The result of an overlapped sync, until it is added to the weights. */
+  #correction: { readonly offset: number; readonly change: Float32Array } | null = null;
   /** Whether each sync was streamed, without repetitions. */
   readonly modes: boolean[] = [];
   /** Called after a sync whose steps were discarded. */
@@ -139,11 +149,12 @@ export class SimulatedLoop {
     this.#optimizer = init.optimizer ?? 'linear';
     this.measuresSteps = init.measuresSteps ?? true;
     this.#stepMs = init.stepMs ?? STEP_MS;
-    const trainable = (name: string, length: number): ModelTensor[] =>
-      length === 0 ? [] : [{ name, shape: [length], role: 'trainable', precision, probe: [] }];
+    this.#overlapsSync = init.overlapsSync ?? false;
+    const trainable = (name: string, shape: number[]): ModelTensor[] =>
+      shape.includes(0) ? [] : [{ name, shape, role: 'trainable', precision, probe: [] }];
+    const bodyAndHead = [...trainable('weight', [size - headSize]), ...trainable('weight.head', [headSize])];
     this.#tensors = [
-      ...trainable('weight', size - headSize),
-      ...trainable('weight.head', headSize),
+      ...(init.shapes?.flatMap((shape, index) => trainable(`weight.${index}`, shape)) ?? bodyAndHead),
       { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
       { name: 'frozen', shape: [1], role: 'frozen', precision: 'float32', probe: [initial + 1] },
     ];
@@ -154,7 +165,7 @@ export class SimulatedLoop {
     this.#world = world;
     this.name = name;
     this.hasState = init.state !== undefined;
-    this.weights = new Float32Array(size).fill(initial);
+    this.weights = init.start?.slice() ?? new Float32Array(size).fill(initial);
     this.#measured = this.weights.subarray(-headSize);
     this.config = sidecarConfigOf(model, peers, init.name ?? null);
     this.sidecar = new Sidecar(
@@ -247,6 +258,7 @@ export class SimulatedLoop {
     await this.train(steps);
     this.sidecar.end(this.#unsyncedSteps, this.#tensors.slice(-2), new Set(['count']));
     this.#store('buffers', this.buffer);
+    if (this.#correction !== null) this.sidecar.weights.takeBack(this.#correction.change, this.#correction.offset);
     this.#upload();
     const result = await this.sidecar.finish(timeoutMs);
     if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
@@ -270,11 +282,14 @@ export class SimulatedLoop {
     const { waits, partition } = this.#next;
     const isStreamed = (this.sidecar.activity.estimate?.plan.passRounds ?? 1) > 1;
     if (this.modes.at(-1) !== isStreamed) this.modes.push(isStreamed);
-    if (partition !== null) this.#collect();
+    if (partition === null) this.#correct();
+    else this.#collect();
     if (waits || partition !== null) {
+      const uploaded = this.#overlapsSync && partition && this.weights.slice(partition.low, partition.high);
       this.#upload(partition);
       await this.#commit();
       this.#download((offset, count) => sync.download(offset, count), partition);
+      if (uploaded) this.#postpone(uploaded, partition.low);
     } else {
       const stepSize = this.#takeStepSize();
       this.#download((offset, count) => sync.exchange(this.weights.subarray(offset, offset + count), offset, stepSize));
@@ -289,7 +304,23 @@ export class SimulatedLoop {
     return this.measuresSteps ? size : null;
   }
 
+  /** Restores the weights that were uploaded, and keeps their difference from the downloaded ones. */
+  #postpone(uploaded: Float32Array, offset: number): void {
+    const change = this.weights.slice(offset, offset + uploaded.length);
+    addScaled(change, uploaded, -1);
+    this.weights.set(uploaded, offset);
+    this.#correction = { offset, change };
+  }
+
+  #correct(): void {
+    if (this.#correction === null) return;
+    const { offset, change } = this.#correction;
+    addScaled(this.weights.subarray(offset, offset + change.length), change, 1);
+    this.#correction = null;
+  }
+
   #collect(): void {
+    this.#correct();
     const indices = new Uint32Array(collected.buffer);
     do {
       let at = 0;

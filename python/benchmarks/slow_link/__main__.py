@@ -14,6 +14,7 @@ from pathlib import Path
 
 import references
 import torch
+from speed_up import WORKLOADS
 from workloads import Worker, Workload, load
 
 import murmuration
@@ -56,8 +57,10 @@ def main(options: argparse.Namespace) -> None:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("workload", choices=["gpt", "muon", "resnet"])
-    parser.add_argument("data", type=Path, help="a text file, or the folder of CIFAR-10 for resnet")
+    parser.add_argument("workload", choices=WORKLOADS)
+    parser.add_argument(
+        "data", type=Path, help="CIFAR-10 for resnet, MNIST for diffusion and classes, or else a text file"
+    )
     parser.add_argument("system", choices=["swarm", "alone", "ddp", *RIVALS])
     parser.add_argument("--bits", type=float, help="per parameter and step, summed over a peer's receivers")
     parser.add_argument("--rate", type=float, default=2e-3, help="the learning rate")

@@ -14,8 +14,9 @@ from pathlib import Path
 from typing import Any
 
 import torch
+from models import ResNet
 from torch import nn
-from workloads import ResNet, Worker, load, read_bytes
+from workloads import Worker, load, read_bytes
 
 import murmuration
 

@@ -1,17 +1,17 @@
-"""Small models with stock optimizers, which train in a minute on one core."""
+"""Pairs each model with its data and a stock optimizer."""
 
+import gzip
 import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from unittest import mock
 
+import models
 import torch
 from torch import Tensor, nn
 from torch.nn import functional
 from torch.optim import Optimizer
-
-CONTEXT = 32
-WIDTH = 96
 
 
 @dataclass(frozen=True)
@@ -39,9 +39,9 @@ class Worker:
 
         torch.manual_seed(seed)
         self.model = workload.model()
-        self.weights = nn.utils.parameters_to_vector(self.model.parameters()).detach()
-        """The parameters are views of this vector."""
-        nn.utils.vector_to_parameters(self.weights, self.model.parameters())
+        self.weights = nn.utils.parameters_to_vector(trainable(self.model)).detach()
+        """The trainable parameters are views of this vector."""
+        nn.utils.vector_to_parameters(self.weights, trainable(self.model))
         self.optimizers = workload.optimizers(self.model, rate)
         self.schedulers = [torch.optim.lr_scheduler.LambdaLR(each, schedule) for each in self.optimizers]
         self._validation = workload.validation
@@ -49,9 +49,9 @@ class Worker:
     def backward(self, *batches: Tensor) -> None:
         """Averages the gradients of the batches. As under DDP, batch norm sees each batch by itself."""
         self.model.zero_grad()
-        for rows in batches if isinstance(self.model, ResNet) else [torch.cat(batches)]:
+        for rows in batches if isinstance(self.model, models.ResNet) else [torch.cat(batches)]:
             (self.model(rows) * len(rows) / sum(map(len, batches))).backward()
-        if isinstance(self.model, Gpt):
+        if isinstance(self.model, models.Gpt):
             nn.utils.clip_grad_norm_(self.model.parameters(), 1.0)
 
     def step(self) -> None:
@@ -64,71 +64,27 @@ class Worker:
         return self.model(self._validation).item()
 
 
-class Attention(nn.Module):
-    """A transformer block."""
+class Float32Muon(torch.optim.Muon):
+    """Orthogonalizes in float32, because most CPUs emulate bfloat16, which takes five times as long."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self.norm1, self.norm2 = nn.LayerNorm(WIDTH), nn.LayerNorm(WIDTH)
-        self.qkv, self.out = nn.Linear(WIDTH, 3 * WIDTH, bias=False), nn.Linear(WIDTH, WIDTH, bias=False)
-        self.up, self.down = nn.Linear(WIDTH, 4 * WIDTH, bias=False), nn.Linear(4 * WIDTH, WIDTH, bias=False)
-
-    def forward(self, x: Tensor) -> Tensor:
-        q, k, v = self.qkv(self.norm1(x)).unflatten(-1, (3, 4, -1)).permute(2, 0, 3, 1, 4)
-        x = x + self.out(functional.scaled_dot_product_attention(q, k, v, is_causal=True).transpose(1, 2).flatten(2))
-        return x + self.down(functional.gelu(self.up(self.norm2(x))))
+    def step(self, closure: None = None) -> None:
+        with mock.patch.object(torch, "bfloat16", torch.float32):
+            super().step(closure)
 
 
-class Gpt(nn.Module):
-    def __init__(self, symbols: int) -> None:
-        super().__init__()
-        self.tokens, self.positions = nn.Embedding(symbols, WIDTH), nn.Embedding(CONTEXT, WIDTH)
-        self.blocks, self.norm = nn.Sequential(Attention(), Attention()), nn.LayerNorm(WIDTH)
-        for parameter in self.parameters():
-            if parameter.dim() > 1:
-                nn.init.normal_(parameter, std=0.02)
-
-    def forward(self, rows: Tensor) -> Tensor:
-        x = self.blocks(self.tokens(rows[:, :-1]) + self.positions.weight)
-        return functional.cross_entropy((self.norm(x) @ self.tokens.weight.T).flatten(0, 1), rows[:, 1:].flatten())
-
-
-def convolution(inputs: int, outputs: int, size: int = 3, stride: int = 1) -> nn.Module:
-    return nn.Sequential(nn.Conv2d(inputs, outputs, size, stride, size // 2, bias=False), nn.BatchNorm2d(outputs))
-
-
-class Residual(nn.Module):
-    def __init__(self, inputs: int, outputs: int, stride: int) -> None:
-        super().__init__()
-        self.main = nn.Sequential(convolution(inputs, outputs, 3, stride), nn.ReLU(), convolution(outputs, outputs))
-        self.shortcut = nn.Identity() if stride == 1 else convolution(inputs, outputs, 1, stride)
-
-    def forward(self, x: Tensor) -> Tensor:
-        return functional.relu(self.main(x) + self.shortcut(x))
-
-
-class ResNet(nn.Sequential):
-    def __init__(self) -> None:
-        stem = (convolution(3, 32, 3, 2), nn.ReLU(), nn.MaxPool2d(2))
-        blocks = (Residual(32, 32, 1), Residual(32, 64, 2), Residual(64, 96, 2))
-        super().__init__(*stem, *blocks, nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(96, 10))
-
-    def logits(self, rows: Tensor) -> Tensor:
-        return super().forward((rows[:, 1:].reshape(-1, 3, 32, 32).float() - 120) / 64)
-
-    def forward(self, rows: Tensor) -> Tensor:
-        return functional.cross_entropy(self.logits(rows), rows[:, 0].long())
+def trainable(model: nn.Module) -> list[nn.Parameter]:
+    return [each for each in model.parameters() if each.requires_grad]
 
 
 def adamw(model: nn.Module, rate: float) -> list[Optimizer]:
-    return [torch.optim.AdamW(model.parameters(), rate, (0.9, 0.95), weight_decay=0.1, fused=True)]
+    return [torch.optim.AdamW(trainable(model), rate, (0.9, 0.95), weight_decay=0.1, fused=True)]
 
 
 def muon(model: nn.Module, rate: float) -> list[Optimizer]:
     matrices = {name: each for name, each in model.named_parameters() if "blocks" in name and each.dim() == 2}
     others = [each for name, each in model.named_parameters() if name not in matrices]
     return [
-        torch.optim.Muon(list(matrices.values()), rate, weight_decay=0.1, adjust_lr_fn="match_rms_adamw"),
+        Float32Muon(list(matrices.values()), rate, weight_decay=0.1, adjust_lr_fn="match_rms_adamw"),
         torch.optim.AdamW(others, rate, (0.9, 0.95), weight_decay=0.1, fused=True),
     ]
 
@@ -137,18 +93,106 @@ def sgd(model: nn.Module, rate: float) -> list[Optimizer]:
     return [torch.optim.SGD(model.parameters(), rate, momentum=0.9, weight_decay=5e-4, fused=True)]
 
 
+def sparse_adam(model: nn.Module, rate: float) -> list[Optimizer]:
+    return [torch.optim.SparseAdam(model.parameters(), rate)]
+
+
 def read_bytes(*files: Path) -> Tensor:
     return torch.frombuffer(bytearray(b"".join(each.read_bytes() for each in files)), dtype=torch.uint8)
 
 
 def load(name: str, data: Path, peers: int) -> Workload:
-    """`data` is a text file for `gpt` and `muon`, and the folder of CIFAR-10's binary batches for `resnet`."""
+    """`data` is CIFAR-10's folder for `resnet`, MNIST's for `diffusion` and `classes`, and otherwise a text file.
+
+    The recommender generates its own data.
+    """
     if name == "resnet":
-        train = read_bytes(*sorted(data.glob("data_batch_*.bin"))).view(-1, 1 + 3 * 32 * 32)
-        test = read_bytes(data / "test_batch.bin").view(-1, train.shape[1])[:4000]
-        return Workload(list(train.chunk(peers)), test, ResNet, sgd, batch=8)
-    symbols, text = read_bytes(data).long().unique(return_inverse=True)
+        return _images(data, peers)
+    if name == "recommender":
+        return _ratings(peers)
+    if name == "finetune":
+        return _masked_tokens(data, peers, lora_rank=None, batch=4)
+    if name == "lora":
+        return _masked_tokens(data, peers, lora_rank=32, batch=2)
+    if name == "diffusion":
+        return _noisy_digits(data, peers)
+    if name == "classes":
+        return _digits_by_class(data, peers)
+    return _characters(data, peers, muon if name == "muon" else adamw)
+
+
+def _characters(file: Path, peers: int, optimizers: Callable[[nn.Module, float], list[Optimizer]]) -> Workload:
+    symbols, text = read_bytes(file).long().unique(return_inverse=True)
     cut = len(text) * 19 // 20
-    shards = [each.unfold(0, CONTEXT + 1, 1) for each in text[:cut].chunk(peers)]
-    validation = text[cut:].unfold(0, CONTEXT + 1, CONTEXT)[:1700]
-    return Workload(shards, validation, lambda: Gpt(len(symbols)), muon if name == "muon" else adamw, batch=8)
+    shards = [each.unfold(0, models.CONTEXT + 1, 1) for each in text[:cut].chunk(peers)]
+    validation = text[cut:].unfold(0, models.CONTEXT + 1, models.CONTEXT)[:1700]
+    return Workload(shards, validation, lambda: models.Gpt(len(symbols)), optimizers, batch=8)
+
+
+def _images(folder: Path, peers: int) -> Workload:
+    train = read_bytes(*sorted(folder.glob("data_batch_*.bin"))).view(-1, 1 + 3 * 32 * 32)
+    test = read_bytes(folder / "test_batch.bin").view(-1, train.shape[1])[:4000]
+    return Workload(list(train.chunk(peers)), test, models.ResNet, sgd, batch=8)
+
+
+def _ratings(peers: int, ids: int = 8192, rank: int = 4, count: int = 2**20) -> Workload:
+    """Generates noisy ratings of a low rank. The frequencies of users and of items follow Zipf's law."""
+    generator = torch.Generator().manual_seed(0)
+    frequencies = 1 / (torch.arange(ids) + 10.0)[torch.randperm(ids, generator=generator)]
+    users, items = torch.multinomial(frequencies, 2 * count, replacement=True, generator=generator).view(2, -1)
+    tastes, traits = torch.randn(2, ids, rank, generator=generator) + 0.5
+    ratings = (tastes[users] * traits[items]).mean(1) + 0.1 * torch.randn(count, generator=generator)
+    rows = torch.stack([users.float(), items.float(), ratings / ratings.std()], 1)
+    validation, train = rows[: 2**15], rows[2**15 :]
+    return Workload(list(train.chunk(peers)), validation, lambda: models.Recommender(ids), sparse_adam, batch=64)
+
+
+def _masked_tokens(
+    file: Path, peers: int, lora_rank: int | None, batch: int, words: int = 2048, length: int = 16
+) -> Workload:
+    """Keeps the most frequent tokens of the text, and replaces the others with the unknown token."""
+    import transformers
+
+    transformers.logging.set_verbosity_error()
+    transformers.logging.disable_progress_bar()
+    tokenizer = transformers.AutoTokenizer.from_pretrained(models.ENCODER)
+    tokens = torch.tensor([token for line in tokenizer(file.read_text().split("\n\n")).input_ids for token in line])
+    frequent = tokens.bincount().argsort(descending=True, stable=True)[: words - 2]
+    vocabulary = torch.cat([torch.tensor([tokenizer.mask_token_id, tokenizer.unk_token_id]), frequent])
+    text = torch.ones(len(tokenizer), dtype=torch.long).index_copy(0, vocabulary, torch.arange(words))[tokens]
+    cut = len(text) * 19 // 20
+    shards = [each.unfold(0, length, 1) for each in text[:cut].chunk(peers)]
+    validation = text[cut:].unfold(0, length, length)[:600]
+    return Workload(shards, validation, lambda: models.MaskedLanguageModel(vocabulary, lora_rank), adamw, batch)
+
+
+def _digits(folder: Path, part: str) -> tuple[Tensor, Tensor]:
+    """Returns MNIST's images at half of their resolution, and their labels."""
+
+    def read(name: str, header: int) -> Tensor:
+        content = gzip.decompress((folder / f"{part}-{name}-ubyte.gz").read_bytes())
+        return torch.frombuffer(bytearray(content[header:]), dtype=torch.uint8)
+
+    images = functional.avg_pool2d(read("images-idx3", 16).view(-1, 1, 28, 28) / 255, 2)
+    return images.flatten(1), read("labels-idx1", 8)
+
+
+def _noisy_digits(folder: Path, peers: int) -> Workload:
+    generator = torch.Generator().manual_seed(0)
+
+    def rows_of(part: str) -> Tensor:
+        images = 2 * _digits(folder, part)[0] - 1
+        noise, times = torch.randn(images.shape, generator=generator), torch.rand(len(images), 1, generator=generator)
+        return torch.cat([images, noise, times], 1)
+
+    return Workload(list(rows_of("train").chunk(peers)), rows_of("t10k"), models.Diffusion, adamw, batch=8)
+
+
+def _digits_by_class(folder: Path, peers: int) -> Workload:
+    """Sorts the images by label, so that each of four peers has two and a half classes."""
+
+    def rows_of(part: str) -> Tensor:
+        images, labels = _digits(folder, part)
+        return torch.cat([labels[:, None], images], 1)[labels.argsort(stable=True)]
+
+    return Workload(list(rows_of("train").chunk(peers)), rows_of("t10k"), models.Classifier, adamw, batch=8)

@@ -1,0 +1,55 @@
+import '../../../src/support/polyfill.ts';
+import { openSync, readSync, writeSync } from 'node:fs';
+import { bytesOf } from '../../../peer/sidecar/region.ts';
+import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+
+/** Hosts the sidecars of python/benchmarks/slow_link/simulation.py, which takes their steps. */
+
+const STEP_MS = 50;
+const LINK = { latencyMs: 10, jitterMs: 5 };
+
+interface Run {
+  /** Holds the weights of the peer whose turn it is. */
+  readonly file: string;
+  readonly shapes: number[][];
+  readonly optimizer: 'linear' | 'adaptive';
+  readonly peers: number;
+  readonly steps: number;
+  /** Per parameter and step, summed over a peer's receivers. Null for no budget. */
+  readonly bits: number | null;
+}
+
+const { file, shapes, optimizer, peers, steps, bits }: Run = JSON.parse(process.argv[2]!);
+const size = shapes.reduce((sum, shape) => sum + shape.reduce((product, side) => product * side, 1), 0);
+const descriptor = openSync(file, 'r+');
+const read = (weights: Float32Array) => readSync(descriptor, bytesOf(weights), 0, weights.byteLength, 0);
+const write = (weights: Float32Array) => writeSync(descriptor, bytesOf(weights), 0, weights.byteLength, 0);
+
+function step({ weights }: SimulatedLoop, shard: number): void {
+  write(weights);
+  writeSync(1, `${shard}\n`);
+  if (readSync(0, new Uint8Array(1)) === 0) throw new Error('the training process has exited');
+  read(weights);
+}
+
+const start = new Float32Array(size);
+read(start);
+const budget = bits === null ? {} : { budget: (bits * size * 1000) / 8 / STEP_MS };
+const loop = { size, shapes, start, optimizer, initial: 0, stepMs: STEP_MS, overlapsSync: true, ...budget };
+// With a budget, a small model is streamed anyway. Its rounds then have several steps, so `always` would stretch its passes.
+const world = new LoopWorld(LINK, { ...loop, streaming: bits === null ? 'always' : 'auto' });
+await world.run(async () => {
+  const loops = await world.joinAll(peers);
+  const bitsSent = () => (8 * Math.max(...loops.map(({ sidecar }) => sidecar.activity.bytesSent))) / size / steps;
+  await Promise.all(loops.map((each, shard) => each.train(steps, () => step(each, shard))));
+  const trainingBits = bitsSent();
+  const results = await Promise.all(loops.map((each) => each.finish()));
+  write(loops[0]!.weights);
+  const summary = {
+    bits: trainingBits,
+    closing_bits: bitsSent() - trainingBits,
+    complete: results.every(({ isComplete }) => isComplete),
+    warnings: [...new Set(loops.flatMap(({ warnings }) => warnings))],
+  };
+  writeSync(1, `${JSON.stringify(summary)}\n`);
+});
