@@ -169,28 +169,28 @@ export class LoopWeights {
     return this.#handedOut.subarray(offset, offset + count);
   }
 
-  /** Returns the weights to train on next. */
-  handOut(offset: number, count: number, lookahead: LookaheadFactors): Float32Array {
+  /** Computes the weights to train on next, which `handedOut` then returns. */
+  handOut(offset: number, count: number, lookahead: LookaheadFactors): void {
     const weights = this.#handedOut.subarray(offset, offset + count);
     nextWeights(weights, this.#parts(offset, count), this.#replica.unit, lookahead);
-    return this.#rounded(offset, count);
+    this.#round(offset, count);
   }
 
-  /** Like `handOut`, but returns the initial weights. */
-  handOutStart(offset: number, count: number): Float32Array {
+  /** Like `handOut`, but for the initial weights. */
+  handOutStart(offset: number, count: number): void {
     this.#handedOut.set(this.#readStart(offset, count), offset);
-    return this.#rounded(offset, count);
+    this.#round(offset, count);
   }
 
   /** `takeSteps` followed by `handOut`, in one pass over memory. */
-  exchange(weights: Float32Array, offset: number, contribution: number, lookahead: LookaheadFactors): Float32Array {
+  exchange(weights: Float32Array, offset: number, contribution: number, lookahead: LookaheadFactors): void {
     const count = weights.length;
     const parts = { ...this.#parts(offset, count), weights };
     const factors = { factor: contribution, unit: this.#replica.unit, lookahead };
     if (!syncWeights(this.#handedOut.subarray(offset, offset + count), parts, factors)) {
       this.#reject(weights, offset);
     }
-    return this.#rounded(offset, count);
+    this.#round(offset, count);
   }
 
   /** Returns the shared weights, which are the same bits on all peers that have applied the same updates. */
@@ -254,15 +254,14 @@ export class LoopWeights {
     };
   }
 
-  /** Compresses a chunk of the weights to hand out, rounds it to the loop's precision, and returns it. */
-  #rounded(offset: number, count: number): Float32Array {
+  /** Compresses a chunk of the weights to hand out, and rounds it to the loop's precision. */
+  #round(offset: number, count: number): void {
     this.queue.drop({ low: offset, high: offset + count });
     this.compressor?.compress(this.handedOut(offset, count), offset);
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + count })) {
       const { precision } = tensor;
       if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));
     }
-    return this.#handedOut.subarray(offset, offset + count);
   }
 
   /** Returns the initial weights plus the carries of the shared sum, so that only its low words remain to be added. */
