@@ -78,6 +78,10 @@ class Benchmark:
             if best == run:
                 break
             run = best
+        # A rate at the edge of stability may fail on another seed.
+        lower = replace(run, rate=run.rate / 2)
+        if self.result(lower)["loss"] < self._mean_loss(run):
+            run = min(run, lower, key=self._mean_loss)
         results = [self.result(replace(run, seed=seed)) for seed in SEEDS]
         means = {key: statistics.fmean(each[key] for each in results) for key in results[0] if key != "warnings"}
         return {
@@ -106,6 +110,9 @@ class Benchmark:
             rate = swarm["rate"]
             rows.append({"system": "swarm", "limit": limit, **swarm})
         return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
+
+    def _mean_loss(self, run: Run) -> float:
+        return statistics.fmean(self.result(replace(run, seed=seed))["loss"] for seed in SEEDS)
 
     def _train(self, run: Run) -> dict[str, Any]:
         data = {"resnet": self.cifar, "diffusion": self.mnist, "classes": self.mnist}.get(run.workload, self.text)
