@@ -131,7 +131,7 @@ export class ForwarderChoice {
   }
 
   async #followOffers(channel: Channel): Promise<void> {
-    const { clock, exchange, planner } = this.#components;
+    const { clock, members, exchange, planner } = this.#components;
     const name = channel.remote;
     const directRate = planner.allowedBytesPerSecond;
     const minOffer = Math.max(directRate, this.#medianRate.value ?? 0);
@@ -146,6 +146,8 @@ export class ForwarderChoice {
         const bytesPerSecond = decodeOffer(message);
         const isFirst = planner.forwarder === null;
         if (isFirst && bytesPerSecond < Math.max(MIN_GAIN * directRate, minOffer)) return;
+        // A member that has taken a forwarder of its own has no uplink to spare, whatever it still offers.
+        if (members.get(name)?.status?.forwarder !== undefined) return;
         planner.useForwarder({ name, bytesPerSecond });
         if (isFirst) this.#init.onChange();
         // The peer's own uplink may be congested, so only the offer is compared with the median rate.
