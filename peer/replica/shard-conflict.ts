@@ -4,8 +4,8 @@ import { MovingAverage } from '../../src/support/moving-average.ts';
 /** About this many entries are watched, in runs of 2^RUN_BITS. */
 const SAMPLED_BITS = 15;
 const RUN_BITS = 6;
-/** Top-k sends an entry only now and then, so earlier windows fade by this factor instead of being dropped. */
-const RETENTION = 0.7;
+/** A stream sends an entry only now and then, so its earlier windows fade by this factor instead of being dropped. */
+const STREAM_RETENTION = 0.7;
 const SMOOTHING = 0.4;
 /** The measurements up to which shards count as mixed, and from which they count as fully in conflict. */
 const NOISE = 0.2;
@@ -28,7 +28,7 @@ export class ShardConflict {
   #open: Window;
   /** This peer's updates in the last window. They are not compared, because momentum and the residual link adjacent ones. */
   #last: Float32Array;
-  /** This peer's updates in all windows before that. */
+  /** This peer's updates in the window before that, and in a stream also in older ones. */
   readonly #earlier: Float32Array;
   readonly #measured = new MovingAverage(SMOOTHING);
 
@@ -54,13 +54,14 @@ export class ShardConflict {
   }
 
   /** Call after a dozen steps or more, in which every partition has been published. */
-  endWindow(): void {
+  endWindow(isStreamed = false): void {
+    const retention = isStreamed ? STREAM_RETENTION : 0;
     const earlier = this.#earlier;
     const persistence = alignment(this.#open.own, earlier);
     const opposition = -alignment(this.#open.others, earlier);
     // A window without updates of the others measures nothing.
     if (!Number.isNaN(persistence + opposition)) this.#measured.add(Math.min(persistence, opposition));
-    for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + this.#last[i]!;
+    for (let i = 0; i < earlier.length; i++) earlier[i] = retention * earlier[i]! + this.#last[i]!;
     this.#last = this.#open.own;
     this.#open = this.#emptyWindow();
   }

@@ -35,13 +35,13 @@ export class LoopFairness {
   }
 
   /** Call when the loop has synced the whole model. */
-  endPass(): void {
+  endPass(isStreamed: boolean): void {
     const { swarm, members } = this.#node.metrics;
     if (swarm.samples() < this.#windowEnd) return;
     this.#windowEnd = swarm.samples() + this.#windowSteps * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
-    this.conflict.endWindow();
+    this.conflict.endWindow(isStreamed);
   }
 
   /**

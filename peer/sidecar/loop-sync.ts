@@ -274,7 +274,7 @@ export class LoopSync {
 
   #endPass(): void {
     this.factors.stream.endPass();
-    this.#fairness.endPass();
+    this.#fairness.endPass(this.#components.engine.rounds.plan.passRounds > 1);
     this.finalShare.overlap.endPass();
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
