@@ -44,8 +44,8 @@ export class StreamRule {
   #withResidual = 0;
   #squares = 0;
   /**
-   * For each tensor, from 0 if its last update held its whole residual to 1 if it was as lossy as that of noise. Forgetting
-   * and all that makes up for it apply in this proportion.
+   * For each tensor, from 0 if its last update held its whole residual to 1 if it was as lossy as that of noise. It scales
+   * the decay, the boost and the reduction of the lookahead.
    */
   readonly #lossiness: Float64Array;
 

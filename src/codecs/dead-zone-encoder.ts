@@ -50,7 +50,7 @@ export function encodeWithDeadZone(
   return { code: deadZoneCodec.id, encoded, delta, captures };
 }
 
-/** Divides `total` in proportion to the weights, but gives nobody more than it needs. */
+/** Divides `total` in proportion to the weights, capping each share at its `need` (water-filling). */
 function waterFill(claims: readonly { readonly weight: number; readonly need: number }[], total: number): number[] {
   let weights = claims.reduce((sum, { weight }) => sum + weight, 0);
   let rest = total;

@@ -56,7 +56,7 @@ export class MagnitudeHistogram {
     return bits;
   }
 
-  /** Returns the positions of the largest entries that fit in this many bits, and at least one if there is any. */
+  /** Top-k selection, with the largest k that fits in this many bits. It selects at least one entry above the floor. */
   select(bits: number): Uint32Array {
     let [low, high] = [0, this.bitsAt(0) <= bits ? 0 : BINS];
     for (let round = 0; round < BISECTIONS && high > 0; round++) {
