@@ -73,6 +73,8 @@ export async function startUp(components: StartupComponents, init: StartupInit):
     reporter.warn('PEERS_MISSING', `${count}; starting without shard ${bootstrap.missingShards().join(', ')}`);
   }
   if (init.onMet !== undefined) await init.onMet();
+  // Any earlier, a joiner would download its snapshot from the first peer that it meets, and not from the fastest.
+  catchUp.start();
   if (!(await catchUp.reachSwarm(absorb, signal))) {
     reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
   }

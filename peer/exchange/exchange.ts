@@ -257,10 +257,9 @@ export class Exchange {
     this.#releaseFeeds();
   }
 
-  /** Starts serving and fetching snapshots. Call it once the replica has started. */
+  /** Starts serving snapshots. Call it once the replica has started. */
   begin(): void {
     this.#replicaRuns = true;
-    this.catchUp.start();
   }
 
   async stop(): Promise<void> {

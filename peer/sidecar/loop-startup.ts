@@ -4,6 +4,7 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { OwnLoopRun } from '../events/events.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
+import { discoverMembers } from './member-discovery.ts';
 import { claimShard } from './shard-claim.ts';
 import { type AgreementComponents, agreeOnStart } from './start-agreement.ts';
 
@@ -49,7 +50,8 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
         isLate = members.live().some(({ status }) => status?.state === 'training' || status?.state === 'finishing');
       },
       onMet: async () => {
-        await claimShard(components, config.peers);
+        await discoverMembers(components, config);
+        claimShard(node, components.network.self, config.peers);
         sourceShard = await agreeOnStart(components, launch, state ?? 'state');
         isLate ||= status.hasMetRunningPeer;
         if (isLate) node.exchange.catchUp.onJoinedLate();

@@ -141,6 +141,25 @@ scenario('a late joiner downloads from the peer with the fastest uplink', { p2: 
   expect(Math.max(...bytesOfSlowPeers())).toBeLessThan(10_000);
 });
 
+test('a late joiner waits for the connection to a distant peer with a faster uplink', () => {
+  const world = new LoopWorld({
+    bandwidthOf: (peer) => (peer === 'p1' ? FAST : HOME),
+    pathOf: (...ends) => ({ latencyMs: ends.includes('p1') && ends.includes('p3') ? 300 : 10 }),
+  });
+  return world.run(async () => {
+    const loops = await world.joinAll(3, () => ({ ...MODEL, logBytes: 300_000 }));
+    await trainAll(loops, 15);
+    const [late] = await Promise.all([
+      world.join('p3', { ...MODEL, initial: 1, peers: 4, shard: 3, join: 'p0' }),
+      trainAll(loops, 15),
+    ]);
+    const downloads = late.events.filter((event) => event.type === 'adopted');
+    expect(downloads.map(({ source }) => source)).toEqual(['p1']);
+    const { footprint } = loops[0]!.events.findLast((event) => event.type === 'progress')!.progress;
+    expect(footprint!.sentByKind.replica).toBeLessThan(10_000);
+  });
+});
+
 scenario(
   'the report tells a slow downlink from slow steps',
   { p0: FAST, p1: FAST, p2: FAST, p3: { ...FAST, downBytesPerSecond: 100_000 } },
