@@ -6,8 +6,6 @@ import { sampleIndex } from '../replica/guards/step-size.ts';
 const JUMP_FACTOR = 10;
 /** Scripts often load their best weights just before they finish, so a smaller change counts as a jump then. */
 const LAST_JUMP_FACTOR = 3;
-/** A sync that covers more than this many times all earlier steps may hold a warm-up, so its steps may grow as it does. */
-const WARM_UP_SPAN = 4;
 /** A change is compared with those of this many syncs. */
 const RECENT_SYNCS = 16;
 /** Entries of each tensor that are compared per chunk. */
@@ -55,7 +53,8 @@ export class JumpDetector {
   jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number, isLast: boolean): Range[] {
     // Steps partly cancel each other, so a few of them may move an entry as far as many do.
     const scaleOf = (change: Change) => (steps === 0 ? 1 / change.steps : Math.max(1, steps / change.steps));
-    const warmUp = Math.max(1, steps / (WARM_UP_SPAN * Math.max(1, this.#steps)));
+    // If a sync covers more steps than all earlier ones, they may have grown in proportion during a warm-up.
+    const warmUp = Math.max(1, steps / Math.max(1, this.#steps));
     const baseline = warmUp * Math.max(...this.#recent.map((change) => change.largest * scaleOf(change)));
     const jumps: Range[] = [];
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {

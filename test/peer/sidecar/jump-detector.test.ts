@@ -34,13 +34,15 @@ test('the second change shows that the first was a jump', () => {
   expect([sync(1, { edit: 100 }), sync(1)]).toEqual([false, true]);
 });
 
-test.each([32, 512])('a linear warm-up is no jump, even if the second sync comes after %i steps', (steps) => {
+test.each([8, 32, 512])('a linear warm-up with momentum is no jump in a second sync of %i steps', (steps) => {
   const detector = new JumpDetector(concatenate([{ name: 'weight', shape: [1] }]));
   const jumpsOf = (count: number, change: number) =>
     detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), 0, count, false);
-  jumpsOf(1, 1);
+  const sizeOf = (step: number) => (step * (1 - 0.9 ** step)) / (1 - 0.9);
+  jumpsOf(1, sizeOf(1));
   detector.endSync();
-  expect(jumpsOf(steps, (steps * (steps + 3)) / 2)).toEqual([]);
+  const change = Array.from({ length: steps }, (_, index) => sizeOf(index + 2)).reduce((sum, size) => sum + size);
+  expect(jumpsOf(steps, change)).toEqual([]);
 });
 
 test('the large steps of a head that the first pass has missed are no jump, but a later edit of it is', () => {
