@@ -2,7 +2,6 @@
 
     murmur exec --peers 4 -- python python/benchmarks/slow_link gpt TEXT swarm --bits 0.05
     python python/benchmarks/slow_link gpt TEXT alone | ddp
-    python python/benchmarks/slow_link gpt TEXT diloco | sparseloco --bits 0.05 --outer-rate 0.7
 
 Prints one JSON line with the validation loss. A peer of the swarm adds the bits that it has written to its sockets.
 """
@@ -18,8 +17,6 @@ from speed_up import WORKLOADS
 from workloads import Worker, Workload, load
 
 import murmuration
-
-RIVALS = {"diloco": references.diloco, "sparseloco": references.sparse_loco}
 
 
 def train_in_swarm(worker: Worker, workload: Workload, options: argparse.Namespace) -> dict[str, float]:
@@ -42,17 +39,13 @@ def main(options: argparse.Namespace) -> None:
     torch.set_flush_denormal(True)
     workload = load(options.workload, options.data, options.peers)
     sources = [workload.batches(shard, options.seed) for shard in range(options.peers)]
-    count = options.peers if options.system in RIVALS else 1
-    workers = [Worker(workload, options.rate, options.steps, options.seed) for _ in range(count)]
+    worker = Worker(workload, options.rate, options.steps, options.seed)
     result = {}
     if options.system == "swarm":
-        result = train_in_swarm(workers[0], workload, options)
-    elif options.system in ("alone", "ddp"):
-        references.synchronous(workers[0], sources if options.system == "ddp" else sources[:1], options.steps)
+        result = train_in_swarm(worker, workload, options)
     else:
-        recipe = RIVALS[options.system]
-        references.in_rounds(workers, sources, options.steps, *recipe(options.peers, options.bits, options.outer_rate))
-    print(json.dumps({"loss": workers[0].validation_loss(), **result}))
+        references.synchronous(worker, sources if options.system == "ddp" else sources[:1], options.steps)
+    print(json.dumps({"loss": worker.validation_loss(), **result}))
 
 
 if __name__ == "__main__":
@@ -61,10 +54,9 @@ if __name__ == "__main__":
     parser.add_argument(
         "data", type=Path, help="CIFAR-10 for resnet, MNIST for diffusion and classes, or else a text file"
     )
-    parser.add_argument("system", choices=["swarm", "alone", "ddp", *RIVALS])
+    parser.add_argument("system", choices=["swarm", "alone", "ddp"])
     parser.add_argument("--bits", type=float, help="per parameter and step, summed over a peer's receivers")
     parser.add_argument("--rate", type=float, default=2e-3, help="the learning rate")
-    parser.add_argument("--outer-rate", type=float, default=0.7)
     parser.add_argument("--peers", type=int, default=4)
     parser.add_argument("--steps", type=int, default=1500)
     parser.add_argument("--step-seconds", type=float, default=0.05)

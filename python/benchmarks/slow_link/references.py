@@ -70,3 +70,6 @@ def _top_k(values: Tensor, density: float) -> Tensor:
     sizes, index = blocks.abs().topk(round(SPARSE_BLOCK * density))
     levels = torch.cat([half.mean(1, keepdim=True).expand_as(half) for half in sizes.chunk(2, 1)], 1)
     return torch.zeros_like(blocks).scatter(1, index, levels * blocks.gather(1, index).sign()).flatten()[: len(values)]
+
+
+RIVALS = {"diloco": diloco, "sparseloco": sparse_loco}

@@ -2,8 +2,9 @@
 
     python python/benchmarks/slow_link/speed_up.py WORKLOAD --text TEXT --mnist MNIST --cifar CIFAR --cache FILE
 
-Prints one JSON line for DDP and one for each budget. The runs without a swarm are cached in references.jsonl,
-next to this script. After changing a workload, delete its lines there.
+Prints one JSON line for each system and budget. With --real, it instead repeats one simulated run with real peers,
+which need the machine to themselves. The runs without a swarm are cached in references.jsonl, next to this script.
+After changing a workload, delete its lines there.
 """
 
 import argparse
@@ -12,6 +13,10 @@ import itertools
 import json
 import math
 import statistics
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -32,7 +37,11 @@ WORKLOADS = {
     "recommender": (800, 0.04),
     "classes": (600, 0.004),
 }
-BITS = (None, 0.05, 0.015)
+BUDGETS = (0.05, 0.015)
+# The rivals' outer learning rates, beginning with that of their authors.
+OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
+# Four real peers on two cores can keep this pace.
+REAL_STEP_SECONDS = {"gpt": 0.07, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
 # The lengths of one machine's runs, as multiples of the steps per peer.
 LENGTHS = (0.25, 0.5, 1, 2, 4)
 # The first seed chooses the learning rate. Seed 0 is reserved for tuning the exchange.
@@ -50,6 +59,11 @@ class Run:
     peers: int = PEERS
     bits: float | None = None
     seed: int = SEEDS[0]
+    outer_rate: float | None = None
+
+    def neighbors(self) -> list["Run"]:
+        others = [replace(self, outer_rate=each) for each in OUTER_RATES.get(self.system, ())]
+        return [*(replace(self, rate=factor * self.rate) for factor in (0.5, 2)), *others]
 
 
 @dataclass(frozen=True)
@@ -61,9 +75,9 @@ class Benchmark:
 
     def result(self, run: Run) -> dict[str, Any]:
         """Trains, unless the result is cached."""
-        file = self.cache if run.system == "swarm" else REFERENCES
+        file = self.cache if run.system in ("swarm", "real") else REFERENCES
         for line in map(json.loads, file.read_text().splitlines() if file.exists() else []):
-            if line["run"] == asdict(run):
+            if Run(**line["run"]) == run:
                 return dict(line["result"])
         result = self._train(run)
         with file.open("a") as lines:
@@ -71,10 +85,9 @@ class Benchmark:
         return result
 
     def tuned(self, run: Run) -> dict[str, Any]:
-        """Doubles or halves the learning rate until it beats both neighbors. Returns the mean over the seeds."""
+        """Changes one learning rate at a time, until they beat all neighbors. Returns the mean over the seeds."""
         while True:
-            candidates = [replace(run, rate=factor * run.rate) for factor in (1, 0.5, 2)]
-            best = min(candidates, key=lambda each: self.result(each)["loss"])
+            best = min([run, *run.neighbors()], key=lambda each: self.result(each)["loss"])
             if best == run:
                 break
             run = best
@@ -87,6 +100,7 @@ class Benchmark:
         return {
             **means,
             "rate": run.rate,
+            "outer_rate": run.outer_rate,
             "warnings": sorted({w for each in results for w in each.get("warnings", [])}),
         }
 
@@ -102,28 +116,48 @@ class Benchmark:
 
     def measure(self, workload: str) -> list[dict[str, Any]]:
         losses, ddp = self.references(workload)
-        rows = [{"system": "ddp", **ddp}]
-        # A swarm adds up more than the mean of its peers' steps, so its best rate tends to be lower.
-        rate = ddp["rate"] / 2
-        for limit in BITS:
-            swarm = self.tuned(Run(workload, "swarm", WORKLOADS[workload][0], rate, bits=limit))
-            rate = swarm["rate"]
-            rows.append({"system": "swarm", "limit": limit, **swarm})
+        rows = [{"system": "ddp", **ddp}, *self._by_budget(workload, "swarm", (None, *BUDGETS))]
+        for rival in OUTER_RATES:
+            rows += self._by_budget(workload, rival, BUDGETS)
         return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
+
+    def compare_with_real(self, workload: str) -> dict[str, Any]:
+        """Returns the speed-ups of a simulated and of a real swarm, with the higher budget and the first seed."""
+        losses, _ = self.references(workload)
+        *_, swarm = self._by_budget(workload, "swarm", (None, BUDGETS[0]))
+        run = Run(workload, "swarm", WORKLOADS[workload][0], swarm["rate"], bits=BUDGETS[0])
+        simulated, real = (self.result(each)["loss"] for each in (run, replace(run, system="real")))
+        return {"workload": workload, "simulated": speed_up(simulated, losses), "real": speed_up(real, losses)}
+
+    def _by_budget(self, workload: str, system: str, limits: Sequence[float | None]) -> list[dict[str, Any]]:
+        """Each search for the learning rates begins where the last one has ended."""
+        rate = self.references(workload)[1]["rate"]
+        # A swarm adds up more than the mean of its peers' steps, so its best rate tends to be lower.
+        best = {"rate": rate / 2} if system == "swarm" else {"rate": rate, "outer_rate": OUTER_RATES[system][0]}
+        rows = []
+        for limit in limits:
+            steps, _ = WORKLOADS[workload]
+            best = self.tuned(Run(workload, system, steps, best["rate"], bits=limit, outer_rate=best.get("outer_rate")))
+            rows.append({"system": system, "limit": limit, **best})
+        return rows
 
     def _mean_loss(self, run: Run) -> float:
         return statistics.fmean(self.result(replace(run, seed=seed))["loss"] for seed in SEEDS)
 
     def _train(self, run: Run) -> dict[str, Any]:
         data = {"resnet": self.cifar, "diffusion": self.mnist, "classes": self.mnist}.get(run.workload, self.text)
+        if run.system == "real":
+            return _train_real_peers(run, data)
         workload = _load(run.workload, data, run.peers)
         sources = [workload.batches(shard, run.seed) for shard in range(run.peers)]
-        workers = [
-            Worker(workload, run.rate, run.steps, run.seed) for _ in range(run.peers if run.system == "swarm" else 1)
-        ]
+        count = 1 if run.system == "ddp" else run.peers
+        workers = [Worker(workload, run.rate, run.steps, run.seed) for _ in range(count)]
         summary = {}
         if run.system == "swarm":
             summary = simulation.train(workers, sources, run.steps, run.bits)
+        elif run.bits is not None and run.outer_rate is not None:
+            recipe = references.RIVALS[run.system](run.peers, run.bits, run.outer_rate)
+            references.in_rounds(workers, sources, run.steps, *recipe)
         else:
             references.synchronous(workers[0], sources, run.steps)
         loss = workers[0].validation_loss()
@@ -131,6 +165,17 @@ class Benchmark:
 
 
 _load = functools.lru_cache(maxsize=1)(load)
+
+
+def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:
+    seconds = REAL_STEP_SECONDS.get(run.workload, 0.05)
+    flags = {"rate": run.rate, "bits": run.bits, "steps": run.steps, "seed": run.seed, "step-seconds": seconds}
+    script = [sys.executable, str(Path(__file__).parent), run.workload, str(data), "swarm"]
+    with tempfile.TemporaryDirectory() as out:
+        launcher = [sys.executable, "-m", "murmuration", "exec", f"--peers={run.peers}", f"--out={out}", "--"]
+        command = [*launcher, *script, *(f"--{name}={value}" for name, value in flags.items())]
+        output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+    return next(dict(json.loads(line[len("[0] ") :])) for line in output.splitlines() if line.startswith("[0] {"))
 
 
 def speed_up(loss: float, losses: list[float]) -> float:
@@ -144,7 +189,7 @@ def main(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)
     benchmark = Benchmark(options.text, options.mnist, options.cifar, options.cache)
-    for row in benchmark.measure(options.workload):
+    for row in [benchmark.compare_with_real(options.workload)] if options.real else benchmark.measure(options.workload):
         print(json.dumps(row))
 
 
@@ -154,4 +199,5 @@ if __name__ == "__main__":
     for name in ("text", "mnist", "cifar"):
         parser.add_argument(f"--{name}", type=Path, required=True)
     parser.add_argument("--cache", type=Path, required=True, help="the file in which the swarm's runs are cached")
+    parser.add_argument("--real", action="store_true", help="compare one simulated run with real peers")
     main(parser.parse_args())
