@@ -13,20 +13,21 @@ interface EstimateFlags {
 }
 
 export const estimateCommand = new Command('estimate')
-  .description('estimate what your own training loop gains from a swarm on a given uplink')
+  .description('estimate the speed-up of your own training loop in a swarm with a given uplink')
   .requiredOption('--parameters <n>', 'number of trainable parameters, such as 124M or 1.5B', parseParameters)
   .requiredOption('--step <time>', 'time of one optimizer step, such as 300ms or 2s', parseStepTime)
   .requiredOption('--uplink <speed>', "each peer's upload speed, such as 20mbit", parseUplink)
   .option('--peers <n>', 'number of peers', parseSwarmPeers, 4)
   .action(({ parameters, step, uplink, peers }: EstimateFlags) => {
     const estimate = estimateLoop({ parameters, stepMs: step, uplinkBytesPerSecond: uplink, peers });
-    const { bits, plan, gain } = describeEstimate(estimate);
-    process.stdout.write(`upload          ${bits}, for all receivers together
-plan            ${plan}
-host memory     ${formatBytes(estimate.memoryBytes)} per peer, beside the loop
-estimated gain  ${gain}, where 0% is one peer alone and 100% is DDP
+    const { bits, plan, speedUp } = describeEstimate(estimate);
+    process.stdout.write(`upload       ${bits}, for all receivers together
+plan         ${plan}
+host memory  ${formatBytes(estimate.memoryBytes)} per peer, beside the loop
+speed-up     ${speedUp}
 
-The gain is an estimate. It was measured with four peers and a small GPT, and your model may differ.
+The speed-up is how many times fewer steps each peer needs than one machine with all the data. The range was measured
+with four peers, seven small models and mixed data. Yours may differ, and is far lower if each peer has its own classes.
 `);
     if (estimate.isTooSlow) printNotice(TOO_SLOW_MESSAGE);
   });

@@ -2,14 +2,20 @@ import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
 import { formatPercent, formatQuantity } from '../../src/support/format.ts';
 import type { PlanningConditions, RoundPlan } from './round-plan.ts';
 
-/** The gain of four tuned peers by their bits per parameter and step. These are the points of docs/gain-by-bits.svg. */
-const MEASURED_GAINS = [
-  { bits: 0.015, gain: 0.61 },
-  { bits: 0.048, gain: 0.94 },
-  { bits: 0.5, gain: 0.88 },
+/** How many times fewer steps a swarm needs than one machine with all the data, on the worst and the best workload. */
+export interface SpeedUpRange {
+  readonly lowest: number;
+  readonly highest: number;
+}
+
+/** The speed-ups of four peers by their bits per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
+const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
+  { bits: 0.015, lowest: 1, highest: 1.8 },
+  { bits: 0.05, lowest: 1.5, highest: 2.4 },
+  { bits: 0.16, lowest: 1.5, highest: 2.7 },
 ];
-const MEASURED_RECEIVERS = 3;
-/** The curve's lowest segment, extended, has no gain left near this many bits. */
+const MEASURED_PEERS = 4;
+/** With fewer bits than this, a swarm may not even beat one peer that trains on its own shard. */
 const LEAST_BITS = 0.002;
 
 /** What a link allows, and what the measured curve suggests for it. */
@@ -17,8 +23,8 @@ export interface ExchangeEstimate {
   /** The bits that a peer may upload per parameter and step, summed over its receivers. */
   readonly bits: number;
   readonly plan: RoundPlan;
-  /** 0 is one peer alone, and 1 is DDP. Null below the measured range. */
-  readonly gain: number | null;
+  /** Null below the measured range. */
+  readonly speedUp: SpeedUpRange | null;
   /** Whether the link is so slow that the swarm may do no better than one peer alone. */
   readonly isTooSlow: boolean;
 }
@@ -28,30 +34,39 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
   const bytesPerMs = Math.min(copies * link.bytesPerMs, (budget ?? Number.POSITIVE_INFINITY) / 1000);
   const bits = (8 * bytesPerMs * stepMs) / parameters;
   // What counts is the size of each copy of an update.
-  const comparable = (bits * MEASURED_RECEIVERS) / copies;
-  return { bits, plan, gain: gainAt(comparable), isTooSlow: comparable < LEAST_BITS };
+  const comparable = (bits * (MEASURED_PEERS - 1)) / copies;
+  return { bits, plan, speedUp: speedUpAt(comparable, receivers + 1), isTooSlow: comparable < LEAST_BITS };
 }
 
 export const TOO_SLOW_MESSAGE =
   'the link is so slow for this model that the swarm may do no better than one peer alone; accumulate gradients over ' +
   'more batches, train fewer parameters, or use fewer peers';
 
-export function describeEstimate({ bits, plan, gain }: ExchangeEstimate): Record<'bits' | 'plan' | 'gain', string> {
+export function describeEstimate({
+  bits,
+  plan,
+  speedUp,
+}: ExchangeEstimate): Record<'bits' | 'plan' | 'speedUp', string> {
   const density = densityAtRate(plan.rate * plan.passRounds);
   const part = plan.passRounds === 1 ? 'the model' : `one of ${plan.passRounds} partitions`;
   const entries = density === 1 ? part : `the top ${formatPercent(density)} of ${part}`;
-  const lowest = Math.round(100 * MEASURED_GAINS[0]!.gain);
   return {
     bits: `${Number(bits.toPrecision(2))} bits per parameter and step`,
     plan: `${entries} after ${plan.steps === 1 ? 'each step' : `every ${formatQuantity(plan.steps, 'step')}`}`,
-    gain: gain === null ? `less than ${lowest}%, below the measured range` : `about ${5 * Math.round(20 * gain)}%`,
+    speedUp:
+      speedUp === null
+        ? 'below the measured range, and possibly less than 1'
+        : `${speedUp.lowest.toFixed(1)} to ${speedUp.highest.toFixed(1)}`,
   };
 }
 
-/** Interpolates on a logarithmic scale. */
-function gainAt(bits: number): number | null {
-  const index = MEASURED_GAINS.findLastIndex((point) => point.bits <= bits);
-  const [below, above] = [MEASURED_GAINS[index], MEASURED_GAINS[index + 1]];
-  if (below === undefined || above === undefined) return below?.gain ?? null;
-  return below.gain + ((above.gain - below.gain) * Math.log(bits / below.bits)) / Math.log(above.bits / below.bits);
+/** Interpolates in the logarithm of the bits. Each doubling of the peers counts equally, up to the measured number. */
+function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
+  const index = MEASURED.findLastIndex((point) => point.bits <= bits);
+  const [below, above = below] = [MEASURED[index], MEASURED[index + 1]];
+  if (below === undefined || above === undefined) return null;
+  const position = above === below ? 0 : Math.log(bits / below.bits) / Math.log(above.bits / below.bits);
+  const exponent = Math.min(1, Math.log(peers) / Math.log(MEASURED_PEERS));
+  const at = (end: keyof SpeedUpRange) => (below[end] + position * (above[end] - below[end])) ** exponent;
+  return { lowest: at('lowest'), highest: at('highest') };
 }

@@ -111,8 +111,9 @@ export class LoopLog {
   #writeEstimate({ estimate }: Activity): void {
     if (this.#hasEstimated || !estimate) return;
     this.#hasEstimated = true;
-    const { bits, plan, gain } = describeEstimate(estimate);
-    this.#write('info', `the link allows ${bits}, so this peer sends ${plan}; the estimated gain is ${gain}`);
+    const { bits, plan, speedUp } = describeEstimate(estimate);
+    const outlook = `the estimated speed-up over one machine is ${speedUp}`;
+    this.#write('info', `the link allows ${bits}, so this peer sends ${plan}; ${outlook}`);
   }
 }
 
