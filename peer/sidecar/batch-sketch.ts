@@ -5,7 +5,8 @@ import { sampleIndex } from '../replica/guards/step-size.ts';
 const SAMPLES = 256;
 /** Different hardware changes a gradient by less than this fraction, and a different batch by more. */
 const TOLERANCE = 0.02;
-/** Adam's first step holds only the signs of the gradient, and fewer signs than this can match by chance. */
+/** Fewer nonzero entries than this can match by chance. Adam's first step holds only signs, so it needs more of them. */
+const MIN_VALUES = 4;
 const MIN_SIGNS = 64;
 
 /**
@@ -38,7 +39,7 @@ export class BatchSketch {
   endSync(gradient: readonly number[], isNormalized: boolean): void {
     if (gradient.length > 0) this.#clear();
     for (const entry of gradient) this.#add(entry);
-    const needed = gradient.length === 0 && isNormalized ? MIN_SIGNS : 1;
+    const needed = gradient.length === 0 && isNormalized ? MIN_SIGNS : MIN_VALUES;
     if (this.#entries >= needed && this.#buckets.every(Number.isFinite)) this.values = [...this.#buckets];
     this.#clear();
   }
