@@ -11,11 +11,13 @@ const RECENT_SYNCS = 16;
 /** Entries of each tensor that are compared per chunk. */
 const SAMPLES = 64;
 
-/** The largest change of a sampled entry in one sync, and the number of steps that it took. */
+/** The largest change of a sampled entry in one sync, in all and per step. The partitions of a pass may differ in their steps. */
 interface Change {
   readonly largest: number;
-  readonly steps: number;
+  readonly perStep: number;
 }
+
+const NO_CHANGE: Change = { largest: 0, perStep: 0 };
 
 /**
  * Finds *jumps*: changes of the weights that are far larger than the counted steps explain. They come from steps that
@@ -26,14 +28,13 @@ export class JumpDetector {
   readonly #layout: TensorLayout;
   /** The recent syncs in which a sampled entry has changed, and the current one. */
   #recent: Change[] = [];
-  #current: Change = { largest: 0, steps: 1 };
-  /** The number of syncs in which a sampled entry has changed, and their steps. */
+  #current = NO_CHANGE;
+  /** The number of syncs in which a sampled entry has changed. */
   #changes = 0;
-  #steps = 0;
-  /** The tensors that the baseline covers. The partitions of a stream's first pass may miss some. */
-  readonly #known = new Set<string>();
-  /** The tensors uploaded so far. They become known when the current sync ends. */
-  readonly #uploaded = new Set<string>();
+  /** The tensors that the baseline covers, each with its steps in those syncs. A stream's first pass may miss some. */
+  readonly #known = new Map<string, number>();
+  /** The tensors uploaded in the current sync, with their steps. They become known when it ends. */
+  readonly #uploaded = new Map<string, number>();
 
   constructor(layout: TensorLayout) {
     this.#layout = layout;
@@ -52,10 +53,9 @@ export class JumpDetector {
   /** Returns the parts of a chunk that have jumped in `steps` steps. */
   jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number, isLast: boolean): Range[] {
     // Steps partly cancel each other, so a few of them may move an entry as far as many do.
-    const scaleOf = (change: Change) => (steps === 0 ? 1 / change.steps : Math.max(1, steps / change.steps));
-    // If a sync covers more steps than all earlier ones, they may have grown in proportion during a warm-up.
-    const warmUp = Math.max(1, steps / Math.max(1, this.#steps));
-    const baseline = warmUp * Math.max(...this.#recent.map((change) => change.largest * scaleOf(change)));
+    const scaled = ({ largest, perStep }: Change) => (steps === 0 ? perStep : Math.max(largest, steps * perStep));
+    const recent = Math.max(...this.#recent.map(scaled));
+    const counted = Math.max(1, steps);
     const jumps: Range[] = [];
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
       let change = 0;
@@ -63,25 +63,30 @@ export class JumpDetector {
         const at = low - offset + sampleIndex(k, high - low);
         change = Math.max(change, Math.abs(after[at]! - before[at]!));
       }
-      this.#uploaded.add(tensor.name);
+      this.#uploaded.set(tensor.name, Math.min(counted, this.#uploaded.get(tensor.name) ?? counted));
+      // If a sync covers more of a tensor's steps than all earlier ones, they may have grown in proportion during a warm-up.
+      const baseline = recent * Math.max(1, steps / (this.#known.get(tensor.name) || 1));
       // The steps of a tensor that is not in the baseline, such as a head, may be far larger than those of the others.
       const isComparable = this.hasBaseline && (isLast || this.#known.has(tensor.name));
       const isJump = isComparable && change > (isLast ? LAST_JUMP_FACTOR : JUMP_FACTOR) * baseline;
       if (isJump) jumps.push({ low, high });
       // Each jump doubles the baseline, so that steps that have become larger for good soon count as steps again.
-      const largest = Math.max(this.#current.largest, isJump ? 2 * baseline : change);
-      this.#current = { largest, steps: Math.max(1, steps) };
+      const size = isJump ? 2 * baseline : change;
+      const { largest, perStep } = this.#current;
+      this.#current = { largest: Math.max(largest, size), perStep: Math.max(perStep, size / counted) };
     }
     return jumps;
   }
 
   /** Concludes a sync. Returns true if it shows that the first change was a jump. */
   endSync(): boolean {
-    for (const name of this.#uploaded) this.#known.add(name);
     const current = this.#current;
-    this.#current = { largest: 0, steps: 1 };
-    if (!(current.largest > 0)) return false;
-    this.#steps += current.steps;
+    const hasChanged = current.largest > 0;
+    for (const [name, steps] of this.#uploaded)
+      this.#known.set(name, (this.#known.get(name) ?? 0) + (hasChanged ? steps : 0));
+    this.#uploaded.clear();
+    this.#current = NO_CHANGE;
+    if (!hasChanged) return false;
     const wasJump = ++this.#changes === 2 && this.#recent[0]!.largest > JUMP_FACTOR * current.largest;
     this.#recent = wasJump ? [current] : [...this.#recent, current].slice(-RECENT_SYNCS);
     return wasJump;

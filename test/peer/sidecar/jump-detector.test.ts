@@ -16,6 +16,12 @@ function randomWalk() {
   };
 }
 
+/** Returns how far SGD with a momentum of 0.9 and a linear warm-up moves from one step count to another. */
+function warmUpChange(from: number, to: number): number {
+  const sizeOf = (step: number) => (step * (1 - 0.9 ** step)) / (1 - 0.9);
+  return Array.from({ length: to - from }, (_, index) => sizeOf(from + index + 1)).reduce((sum, size) => sum + size);
+}
+
 test('steps are no jumps, however the length of the rounds changes', () => {
   const sync = randomWalk();
   const rounds = [1, 63, ...Array(20).fill(64), 1, 64, ...Array(20).fill(64)];
@@ -38,11 +44,24 @@ test.each([8, 32, 512])('a linear warm-up with momentum is no jump in a second s
   const detector = new JumpDetector(concatenate([{ name: 'weight', shape: [1] }]));
   const jumpsOf = (count: number, change: number) =>
     detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), 0, count, false);
-  const sizeOf = (step: number) => (step * (1 - 0.9 ** step)) / (1 - 0.9);
-  jumpsOf(1, sizeOf(1));
+  jumpsOf(1, warmUpChange(0, 1));
   detector.endSync();
-  const change = Array.from({ length: steps }, (_, index) => sizeOf(index + 2)).reduce((sum, size) => sum + size);
-  expect(jumpsOf(steps, change)).toEqual([]);
+  expect(jumpsOf(steps, warmUpChange(1, 1 + steps))).toEqual([]);
+});
+
+test.each([2, 4, 8])('a warm-up is no jump in a partition that its second pass has synced after step %i', (early) => {
+  const detector = new JumpDetector(concatenate(['stem', 'body'].map((name) => ({ name, shape: [1] }))));
+  const jumpsOf = (offset: number, from: number, to: number) => {
+    const change = (offset === 0 ? 1 : 0.01) * warmUpChange(from, to);
+    return detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), offset, to - from, false);
+  };
+  const passOf = (...jumps: object[][]) => ({ jumps: jumps.flat(), wasJump: detector.endSync() });
+  const passes = [
+    passOf(jumpsOf(0, 0, 1), jumpsOf(1, 0, 1)),
+    passOf(jumpsOf(0, 1, early), jumpsOf(1, 1, 12)),
+    passOf(jumpsOf(0, early, early + 12), jumpsOf(1, 12, 24)),
+  ];
+  expect(passes).toEqual(Array(3).fill({ jumps: [], wasJump: false }));
 });
 
 test('the large steps of a head that the first pass has missed are no jump, but a later edit of it is', () => {
