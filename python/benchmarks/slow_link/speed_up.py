@@ -40,6 +40,8 @@ WORKLOADS = {
 BUDGETS = (0.05, 0.015)
 # The rivals' outer learning rates, beginning with that of their authors.
 OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
+# Tuning the rivals takes longer than tuning the swarm, so they run on one workload of each of three kinds.
+RIVAL_WORKLOADS = ("gpt", "diffusion", "recommender")
 # Four real peers on two cores can keep this pace.
 REAL_STEP_SECONDS = {"gpt": 0.07, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
 # The lengths of one machine's runs, as multiples of the steps per peer.
@@ -117,7 +119,7 @@ class Benchmark:
     def measure(self, workload: str) -> list[dict[str, Any]]:
         losses, ddp = self.references(workload)
         rows = [{"system": "ddp", **ddp}, *self._by_budget(workload, "swarm", (None, *BUDGETS))]
-        for rival in OUTER_RATES:
+        for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
             rows += self._by_budget(workload, rival, BUDGETS)
         return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
 
