@@ -4,7 +4,6 @@ import { homes } from './homes.ts';
 import { rivals } from './rivals.ts';
 import { scale } from './scale.ts';
 import { sixteenPeers } from './sixteen-peers.ts';
-import { slowLink } from './slow-link/slow-link.ts';
 import { speedUp } from './speed-up/speed-up.ts';
 import { suite } from './suite/suite.ts';
 import { unequal } from './unequal.ts';
@@ -12,7 +11,6 @@ import { forwarding, swarmSize } from './uploads.ts';
 
 export const benchmarks: readonly Benchmark[] = [
   speedUp,
-  slowLink,
   sixteenPeers,
   unequal,
   forwarding,

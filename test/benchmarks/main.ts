@@ -6,7 +6,7 @@ import { MANUAL_PAGE } from './benchmark.ts';
 import { benchmarks } from './benchmarks.ts';
 import { fillBlock, NOT_MEASURED } from './blocks.ts';
 import { datasetPath, findDataset } from './local-datasets.ts';
-import { WORKLOAD_TITLES } from './speed-up/speed-up-table.ts';
+import { WORKLOAD_TITLES } from './speed-up/results.ts';
 import { workloads } from './suite/workloads.ts';
 
 /** Runs the benchmarks and writes their results into the docs. The README in this folder describes the flags. */

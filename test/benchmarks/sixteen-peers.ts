@@ -1,10 +1,10 @@
 import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
-import { measure, type Run, resultOf } from './slow-link/runs.ts';
+import { measure, type Run, resultOf } from './paced-runs.ts';
 
 const PEERS = 16;
 const BITS_PER_RECEIVER = 0.05;
-const COMMON = { workload: 'gpt', rate: 0.004, seed: 1, peers: PEERS, steps: 600 } as const;
+const COMMON = { rate: 0.004, seed: 1, peers: PEERS, steps: 600 } as const;
 const RUNS: readonly Run[] = [
   { ...COMMON, system: 'alone' },
   { ...COMMON, system: 'ddp' },

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, onAllCores, readCachedOutput } from './commands.ts';
-import { measure, resultOf } from './slow-link/runs.ts';
+import { measure, resultOf } from './paced-runs.ts';
 import { mean } from './suite/mean.ts';
 
 const STEPS = 1_500;
@@ -41,7 +41,6 @@ export const unequal: Benchmark = {
 
 async function mixedTable(options: BenchmarkOptions): Promise<string | null> {
   const references = (['alone', 'ddp'] as const).map((system) => ({
-    workload: 'gpt' as const,
     system,
     rate: 0.002,
     seed: 1,

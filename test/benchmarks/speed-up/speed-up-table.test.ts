@@ -1,18 +1,34 @@
 import { expect, test } from 'vitest';
-import { speedUpTable } from './speed-up-table.ts';
+import { comparisonsOf } from './results.ts';
+import { rivalTable, speedUpTable } from './speed-up-table.ts';
 
 test('the mean is geometric, and a speed-up below the measured range counts as its lower end', () => {
   const swarm = { system: 'swarm', limit: 0.05, bits: 0.04, closing_bits: 0.01 } as const;
-  const table = speedUpTable([
-    { workload: 'gpt', system: 'ddp', speed_up: 2 },
-    { workload: 'gpt', speed_up: 4, ...swarm },
-    { workload: 'classes', system: 'ddp', speed_up: 8 },
-    { workload: 'classes', speed_up: 0.001, ...swarm },
-  ]);
+  const table = speedUpTable(
+    comparisonsOf([
+      { workload: 'gpt', system: 'ddp', speed_up: 2 },
+      { workload: 'gpt', speed_up: 4, ...swarm },
+      { workload: 'classes', system: 'ddp', speed_up: 8 },
+      { workload: 'classes', speed_up: 0.001, ...swarm },
+    ]).all,
+  );
   expect(table.split('\n').slice(3, 7)).toEqual([
     '| classes split by peer | 8.0 | below 0.25 |',
     '| **geometric mean** | **4.0** | **1.0** |',
     "| as a share of DDP's | 100% | 25% |",
     '| mean bits sent while training |  | 0.040 |',
+  ]);
+});
+
+test('the rivals are compared only on the workloads that they have run', () => {
+  const { all, withRivals } = comparisonsOf([
+    { workload: 'gpt', system: 'swarm', limit: 0.05, speed_up: 2 },
+    { workload: 'gpt', system: 'diloco', limit: 0.05, speed_up: 1 },
+    { workload: 'lora', system: 'swarm', limit: 0.05, speed_up: 8 },
+  ]);
+  expect(all).toMatchObject([{ system: 'swarm', geometricMean: expect.closeTo(4) }]);
+  expect(rivalTable(withRivals).split('\n').slice(2)).toEqual([
+    '| Murmuration, 0.05 bits | 2.0 | 2.0 |',
+    '| DiLoCo, 0.05 bits | 1.0 | 1.0 |',
   ]);
 });

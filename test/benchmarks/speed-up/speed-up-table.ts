@@ -1,59 +1,55 @@
 import { markdownTable } from '../blocks.ts';
-import { mean } from '../suite/mean.ts';
+import {
+  LEAST_SPEED_UP,
+  meanBits,
+  type RealComparison,
+  type Series,
+  SYSTEM_TITLES,
+  WORKLOAD_TITLES,
+} from './results.ts';
 
-export const WORKLOAD_TITLES = {
-  gpt: 'GPT, AdamW',
-  muon: 'GPT, Muon',
-  resnet: 'ResNet, SGD',
-  lora: 'LoRA',
-  finetune: 'short fine-tuning',
-  diffusion: 'diffusion',
-  recommender: 'long-tailed embeddings',
-  classes: 'classes split by peer',
-};
-/** One machine's shortest run. Below it, a speed-up is an extrapolation, so it counts as this much. */
-const LEAST_SPEED_UP = 0.25;
-
-/** A line that python/benchmarks/slow_link/speed_up.py prints. */
-export interface SpeedUp {
-  readonly workload: keyof typeof WORKLOAD_TITLES;
-  readonly system: 'ddp' | 'swarm';
-  readonly speed_up: number;
-  /** A swarm's budget in bits per parameter and step, or null for none. */
-  readonly limit?: number | null;
-  /** What the swarm has sent while it trained, and in its closing passes, in the same unit. */
-  readonly bits?: number;
-  readonly closing_bits?: number;
-}
-
-/** Formats one row per workload and one column per system, followed by the means. */
-export function speedUpTable(results: readonly SpeedUp[]): string {
-  const titles = [...new Set(results.map(titleOf))];
-  const workloads = [...new Set(results.map(({ workload }) => workload))];
-  const columns = titles.map((title) => results.filter((result) => titleOf(result) === title));
-  const means = columns.map(geometricMean);
-  const bitsOf = (key: 'bits' | 'closing_bits') =>
-    columns.map((column) => (column[0]!.system === 'ddp' ? '' : mean(column.map((each) => each[key]!)).toFixed(3)));
+/** Formats one row per workload and one column per series, followed by the means. */
+export function speedUpTable(columns: readonly Series[]): string {
+  const ddp = columns.find(({ system }) => system === 'ddp')!;
+  const row = (title: string, cellOf: (series: Series) => string) => [title, ...columns.map(cellOf)];
   return markdownTable([
-    ['workload', ...titles],
-    ...workloads.map((name) => [
-      WORKLOAD_TITLES[name],
-      ...columns.map((column) => format(column.find(({ workload }) => workload === name)!.speed_up)),
-    ]),
-    ['**geometric mean**', ...means.map((each) => `**${each.toFixed(1)}**`)],
-    ["as a share of DDP's", ...means.map((each) => `${Math.round((100 * each) / means[titles.indexOf('DDP')]!)}%`)],
-    ['mean bits sent while training', ...bitsOf('bits')],
-    ['mean bits in the closing passes', ...bitsOf('closing_bits')],
+    row('workload', titleOf),
+    ...ddp.results.map(({ workload }) =>
+      row(WORKLOAD_TITLES[workload], ({ results }) =>
+        format(results.find((each) => each.workload === workload)!.speed_up),
+      ),
+    ),
+    row('**geometric mean**', ({ geometricMean }) => `**${geometricMean.toFixed(1)}**`),
+    row("as a share of DDP's", ({ geometricMean }) => `${Math.round((100 * geometricMean) / ddp.geometricMean)}%`),
+    row('mean bits sent while training', (series) => meanBits(series, 'bits')?.toFixed(3) ?? ''),
+    row('mean bits in the closing passes', (series) => meanBits(series, 'closing_bits')?.toFixed(3) ?? ''),
   ]);
 }
 
-function titleOf({ system, limit }: SpeedUp): string {
-  if (system === 'ddp') return 'DDP';
-  return limit === null ? 'no budget' : `${limit} bits`;
+export function realPeersTable(comparisons: readonly RealComparison[]): string {
+  return markdownTable([
+    ['0.05 bits, first seed', ...comparisons.map(({ workload }) => WORKLOAD_TITLES[workload])],
+    ['simulated network', ...comparisons.map(({ simulated }) => format(simulated))],
+    ['real peers on loopback', ...comparisons.map(({ real }) => format(real))],
+  ]);
 }
 
-function geometricMean(results: readonly SpeedUp[]): number {
-  return Math.exp(mean(results.map((each) => Math.log(Math.max(LEAST_SPEED_UP, each.speed_up)))));
+/** Formats one row per series that has a budget. */
+export function rivalTable(series: readonly Series[]): string {
+  const rows = series.filter(({ limit }) => limit !== null).sort((a, b) => b.limit! - a.limit!);
+  return markdownTable([
+    ['system', ...rows[0]!.results.map(({ workload }) => WORKLOAD_TITLES[workload]), 'geometric mean'],
+    ...rows.map((row) => [
+      titleOf(row),
+      ...row.results.map((each) => format(each.speed_up)),
+      format(row.geometricMean),
+    ]),
+  ]);
+}
+
+function titleOf({ system, limit }: Series): string {
+  const title = SYSTEM_TITLES[system];
+  return system === 'ddp' ? title : `${title}, ${limit === null ? 'no budget' : `${limit} bits`}`;
 }
 
 function format(speedUp: number): string {

@@ -1,23 +1,16 @@
 import { join } from 'node:path';
-import type { BenchmarkOptions } from '../benchmark.ts';
-import { cacheOutput, execCommand, onAllCores, readCachedOutput } from '../commands.ts';
+import type { BenchmarkOptions } from './benchmark.ts';
+import { cacheOutput, execCommand, onAllCores, readCachedOutput } from './commands.ts';
 
 const SCRIPT = 'python/benchmarks/slow_link';
-/** Four peers on two cores can keep this pace. */
-const STEP_SECONDS = { gpt: 0.045, resnet: 0.035, muon: 0.06 };
-/** In a larger swarm, each peer also has more updates to decode. */
+/** A step may take this long for each peer, so that a swarm on two cores can keep its pace. */
 const SECONDS_PER_PEER = 0.025;
 
-export type Workload = keyof typeof STEP_SECONDS;
-export type System = 'swarm' | 'alone' | 'ddp' | 'diloco' | 'sparseloco';
-
-/** The flags of one run of the script. Without `bits`, a swarm has no budget. */
+/** The flags of one run of the script, which trains the GPT. Without `bits`, a swarm has no budget. */
 export interface Run {
-  readonly workload: Workload;
-  readonly system: System;
+  readonly system: 'swarm' | 'alone' | 'ddp';
   readonly rate: number;
   readonly bits?: number | undefined;
-  readonly outerRate?: number;
   readonly seed: number;
   /** Defaults to four peers and 1,500 steps. */
   readonly peers?: number;
@@ -46,27 +39,19 @@ export async function resultOf(run: Run, options: BenchmarkOptions): Promise<Run
 }
 
 async function measureOne(run: Run, options: BenchmarkOptions): Promise<void> {
-  const { workload, system, rate, bits, outerRate, seed, peers, steps } = run;
-  const data = workload === 'resnet' ? options.datasets.cifar : options.datasets.text;
-  if (data === undefined) return;
-  const values = {
-    rate,
-    bits,
-    'outer-rate': outerRate,
-    seed,
-    peers,
-    steps,
-    'step-seconds': peers === undefined ? STEP_SECONDS[workload] : peers * SECONDS_PER_PEER,
-  };
+  const { system, rate, bits, seed, peers = 4, steps } = run;
+  const { text } = options.datasets;
+  if (text === undefined) return;
+  const values = { rate, bits, seed, peers, steps, 'step-seconds': peers * SECONDS_PER_PEER };
   const flags = Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`));
-  const script = [options.python, SCRIPT, workload, data, system, ...flags];
+  const script = [options.python, SCRIPT, 'gpt', text, system, ...flags];
   await cacheOutput(
     fileOf(run, options),
-    system === 'swarm' ? [...execCommand(peers ?? 4, options.out), ...script] : script,
+    system === 'swarm' ? [...execCommand(peers, options.out), ...script] : script,
   );
 }
 
-function fileOf({ workload, system, rate, bits, outerRate, seed }: Run, { out }: BenchmarkOptions): string {
-  const parts = [workload, system, rate, bits, outerRate, `seed${seed}`];
+function fileOf({ system, rate, bits, seed }: Run, { out }: BenchmarkOptions): string {
+  const parts = [system, rate, bits, `seed${seed}`];
   return join(out, `${parts.filter((part) => part !== undefined).join('-')}.jsonl`);
 }

@@ -1,0 +1,72 @@
+import { mean } from '../suite/mean.ts';
+
+export const WORKLOAD_TITLES = {
+  gpt: 'GPT, AdamW',
+  muon: 'GPT, Muon',
+  resnet: 'ResNet, SGD',
+  lora: 'LoRA',
+  finetune: 'short fine-tuning',
+  diffusion: 'diffusion',
+  recommender: 'long-tailed embeddings',
+  classes: 'classes split by peer',
+};
+export const SYSTEM_TITLES = { ddp: 'DDP', swarm: 'Murmuration', sparseloco: 'SparseLoCo', diloco: 'DiLoCo' };
+/** One machine's shortest run. Below it, a speed-up is an extrapolation, so it counts as this much. */
+export const LEAST_SPEED_UP = 0.25;
+
+/** A line that python/benchmarks/slow_link/speed_up.py prints. */
+export interface SpeedUp {
+  readonly workload: keyof typeof WORKLOAD_TITLES;
+  readonly system: keyof typeof SYSTEM_TITLES;
+  readonly speed_up: number;
+  /** The budget in bits per parameter and step, or null for none. */
+  readonly limit?: number | null;
+  /** What the swarm has sent while it trained, and in its closing passes, in the same unit. */
+  readonly bits?: number;
+  readonly closing_bits?: number;
+}
+
+/** The line that it prints with `--real`. */
+export interface RealComparison {
+  readonly workload: keyof typeof WORKLOAD_TITLES;
+  readonly simulated: number;
+  readonly real: number;
+}
+
+/** The results of one system with one budget, over the workloads. */
+export interface Series extends Pick<SpeedUp, 'system' | 'limit'> {
+  readonly results: readonly SpeedUp[];
+  readonly geometricMean: number;
+  readonly lowest: number;
+  readonly highest: number;
+}
+
+/** The swarm on all workloads, and all systems on those that the rivals have run. */
+export interface Comparisons {
+  readonly all: readonly Series[];
+  readonly withRivals: readonly Series[];
+}
+
+export function comparisonsOf(results: readonly SpeedUp[]): Comparisons {
+  const isRival = ({ system }: SpeedUp) => system !== 'ddp' && system !== 'swarm';
+  const shared = new Set(results.filter(isRival).map(({ workload }) => workload));
+  return {
+    all: seriesOf(results.filter((each) => !isRival(each))),
+    withRivals: seriesOf(results.filter(({ workload }) => shared.has(workload))),
+  };
+}
+
+function seriesOf(all: readonly SpeedUp[]): Series[] {
+  const keyOf = ({ system, limit }: SpeedUp) => `${system} ${limit}`;
+  return [...new Set(all.map(keyOf))].map((key) => {
+    const results = all.filter((each) => keyOf(each) === key);
+    const speedUps = results.map((each) => Math.max(LEAST_SPEED_UP, each.speed_up));
+    const { system, limit = null } = results[0]!;
+    const geometricMean = Math.exp(mean(speedUps.map(Math.log)));
+    return { system, limit, results, geometricMean, lowest: Math.min(...speedUps), highest: Math.max(...speedUps) };
+  });
+}
+
+export function meanBits({ results }: Series, key: 'bits' | 'closing_bits'): number | null {
+  return results[0]![key] === undefined ? null : mean(results.map((each) => each[key]!));
+}
