@@ -73,7 +73,7 @@ export async function startUp(components: StartupComponents, init: StartupInit):
     reporter.warn('PEERS_MISSING', `${count}; starting without shard ${bootstrap.missingShards().join(', ')}`);
   }
   if (init.onMet !== undefined) await init.onMet();
-  // Any earlier, a joiner would download its snapshot from the first peer that it meets, and not from the fastest.
+  // Snapshot requests start only now, so that a joiner can choose the fastest source among all peers.
   catchUp.start();
   if (!(await catchUp.reachSwarm(absorb, signal))) {
     reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');

@@ -60,11 +60,12 @@ export function describeEstimate({
   };
 }
 
-/** Interpolates in the logarithm of the bits. Each doubling of the peers counts equally, up to the measured number. */
+/** Interpolates in the logarithm of the bits. For fewer peers than measured, it assumes a power law; more add nothing. */
 function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
   const index = MEASURED.findLastIndex((point) => point.bits <= bits);
-  const [below, above = below] = [MEASURED[index], MEASURED[index + 1]];
-  if (below === undefined || above === undefined) return null;
+  const below = MEASURED[index];
+  if (below === undefined) return null;
+  const above = MEASURED[index + 1] ?? below;
   const position = above === below ? 0 : Math.log(bits / below.bits) / Math.log(above.bits / below.bits);
   const exponent = Math.min(1, Math.log(peers) / Math.log(MEASURED_PEERS));
   const at = (end: keyof SpeedUpRange) => (below[end] + position * (above[end] - below[end])) ** exponent;
