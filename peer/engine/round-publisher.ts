@@ -94,10 +94,8 @@ export class RoundPublisher {
     const available = this.#available(wanted);
     if (exchange.catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * updates || available <= 0) return;
     const rate = (8 * available * passRounds) / size;
-    const split = {
-      ...conditions,
-      setting: { ...conditions.setting, partitions: passRounds * updates, isStreamed: true },
-    };
+    const stream = { peers: node.split.contributing() };
+    const split = { ...conditions, setting: { ...conditions.setting, partitions: passRounds * updates, stream } };
     let bytes = 0;
     let sentMs: number | null = null;
     for (let index = 0; index < updates && !replica.isBusy; index++) {

@@ -15,8 +15,8 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.16, lowest: 1.6, highest: 2.8 },
 ];
 const MEASURED_PEERS = 4;
-/** With fewer bits than this, a swarm may not even beat one peer that trains on its own shard. */
-const LEAST_BITS = 0.002;
+/** With fewer bits than this, several of the measured workloads are slower than on one machine. */
+const LEAST_BITS = 0.025;
 
 /** What a link allows, and what the measured curve suggests for it. */
 export interface ExchangeEstimate {
@@ -25,7 +25,7 @@ export interface ExchangeEstimate {
   readonly plan: RoundPlan;
   /** Null below the measured range. */
   readonly speedUp: SpeedUpRange | null;
-  /** Whether the link is so slow that the swarm may do no better than one peer alone. */
+  /** Whether the link is so slow that the swarm may be slower than one machine with all the data. */
   readonly isTooSlow: boolean;
 }
 
@@ -39,8 +39,8 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
 }
 
 export const TOO_SLOW_MESSAGE =
-  'the link is so slow for this model that the swarm may do no better than one peer alone; accumulate gradients over ' +
-  'more batches, train fewer parameters, or use fewer peers';
+  'the link or the budget allows so few bits per parameter that the swarm may be slower than one machine with all the ' +
+  'data; accumulate gradients over more batches, train fewer parameters, or use fewer peers';
 
 export function describeEstimate({
   bits,

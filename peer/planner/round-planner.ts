@@ -84,6 +84,8 @@ export class RoundPlanner {
   residualShare: number | undefined;
   /** The estimate for the latest plan, or null if there are no receivers or no measurements. */
   estimate: ExchangeEstimate | null = null;
+  /** Whether the budget alone makes that estimate too slow, whatever the link. */
+  isBudgetTooLow = false;
   /** Whether the shards are non-IID, as far as the client knows. */
   isSkewed = false;
   /** See `isLinkBound`. It describes the latest plan. */
@@ -217,6 +219,8 @@ export class RoundPlanner {
     };
     const plan = this.#choice.plan(conditions, swarmSamples / (receivers + 1));
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
+    const budgeted = { ...conditions, link: NO_LINK, budget: this.#components.budget() };
+    this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
     if (receivers > 0) this.#report(plan);
     if (this.estimate !== null) {

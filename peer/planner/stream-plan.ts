@@ -1,5 +1,4 @@
-import { MAX_RATE } from '../../src/codecs/rate-encoder.ts';
-import { FEW_PEERS } from '../replica/stream-rule.ts';
+import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import {
   linkRate,
   MAX_ROUND_MS,
@@ -14,12 +13,13 @@ import {
 const WHOLE_MODEL_RATE = 0.125;
 /** Peers agree most in their first steps, where dense rounds and short passes learn the most. */
 const EARLY_STEPS = 100;
-/** Later, in a shorter pass, a peer's steps are taken back before those of the others have arrived, which is unstable. */
-const MIN_PASS_STEPS = 12;
 /** The fewest partitions of a model that is always streamed, and of any other. */
 const MIN_PASS_ROUNDS = { always: 8, auto: 2 };
-/** A partition has at most this many bits per parameter, which is about 10% of its entries. */
-const MAX_PARTITION_RATE = 0.57;
+/**
+ * Bits beyond this many per entry gain little, so they are sent only if their coding takes little time. It is multiplied by the
+ * square root of a pass's steps, as its change is.
+ */
+const LEAST_PASS_RATE = 0.05;
 /** A pass has this many rounds at 0.0005 bits per receiver, which is less than a swarm gains from. */
 const MAX_PASS_ROUNDS = 64;
 /** Rounds are lengthened until an update has this many bytes, so that it is not mostly headers. */
@@ -45,9 +45,7 @@ export class StreamChoice {
   plan(conditions: PlanningConditions, steps: number): RoundPlan {
     const streaming = this.#streaming;
     if (streaming === 'never') return planRound(conditions);
-    // The updates of more peers cover the model sooner.
-    const crowding = Math.sqrt(Math.max(1, (conditions.receivers + 1) / FEW_PEERS));
-    const minPassSteps = steps < EARLY_STEPS ? 0 : MIN_PASS_STEPS / crowding;
+    const minPassSteps = steps < EARLY_STEPS ? 0 : stablePassSteps(conditions.receivers + 1);
     if (streaming === 'always' || this.#isSettled)
       return planStream(conditions, MIN_PASS_ROUNDS[streaming], minPassSteps);
     const whole = planRound(conditions);
@@ -61,7 +59,7 @@ export class StreamChoice {
 /** Plans a round that syncs and publishes one of at least `minPassRounds` partitions. */
 function planStream(conditions: PlanningConditions, minPassRounds: number, minPassSteps: number): RoundPlan {
   const { parameters, receivers, link, stepMs, fixedMs, denseCodingMs } = conditions;
-  const leastBytes = Math.min(LEAST_BYTES, (MAX_PARTITION_RATE * parameters) / minPassRounds / 8);
+  const leastBytes = Math.min(LEAST_BYTES, (MAX_SPARSE_RATE * parameters) / minPassRounds / 8);
   const isTooSmall = (steps: number) => (linkRate(steps, conditions) * parameters) / 8 < leastBytes;
   let steps = 1;
   while (steps < MAX_STEPS && fixedMs > PAUSE_SHARE * steps * stepMs) steps *= 2;
@@ -70,14 +68,28 @@ function planStream(conditions: PlanningConditions, minPassRounds: number, minPa
   const allowed = linkRate(steps, conditions);
   const wanted = Math.round(Math.max(minPassSteps, passSteps(allowed / steps)) / steps);
 
-  // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
-  const rateAt = (rounds: number) => (receivers === 0 ? MAX_RATE : Math.min(MAX_PARTITION_RATE, allowed * rounds));
-  const isCodingSlow = (rounds: number) =>
-    (denseCodingMs * relativeCodingCost(rateAt(rounds))) / rounds > CODING_SHARE * steps * stepMs;
+  const codingShare = (rounds: number, rate: number) =>
+    (denseCodingMs * relativeCodingCost(rate)) / (rounds * steps * stepMs);
+  const rateAt = (rounds: number) => {
+    // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
+    if (receivers === 0) return MAX_RATE;
+    let rate = Math.min(MAX_SPARSE_RATE, allowed * rounds);
+    const least = LEAST_PASS_RATE * Math.sqrt(rounds * steps);
+    while (rate > least && codingShare(rounds, rate) > PAUSE_SHARE) rate *= 0.9;
+    return rate;
+  };
   let passRounds = Math.min(MAX_PASS_ROUNDS, Math.max(minPassRounds, wanted));
-  while (passRounds < MAX_PASS_ROUNDS && isCodingSlow(passRounds)) passRounds++;
+  while (passRounds < MAX_PASS_ROUNDS && codingShare(passRounds, rateAt(passRounds)) > CODING_SHARE) passRounds++;
   const rate = Math.min(rateAt(passRounds) / passRounds, (8 * link.maxRoundBytes) / parameters);
   return { steps, rate, waits: false, passRounds, collectSteps };
+}
+
+/**
+ * Returns the fewest steps of a stable pass. In a shorter one, a peer's steps are taken back before those of the others
+ * have arrived. The updates of more than four peers cover the model sooner.
+ */
+function stablePassSteps(peers: number): number {
+  return Math.min(12, 24 / Math.sqrt(peers));
 }
 
 /**

@@ -3,7 +3,7 @@ import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/te
 import type { LoopWeights } from './loop-weights.ts';
 import { RangeMap } from './range-map.ts';
 import type { TensorFactors } from './sync-factors.ts';
-import { UpdateOverlap } from './update-overlap.ts';
+import type { UpdateOverlap } from './update-overlap.ts';
 
 /**
  * Decides how much of a replica's unpublished change belongs in the final model. Where all peers change the same entries,
@@ -11,16 +11,16 @@ import { UpdateOverlap } from './update-overlap.ts';
  * rows of an embedding table, keep their whole change.
  */
 export class FinalShare {
-  readonly overlap: UpdateOverlap;
+  readonly #overlap: UpdateOverlap;
   readonly #layout: TensorLayout;
   /** The multiple of the residual that the loop's weights hold. It differs between tensors and partitions. */
   readonly #lookahead: RangeMap;
   /** How much the replicas of all other peers count, relative to this one. Set it before the last upload. */
   others = 0;
 
-  constructor(layout: TensorLayout) {
+  constructor(layout: TensorLayout, overlap: UpdateOverlap) {
     this.#layout = layout;
-    this.overlap = new UpdateOverlap(layout);
+    this.#overlap = overlap;
     this.#lookahead = new RangeMap(layout.size, 1);
   }
 
@@ -31,7 +31,7 @@ export class FinalShare {
 
   /** Returns the share of the tensor with this index. */
   of(tensor: number): number {
-    return 1 / (1 + this.others * this.overlap.of(tensor));
+    return 1 / (1 + this.others * this.#overlap.of(tensor));
   }
 
   /**

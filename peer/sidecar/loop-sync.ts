@@ -91,15 +91,15 @@ export class LoopSync {
     this.#timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
     this.#fairness = new LoopFairness(components.engine.node, layout.size, components.status.batchSize);
     this.#jumps = new JumpDetector(layout);
-    this.finalShare = new FinalShare(layout);
     this.factors = new SyncFactors(components.engine, components.core, this.#fairness, layout);
+    this.finalShare = new FinalShare(layout, this.factors.overlap);
     this.#cursor = new PartitionCursor(layout.size);
     components.core.onPublished = (delta) => this.#fairness.conflict.published(delta);
     components.core.onReceived = (delta) => {
       this.#fairness.conflict.received(delta);
       if (components.engine.rounds.plan.passRounds === 1) return;
       components.weights.queue.add(delta);
-      this.finalShare.overlap.received(delta);
+      this.factors.overlap.received(delta);
       this.factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
     };
   }
@@ -275,7 +275,7 @@ export class LoopSync {
   #endPass(): void {
     this.factors.stream.endPass();
     this.#fairness.endPass(this.#components.engine.rounds.plan.passRounds > 1);
-    this.finalShare.overlap.endPass();
+    this.factors.overlap.endPass();
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
 
@@ -315,7 +315,7 @@ export class LoopSync {
     // An edit just before the end is no step.
     monitor.correct(before, values, offset, this.#lastSteps === 0 ? 0 : steps);
     status.sketch.addStep(before, values);
-    this.finalShare.overlap.uploaded(before, values, offset, core.replica.residual);
+    this.factors.overlap.uploaded(before, values, offset, core.replica.residual);
     for (const jump of this.#jumps.jumpsIn(before, values, offset, steps, isLast)) {
       if (isLast) average.add(jump);
       else {

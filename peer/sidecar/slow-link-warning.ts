@@ -7,7 +7,7 @@ const SLOW_MS = 60_000;
 /** One sync counts for at most this long, because the loop may have been paused before it. */
 const MAX_SYNC_MS = 10_000;
 
-/** Warns once if the link is so slow that the swarm may do no better than one peer alone. */
+/** Warns once if the swarm may be slower than one machine. A low budget is known at once, but a slow link has to last. */
 export class SlowLinkWarning {
   readonly #engine: Engine;
   readonly #clock: Clock;
@@ -33,7 +33,7 @@ export class SlowLinkWarning {
     const elapsedMs = Math.min(MAX_SYNC_MS, nowMs - (this.#lastMs ?? nowMs));
     this.#lastMs = nowMs;
     this.#slowMs = Math.max(0, this.#slowMs + (planner.estimate?.isTooSlow && isSteady() ? elapsedMs : -elapsedMs));
-    if (this.#slowMs < SLOW_MS) return;
+    if (this.#slowMs < SLOW_MS && !planner.isBudgetTooLow) return;
     this.#hasWarned = true;
     node.reporter.warn('LINK_TOO_SLOW', TOO_SLOW_MESSAGE);
   }

@@ -17,7 +17,7 @@ import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { Publisher } from '../replica/publishing/publisher.ts';
-import { atPlannedRate, inStream } from '../replica/publishing/rate-codec.ts';
+import { inStream } from '../replica/publishing/rate-codec.ts';
 import { HostEntries } from '../replica/publishing/residual-entries.ts';
 import { ReplicaCore } from '../replica/replica-core.ts';
 import type {
@@ -71,7 +71,6 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly #init: StreamedReplicaInit;
   readonly #reader: FrameReader;
   readonly #publisher: Publisher;
-  readonly #streamPublisher: Publisher;
   readonly #decoded = new Map<Uint8Array, DecodedUpdate>();
 
   constructor(components: StreamedReplicaComponents, init: StreamedReplicaInit) {
@@ -84,8 +83,7 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     this.#components = components;
     this.#init = init;
     this.#reader = new FrameReader(config.layout, replica.unit);
-    this.#publisher = new PartitionPublisher(parts, atPlannedRate(parts));
-    this.#streamPublisher = new PartitionPublisher(
+    this.#publisher = new PartitionPublisher(
       parts,
       inStream(parts, (captures) => this.onCaptured(captures)),
     );
@@ -123,7 +121,7 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
       const { layout } = this.#init.config;
       const nowMs = this.#components.clock.nowMs();
       const moment = { round: 0, partition, setting, mask: null, beganMs: nowMs, nowMs };
-      const publication = await (setting.isStreamed ? this.#streamPublisher : this.#publisher).publication(moment);
+      const publication = await this.#publisher.publication(moment);
       const isLarge = isClipped(publication.delta);
       const { replica } = this.core;
       if (isLarge || replica.sum.carries!.size > 0)

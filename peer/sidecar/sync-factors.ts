@@ -10,6 +10,7 @@ import type { StepHistory } from '../replica/step-history.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import { type StreamConditions, StreamRule } from '../replica/stream-rule.ts';
 import type { LoopFairness } from './loop-fairness.ts';
+import { UpdateOverlap } from './update-overlap.ts';
 
 export interface SyncConditions {
   readonly scaling: StepScaling;
@@ -29,6 +30,7 @@ export interface TensorFactors {
 /** The factors with which the current sync adds a loop's steps to the residual, and the residual to its next weights. */
 export class SyncFactors {
   readonly stream: StreamRule;
+  readonly overlap: UpdateOverlap;
   members = 1;
   /** The factors of a sync that is not streamed. Those of a streamed one differ between tensors; see `within`. */
   contribution = 1;
@@ -45,7 +47,8 @@ export class SyncFactors {
   readonly #byTensor = new Map<number, TensorFactors>();
 
   constructor(engine: Engine, core: ReplicaCore, fairness: LoopFairness, layout: TensorLayout) {
-    this.stream = new StreamRule(layout.tensors.length);
+    this.stream = new StreamRule(layout);
+    this.overlap = new UpdateOverlap(layout);
     this.#layout = layout;
     this.#fairness = fairness;
     this.#engine = engine;
@@ -53,7 +56,7 @@ export class SyncFactors {
   }
 
   beginSync({ scaling, isSingleStep, mayDecay }: SyncConditions): void {
-    const { localSteps, rate = 0, waits, passRounds, density } = this.#engine.rounds.plan;
+    const { localSteps, rate = 0, waits, passRounds } = this.#engine.rounds.plan;
     const members = this.#engine.node.split.contributing();
     const { history } = this.#core;
     this.members = members;
@@ -63,7 +66,7 @@ export class SyncFactors {
     // A jump is averaged, whatever the peer's weight is.
     const weight = mayDecay ? this.#fairness.weight(scaling) : 1;
     this.#byTensor.clear();
-    this.#streamed = passRounds > 1 ? { members, scaling, density, mayDecay, weight } : null;
+    this.#streamed = passRounds > 1 ? { members, scaling, mayDecay, weight } : null;
     if (this.#streamed !== null) return;
     const rule = scaling === 'linear' ? 'mean' : 'sqrt';
     const contribution = contributionOf({ rule, scaling, members, localSteps, waits, history: this.history });
@@ -82,7 +85,7 @@ export class SyncFactors {
     const tensor = tensorIndexAt(this.#layout, position);
     if (!this.#byTensor.has(tensor)) {
       const { weight, ...conditions } = this.#streamed!;
-      const { decay, contribution, lookahead } = this.stream.factors(tensor, conditions);
+      const { decay, contribution, lookahead } = this.stream.factors(tensor, this.overlap.of(tensor), conditions);
       const weighted = { contribution: weight * contribution, lookahead: { residual: lookahead / weight, steps: 0 } };
       this.#byTensor.set(tensor, { decay, ...weighted });
     }

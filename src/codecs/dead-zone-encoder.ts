@@ -1,5 +1,5 @@
 import { tensorIndexAt, tensorSlices } from '../sum/tensor-layout.ts';
-import { deadZoneCodec } from './dead-zone.ts';
+import { deadZoneCodec, encodeScaled } from './dead-zone.ts';
 import { MagnitudeHistogram } from './magnitude-histogram.ts';
 import type { CodedUpdate } from './rate-encoder.ts';
 import type { CodecContext } from './update-codec.ts';
@@ -11,43 +11,60 @@ const FLOOR = 0.2;
 export interface Capture {
   /** The index of the tensor in the layout. */
   readonly tensor: number;
-  /** The fraction of its energy that stays in the residual. */
+  /** The fraction of its energy that the quantizer has missed. */
   readonly left: number;
+  /** The factor on the quantized values. The rest of them stays in the residual too. */
+  readonly scale: number;
 }
 
 /**
  * Encodes a range of the residual with `deadZoneCodec`, in about `rate` bits per parameter. All tensors get the same
  * rate, except that the bits that a frozen or sparse one cannot use go to the others. Throws TRAINING_DIVERGED.
+ *
+ * @param peers The number of peers that publish. See `overlapScale`.
  */
 export function encodeWithDeadZone(
   residual: Float32Array,
-  rate: number,
+  { rate, peers }: { readonly rate: number; readonly peers: number },
   context: CodecContext,
 ): CodedUpdate & { readonly captures: readonly Capture[] } {
   const { layout, range, unit } = context;
   const slices = [...tensorSlices(layout, range)].map((slice) => {
     const histogram = new MagnitudeHistogram(residual, slice, (rms) => Math.max(unit, FLOOR * rms));
-    return { ...slice, histogram, weight: slice.high - slice.low, need: histogram.bitsAt(0) };
+    const tensor = tensorIndexAt(layout, slice.low);
+    return { tensor, histogram, weight: slice.high - slice.low, need: histogram.bitsAt(0) };
   });
   const allowed = waterFill(slices, rate * (range.high - range.low));
   const selections = slices.map(({ histogram }, index) => histogram.select(allowed[index]!));
   const positions = new Uint32Array(selections.reduce((count, { length }) => count + length, 0));
+  const scales = new Map<number, number>();
   let count = 0;
-  for (const selection of selections) {
+  for (const [index, selection] of selections.entries()) {
+    const { tensor, weight } = slices[index]!;
+    scales.set(tensor, overlapScale(selection.length / weight, peers));
     positions.set(selection, count);
     count += selection.length;
   }
-  const { encoded, delta } = deadZoneCodec.encode(residual, positions, context);
+  const { encoded, delta } = encodeScaled(residual, positions, context, (tensor) => scales.get(tensor)!);
   let at = 0;
-  const captures = slices.flatMap(({ low, histogram: { energy } }, index) => {
+  const captures = slices.flatMap(({ tensor, histogram: { energy } }, index) => {
+    const scale = scales.get(tensor)!;
     let left = energy;
-    for (const position of selections[index]!) {
-      const value = unit * delta.values[at++]!;
-      left -= value * (2 * residual[position]! - value);
+    for (const end = at + selections[index]!.length; at < end; at++) {
+      const value = (unit / scale) * delta.values[at]!;
+      left -= value * (2 * residual[positions[at]!]! - value);
     }
-    return energy === 0 ? [] : { tensor: tensorIndexAt(layout, low), left: Math.max(0, Math.min(1, left / energy)) };
+    return energy === 0 ? [] : { tensor, left: Math.max(0, Math.min(1, left / energy)), scale };
   });
   return { code: deadZoneCodec.id, encoded, delta, captures };
+}
+
+/**
+ * Returns the expected share of one peer in an entry that it sends, if each entry were averaged over its senders and all
+ * peers sent this fraction of their entries. It falls from 1 for a sparse update to `1 / peers` for a dense one.
+ */
+function overlapScale(density: number, peers: number): number {
+  return density === 0 ? 1 : Math.min(1, (1 - (1 - density) ** peers) / (peers * density));
 }
 
 /** Divides `total` in proportion to the weights, capping each share at its `need` (water-filling). */

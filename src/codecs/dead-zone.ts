@@ -2,7 +2,8 @@ import { BitReader, BitWriter } from '../entropy-coding/bits.ts';
 import { AdaptiveRice, readRice, writeRice } from '../entropy-coding/rice.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, isMagnitude, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
-import { countBits, everyPosition, gapsOf, readCount, readPositions, runsByTensor } from './gaps.ts';
+import { tensorIndexAt } from '../sum/tensor-layout.ts';
+import { countBits, everyPosition, gapsOf, readCount, runsByTensor } from './gaps.ts';
 import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 /** The dead zone reaches this many steps from zero. Each level above it is one step wide. */
@@ -29,16 +30,32 @@ export const deadZoneCodec: UpdateCodec = {
 
   encode(residual, selected, context) {
     const positions = selected === null ? everyPosition(context.range) : selected.slice();
-    const entries = { positions, levels: new Int32Array(positions.length) };
-    const magnitudes = [...runsByTensor(positions, context.layout)].flatMap((run) =>
-      quantize(residual, entries, run, context.unit),
-    );
-    const payload = write(entries, context.range);
-    return { encoded: { magnitudes, payload }, delta: dequantize(entries, magnitudes, context) };
+    return encodeScaled(residual, positions, context, () => 1);
   },
 
   decode: ({ magnitudes, payload }, context) => dequantize(read(payload, context.range), magnitudes, context),
 };
+
+/**
+ * Encodes the selected entries, each multiplied by the scale of its tensor. Takes ownership of `positions`.
+ *
+ * @param scaleOf Returns the scale of the tensor with this index, which is at most 1.
+ */
+export function encodeScaled(
+  residual: Float32Array,
+  positions: Uint32Array,
+  context: CodecContext,
+  scaleOf: (tensor: number) => number,
+): { readonly encoded: EncodedDelta; readonly delta: Delta } {
+  const { layout, range, unit } = context;
+  const entries = { positions, levels: new Int32Array(positions.length) };
+  const magnitudes = [...runsByTensor(positions, layout)].flatMap((run) => {
+    const scale = scaleOf(tensorIndexAt(layout, positions[run.low]!));
+    return quantize(residual, entries, run, unit).map((magnitude) => Math.max(1, Math.round(scale * magnitude)));
+  });
+  const payload = write(entries, range);
+  return { encoded: { magnitudes, payload }, delta: dequantize(entries, magnitudes, context) };
+}
 
 /** Sets the levels of a run of entries in one tensor, and returns that tensor's magnitudes. */
 function quantize(residual: Float32Array, { positions, levels }: Levels, { low, high }: Range, unit: number): number[] {
@@ -55,7 +72,7 @@ function quantize(residual: Float32Array, { positions, levels }: Levels, { low, 
     const entry = residual[positions[i]!]!;
     const size = Math.min(Math.abs(entry) / unit, MAX_MAGNITUDE);
     const level = Math.max(1, Math.floor(size / step + 1 - DEAD_ZONE));
-    levels[i] = entry < 0 ? -level : level;
+    levels[i] = (1 - 2 * +(entry < 0)) * level;
     if (level > 1) continue;
     sum += size;
     ones++;
@@ -81,62 +98,69 @@ function dequantize(
     const first = next();
     let step = 0;
     for (let i = low; i < high; i++) {
-      const level = Math.abs(levels[i]!);
+      const sign = signOf(levels[i]!);
+      const level = sign * levels[i]!;
       if (level > 1 && step === 0) step = next();
-      levels[i] = Math.sign(levels[i]!) * Math.min(MAX_MAGNITUDE, first + (level - 1) * step);
+      levels[i] = sign * (level === 1 ? first : Math.min(MAX_MAGNITUDE, first + (level - 1) * step));
     }
   }
   if (used < magnitudes.length) throw invalidUpdate('magnitudes', 'are more than the tensors in the update need');
   return { positions, offset: range.low, values: levels };
 }
 
+/** Returns -1 or 1 without a branch, which random signs would mispredict half of the time. */
+function signOf(level: number): number {
+  return (level >> 31) | 1;
+}
+
 function write({ positions, levels }: Levels, range: Range): Uint8Array {
   const writer = new BitWriter(2 * positions.length);
-  writeList(writer, positions, range, (i) => writer.write(levels[i]! < 0 ? 1 : 0, 1));
-  const all = { low: 0, high: levels.length };
-  const higher = everyPosition(all).filter((i) => Math.abs(levels[i]!) > 1);
-  writeList(writer, higher, all, (k) => {
+  const gaps = gapsOf(positions, range);
+  const rice = beginList(writer, gaps.length, range);
+  const higher: number[] = [];
+  for (let i = 0; i < gaps.length; i++) {
+    writeRice(writer, gaps[i]!, rice);
+    writer.write(levels[i]! >>> 31, 1);
+    if (signOf(levels[i]!) * levels[i]! > 1) higher.push(i);
+  }
+  const higherRice = beginList(writer, higher.length, { low: 0, high: levels.length });
+  let next = 0;
+  for (const i of higher) {
+    writeRice(writer, i - next, higherRice);
+    next = i + 1;
     // This is Elias's gamma code.
-    const excess = Math.abs(levels[higher[k]!]!) - 1;
+    const excess = Math.abs(levels[i]!) - 1;
     const bits = 31 - Math.clz32(excess);
     writer.writeUnary(bits);
     writer.write(excess - (1 << bits), bits);
-  });
+  }
   return writer.finish();
+}
+
+/** Writes the number of positions in a list, and returns the Rice code of its gaps. */
+function beginList(writer: BitWriter, count: number, range: Range): AdaptiveRice {
+  writer.writeLong(count, countBits(range));
+  return new AdaptiveRice(range.high - range.low, count);
 }
 
 function read(payload: Uint8Array, range: Range): Levels {
   const reader = new BitReader(payload);
-  const levels = new Int32Array(readCount(reader, range));
-  const positions = readList(reader, levels.length, range, (i) => {
+  const count = readCount(reader, range);
+  const [positions, levels] = [new Uint32Array(count), new Int32Array(count)];
+  const rice = new AdaptiveRice(range.high - range.low, count);
+  // Each gap must leave room for the entries after it.
+  for (let i = 0, next = range.low; i < count; i++) {
+    next += readRice(reader, rice, range.high - next - (count - i));
+    positions[i] = next++;
     levels[i] = 1 - 2 * reader.read(1);
-  });
-  const all = { low: 0, high: levels.length };
-  readList(reader, readCount(reader, all), all, (_, i) => {
+  }
+  const higher = readCount(reader, { low: 0, high: count });
+  const higherRice = new AdaptiveRice(count, higher);
+  for (let k = 0, next = 0; k < higher; k++) {
+    next += readRice(reader, higherRice, count - next - (higher - k));
     const bits = reader.readUnary(MAX_LEVEL_BITS - 1);
-    levels[i]! *= 1 + (1 << bits) + reader.read(bits);
-  });
+    levels[next++]! *= 1 + (1 << bits) + reader.read(bits);
+  }
   reader.finish();
   return { positions, levels };
-}
-
-/** Writes the number of positions, and then each as a Rice-coded gap followed by the rest of its entry. */
-function writeList(writer: BitWriter, positions: Uint32Array, range: Range, writeRest: (index: number) => void): void {
-  const gaps = gapsOf(positions, range);
-  const rice = new AdaptiveRice(range.high - range.low, gaps.length);
-  writer.writeLong(gaps.length, countBits(range));
-  for (let i = 0; i < gaps.length; i++) {
-    writeRice(writer, gaps[i]!, rice);
-    writeRest(i);
-  }
-}
-
-function readList(
-  reader: BitReader,
-  count: number,
-  range: Range,
-  readRest: (index: number, position: number) => void,
-): Uint32Array {
-  const rice = new AdaptiveRice(range.high - range.low, count);
-  return readPositions(count, range, (slack) => readRice(reader, rice, slack), readRest);
 }

@@ -56,7 +56,9 @@ export function readPositions(
 }
 
 export function everyPosition({ low, high }: Range): Uint32Array {
-  return new Uint32Array(high - low).map((_, i) => low + i);
+  const positions = new Uint32Array(high - low);
+  for (let i = 0; i < positions.length; i++) positions[i] = low + i;
+  return positions;
 }
 
 /** Splits ascending positions by tensor. Each range holds indices into `positions`. */

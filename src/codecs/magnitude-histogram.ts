@@ -1,3 +1,4 @@
+import { gather } from '../compute/simd/simd.ts';
 import { sparseSignBits } from '../entropy-coding/entropy.ts';
 import type { Range } from '../sum/delta.ts';
 import { requireFinite } from '../sum/fixed-point.ts';
@@ -12,6 +13,7 @@ const RICE_OVERHEAD_BITS = 0.1;
 /** Bisection finds a threshold to within a millionth of a bin, which splits even a million equal entries. */
 const BISECTIONS = 30;
 
+const allBins = new Uint32Array(2 ** (31 - BIN_SHIFT));
 const word = new Int32Array(1);
 const float = new Float32Array(word.buffer);
 
@@ -22,7 +24,7 @@ const float = new Float32Array(word.buffer);
 export class MagnitudeHistogram {
   /** The sum of the squares of all entries. */
   readonly energy: number;
-  readonly #words: Int32Array;
+  readonly #entries: Float32Array;
   readonly #offset: number;
   readonly #firstBin: number;
   /** The number of entries in each bin and all higher ones. */
@@ -37,10 +39,10 @@ export class MagnitudeHistogram {
     const entries = residual.subarray(low, high);
     this.energy = sumOfSquares(entries);
     requireFinite(this.energy);
-    this.#words = new Int32Array(entries.buffer, entries.byteOffset, entries.length);
+    this.#entries = entries;
     this.#offset = low;
     this.#firstBin = binOf(floorOf(Math.sqrt(this.energy / entries.length)));
-    if (this.energy > 0) countBins(this.#words, this.#firstBin, this.#tails);
+    if (this.energy > 0) countBins(wordsOf(entries), this.#firstBin, this.#tails);
     for (let bin = BINS - 1; bin >= 0; bin--) this.#tails[bin]! += this.#tails[bin + 1]!;
   }
 
@@ -51,7 +53,7 @@ export class MagnitudeHistogram {
     const step = this.#edgeOf(Math.floor(threshold)) / DEAD_ZONE;
     const atLeast = (level: number) => this.#countAt(binOf((level - 1 + DEAD_ZONE) * step) - this.#firstBin);
     const higher = atLeast(2);
-    let bits = listBits(count, this.#words.length) + listBits(higher, count);
+    let bits = listBits(count, this.#entries.length) + listBits(higher, count);
     for (let excess = 2; atLeast(excess + 1) > 0; excess *= 2) bits += 2 * atLeast(excess + 1);
     return bits;
   }
@@ -67,7 +69,28 @@ export class MagnitudeHistogram {
     const bin = Math.min(BINS - 1, Math.floor(low));
     const [above, within] = [this.#tails[bin + 1]!, this.#tails[bin]! - this.#tails[bin + 1]!];
     const wanted = Math.round(this.#countAt(low)) - above;
-    return gatherAbove(this.#words, this.#offset, this.#firstBin + bin, { above, within, wanted });
+    const candidates = new Uint32Array(above + within);
+    if (candidates.length > 0) gather(this.#entries, this.#edgeOf(bin), this.#offset, candidates);
+    return this.#thin(candidates, this.#firstBin + bin, { within, wanted });
+  }
+
+  /** Keeps the candidates above a bin, and `wanted` of those within it, evenly spread. */
+  #thin(
+    candidates: Uint32Array,
+    lastBin: number,
+    { within, wanted }: Record<'within' | 'wanted', number>,
+  ): Uint32Array {
+    const words = wordsOf(this.#entries);
+    let count = 0;
+    for (let k = 0, credit = 0; k < candidates.length; k++) {
+      if ((words[candidates[k]! - this.#offset]! & 0x7fffffff) >> BIN_SHIFT === lastBin) {
+        credit += wanted;
+        if (credit < within) continue;
+        credit -= within;
+      }
+      candidates[count++] = candidates[k]!;
+    }
+    return candidates.subarray(0, count);
   }
 
   #countAt(threshold: number): number {
@@ -92,36 +115,23 @@ function listBits(count: number, length: number): number {
   return count === 0 ? 0 : count * Math.max(2, sparseSignBits(Math.min(1, count / length)) + RICE_OVERHEAD_BITS);
 }
 
+function wordsOf({ buffer, byteOffset, length }: Float32Array): Int32Array {
+  return new Int32Array(buffer, byteOffset, length);
+}
+
+/** Two sums let the processor overlap the additions. */
 function sumOfSquares(entries: Float32Array): number {
-  let sum = 0;
-  for (let i = 0; i < entries.length; i++) sum += entries[i]! * entries[i]!;
-  return sum;
+  let [even, odd] = [0, 0];
+  for (let i = 1; i < entries.length; i += 2) {
+    even += entries[i - 1]! * entries[i - 1]!;
+    odd += entries[i]! * entries[i]!;
+  }
+  return even + odd + (entries.length % 2 === 0 ? 0 : entries.at(-1)! ** 2);
 }
 
+/** Counts all magnitudes, because a branch at the floor would be mispredicted for many of them. */
 function countBins(words: Int32Array, firstBin: number, counts: Uint32Array): void {
-  for (let i = 0; i < words.length; i++) {
-    const bin = ((words[i]! & 0x7fffffff) >> BIN_SHIFT) - firstBin;
-    if (bin >= 0) counts[bin]!++;
-  }
-}
-
-/** Returns the positions of all entries above a bin, and of `wanted` of those within it, evenly spread. */
-function gatherAbove(
-  words: Int32Array,
-  offset: number,
-  lastBin: number,
-  { above, within, wanted }: Record<'above' | 'within' | 'wanted', number>,
-): Uint32Array {
-  const positions = new Uint32Array(above + wanted);
-  for (let i = 0, count = 0, credit = 0; count < positions.length; i++) {
-    const bin = (words[i]! & 0x7fffffff) >> BIN_SHIFT;
-    if (bin < lastBin) continue;
-    if (bin === lastBin) {
-      credit += wanted;
-      if (credit < within) continue;
-      credit -= within;
-    }
-    positions[count++] = offset + i;
-  }
-  return positions;
+  allBins.fill(0);
+  for (let i = 0; i < words.length; i++) allBins[(words[i]! & 0x7fffffff) >> BIN_SHIFT]!++;
+  counts.set(allBins.subarray(firstBin, firstBin + BINS));
 }

@@ -4,7 +4,7 @@ import { type Delta, deltaNorm, partitionRange, type Range } from '../../../src/
 import { requireFinite } from '../../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import { PartitionSchedule } from './partition-schedule.ts';
-import type { Publication, PublicationMoment, Publisher, PublisherComponents } from './publisher.ts';
+import type { ExchangeSetting, Publication, PublicationMoment, Publisher, PublisherComponents } from './publisher.ts';
 import { ResidualAge } from './residual-age.ts';
 
 /**
@@ -19,6 +19,7 @@ export interface Part {
   readonly density: number;
   /** See `ExchangeSetting`. */
   readonly rate?: number | undefined;
+  readonly stream?: ExchangeSetting['stream'] | undefined;
   /** Contains 0 for each pruned entry, which is never sent. Null if nothing is pruned. */
   readonly mask: Uint8Array | null;
 }
@@ -54,10 +55,10 @@ export class PartitionPublisher implements Publisher {
     const { config, replica, entries, guard, measuresResidual = true } = this.#components;
     const { layout, maxUpdateNorm } = config;
     const { round, setting, mask } = moment;
-    const { partitions, density, rate } = setting;
+    const { partitions, density, rate, stream } = setting;
     const partition = moment.partition ?? this.#schedule.next(round, partitions);
     const range = partitionRange(partition, partitions, layout.size);
-    const whole = { partition, partitions, ...(await this.#coder({ range, density, rate, mask })) };
+    const whole = { partition, partitions, ...(await this.#coder({ range, density, rate, stream, mask })) };
     const coded = clipUpdate(maxUpdateNorm, whole, { layout, unit: replica.unit });
     const before = measuresResidual ? await entries.mass(range, mask) : 0;
     const { delta } = coded;

@@ -16,8 +16,8 @@ export interface ExchangeSetting {
   readonly density: number;
   /** The size of the update in bits per parameter, or infinity to empty the residual. Omitted in a pinned plan. */
   readonly rate?: number | undefined;
-  /** Whether the update is part of a streamed partition. */
-  readonly isStreamed?: boolean;
+  /** Set if the update is part of a streamed partition, with the number of peers that publish. */
+  readonly stream?: { readonly peers: number };
   /** Whether this peer has waited for the others' updates of the last round. */
   readonly isAfterWait?: boolean | undefined;
 }

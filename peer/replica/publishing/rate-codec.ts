@@ -18,18 +18,18 @@ export function atPlannedRate({ config, replica, entries }: PublisherComponents)
   };
 }
 
-/** The codec of streamed partitions. A peer that is alone has a dense rate, and sends every entry. */
+/** Like `atPlannedRate`, with the dead-zone code for streamed partitions. A peer that is alone sends every entry. */
 export function inStream(
   components: PublisherComponents,
   onCaptured: (captures: readonly Capture[]) => void,
 ): PartEncoder {
   const { config, replica } = components;
-  const dense = atPlannedRate(components);
+  const whole = atPlannedRate(components);
   return async (part) => {
-    const { range, rate = MAX_SPARSE_RATE } = part;
-    if (rate >= MIN_DENSE_RATE) return dense(part);
+    const { range, rate = MAX_SPARSE_RATE, stream } = part;
+    if (stream === undefined || rate >= MIN_DENSE_RATE) return whole(part);
     const context = { layout: config.layout, range, unit: replica.unit };
-    const { captures, ...coded } = encodeWithDeadZone(replica.residual, rate, context);
+    const { captures, ...coded } = encodeWithDeadZone(replica.residual, { rate, peers: stream.peers }, context);
     onCaptured(captures);
     return coded;
   };

@@ -41,13 +41,16 @@ const world = new LoopWorld(LINK, { ...loop, streaming: bits === null ? 'always'
 await world.run(async () => {
   const loops = await world.joinAll(peers);
   const bitsSent = () => (8 * Math.max(...loops.map(({ sidecar }) => sidecar.activity.bytesSent))) / size / steps;
+  const startMs = world.clock.nowMs();
   await Promise.all(loops.map((each, shard) => each.train(steps, () => step(each, shard))));
   const trainingBits = bitsSent();
   const results = await Promise.all(loops.map((each) => each.finish()));
   write(loops[0]!.weights);
+  const warning = loops[0]!.events.find((event) => event.type === 'warning' && event.code === 'LINK_TOO_SLOW');
   const summary = {
     bits: trainingBits,
     closing_bits: bitsSent() - trainingBits,
+    share_before_warning: warning === undefined ? 1 : (warning.atMs - startMs) / (steps * STEP_MS),
     complete: results.every(({ isComplete }) => isComplete),
     warnings: [...new Set(loops.flatMap(({ warnings }) => warnings))],
   };

@@ -27,3 +27,13 @@ test('a round that is long only to save headers still collects after every step'
 test('a round that is long because syncs are slow collects only once', () => {
   expect(planAt(1e9, 0.05, { fixedMs: 30 })).toMatchObject({ steps: 4, collectSteps: 4 });
 });
+
+test('a fast link gets denser updates, unless coding them would take long', () => {
+  const rateOf = (denseCodingMs: number) => {
+    const { rate, passRounds } = planAt(1e8, 4, { denseCodingMs });
+    return [passRounds, rate * passRounds];
+  };
+  expect(rateOf(0)).toEqual([12, 1.25]);
+  expect(rateOf(600)).toEqual([12, expect.closeTo(0.16, 1)]);
+  expect(rateOf(6000)).toEqual([expect.toSatisfy((rounds) => rounds > 12), expect.toSatisfy((rate) => rate > 0.2)]);
+});

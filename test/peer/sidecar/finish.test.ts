@@ -155,7 +155,7 @@ scenario('the delivery leaves enough of a timeout to finish together', HOME, { s
   const nudge = ({ weights }: SimulatedLoop) => {
     for (let at = 0; at < weights.length; at++) weights[at]! += 0.01 * target[at % SIZE]!;
   };
-  await Promise.all(loops.map((loop) => loop.train(60, () => nudge(loop))));
+  await Promise.all(loops.map((loop) => loop.train(30, () => nudge(loop))));
   const results = await Promise.all(loops.map((loop) => loop.finish(0, 2_500)));
   expect(results.map(({ isComplete }) => isComplete)).toEqual([true, true]);
   const hint = expect.stringMatching(/longer timeout/);

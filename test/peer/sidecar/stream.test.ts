@@ -86,13 +86,11 @@ scenario('weights that all peers load in mid-run are not forgotten', 2, SMALL, a
 });
 
 scenario(
-  'a peer warns if its link is too slow for the swarm to gain',
+  'a peer warns in its first steps if its budget is too low for the swarm to gain',
   2,
   { size: 2 ** 21, budget: 300 },
   async (loops) => {
-    await Promise.all(
-      loops.map(({ weights }, shard) => loops[shard]!.train(200, () => void (weights[shard]! += 1e-3))),
-    );
+    await Promise.all(loops.map(({ weights }, shard) => loops[shard]!.train(10, () => void (weights[shard]! += 1e-3))));
     expect(loops[0]!.warnings).toContain('LINK_TOO_SLOW');
   },
 );

@@ -14,11 +14,11 @@ const TENSORS = {
   'equal magnitudes': tensorOf(() => Math.sign(random.normal())),
 };
 
-function encode(tensors: readonly Float32Array[], rate: number) {
+function encode(tensors: readonly Float32Array[], rate: number, peers = 1) {
   const layout = layoutOf(tensors.map(({ length }, index) => ({ name: `t${index}`, shape: [length] })));
   const residual = Float32Array.from(tensors.flatMap((tensor) => [...tensor]));
   const context = { layout, range: { low: 0, high: layout.size }, unit: 2 ** -24 };
-  const { encoded, delta, captures } = encodeWithDeadZone(residual, rate, context);
+  const { encoded, delta, captures } = encodeWithDeadZone(residual, { rate, peers }, context);
   expect(deadZoneCodec.decode(encoded, context)).toEqual(delta);
   for (const [k, position] of delta.positions!.entries()) residual[position]! -= context.unit * delta.values[k]!;
   return { bits: (8 * encoded.payload.length) / layout.size, captures, residual, positions: delta.positions! };
@@ -27,7 +27,7 @@ function encode(tensors: readonly Float32Array[], rate: number) {
 const energyOf = (values: Float32Array) => values.reduce((sum, value) => sum + value ** 2, 0);
 
 test.each(Object.entries(TENSORS))('an update of %s has its rate, and reports what it leaves', (_, tensor) => {
-  for (const rate of [0.02, 0.1, 0.57]) {
+  for (const rate of [0.02, 0.1, 1.25]) {
     const { bits, captures, residual } = encode([tensor], rate);
     // Heavy tails need fewer bits than the highest rate.
     expect(bits / rate).toBeGreaterThan(captures[0]!.left < 0.05 ? 0 : 0.85);
@@ -36,9 +36,19 @@ test.each(Object.entries(TENSORS))('an update of %s has its rate, and reports wh
   }
 });
 
+test('the more entries an update of four peers holds, the less of each it publishes', () => {
+  const [sparse, dense] = [0.02, 1.25].map((rate) => encode([TENSORS.noise], rate, 4));
+  expect(sparse!.captures[0]!.scale).toBeGreaterThan(0.99);
+  expect(dense!.positions.length / SIZE).toBeGreaterThan(0.25);
+  const { scale, left } = dense!.captures[0]!;
+  expect(scale).toBeCloseTo(0.65, 1);
+  const stays = dense!.residual.reduce((sum, value, at) => sum + value * TENSORS.noise[at]!, 0);
+  expect(1 - stays / energyOf(TENSORS.noise)).toBeCloseTo(scale * (1 - left), 2);
+});
+
 test('the bits of a frozen tensor go to the head beside it', () => {
   const { captures, bits } = encode([new Float32Array(SIZE), TENSORS.noise.subarray(0, 500)], 0.1);
-  expect(captures).toEqual([{ tensor: 1, left: expect.closeTo(0, 1) }]);
+  expect(captures).toEqual([{ tensor: 1, left: expect.closeTo(0, 1), scale: 1 }]);
   expect(bits).toBeLessThan(0.1);
 });
 
