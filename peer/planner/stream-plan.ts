@@ -58,7 +58,9 @@ export class StreamChoice {
 
 /** Plans a round that syncs and publishes one of at least `minPassRounds` partitions. */
 function planStream(conditions: PlanningConditions, minPassRounds: number, minPassSteps: number): RoundPlan {
-  const { parameters, receivers, link, stepMs, fixedMs, denseCodingMs } = conditions;
+  const { parameters, receivers, link, stepMs } = conditions;
+  // Non-IID shards need dense updates and short passes, whatever those cost, because only common entries cancel.
+  const { fixedMs, denseCodingMs } = conditions.isSkewed ? { fixedMs: 0, denseCodingMs: 0 } : conditions;
   const leastBytes = Math.min(LEAST_BYTES, (MAX_SPARSE_RATE * parameters) / minPassRounds / 8);
   const isTooSmall = (steps: number) => (linkRate(steps, conditions) * parameters) / 8 < leastBytes;
   let steps = 1;

@@ -1,6 +1,7 @@
 import type { Benchmark } from './benchmark.ts';
 import { fineTuning } from './fine-tuning.ts';
 import { homes } from './homes.ts';
+import { largeModels } from './large-models.ts';
 import { rivals } from './rivals.ts';
 import { scale } from './scale.ts';
 import { sixteenPeers } from './sixteen-peers.ts';
@@ -12,6 +13,7 @@ import { forwarding, swarmSize } from './uploads.ts';
 export const benchmarks: readonly Benchmark[] = [
   speedUp,
   sixteenPeers,
+  largeModels,
   unequal,
   forwarding,
   swarmSize,

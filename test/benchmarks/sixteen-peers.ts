@@ -1,28 +1,31 @@
+import { join } from 'node:path';
 import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
-import { measure, type Run, resultOf } from './paced-runs.ts';
+import { cacheOutput, readCachedOutput } from './commands.ts';
+import { speedUpCommand } from './speed-up/speed-up.ts';
 
-const PEERS = 16;
-const BITS_PER_RECEIVER = 0.05;
-const COMMON = { rate: 0.004, seed: 1, peers: PEERS, steps: 600 } as const;
-const RUNS: readonly Run[] = [
-  { ...COMMON, system: 'alone' },
-  { ...COMMON, system: 'ddp' },
-  { ...COMMON, system: 'swarm', bits: BITS_PER_RECEIVER * (PEERS - 1) },
-];
+/** The line that python/benchmarks/slow_link/speed_up.py prints with `--many-peers`. */
+interface Result {
+  readonly peers: number;
+  readonly bits: number;
+  readonly ddp: number;
+  readonly swarm: number;
+}
 
-/** Measures sixteen PyTorch peers on a slow link. */
+/** Measures the speed-up of sixteen PyTorch peers on a slow link. */
 export const sixteenPeers: Benchmark = {
   name: 'sixteen-peers',
-  minutes: 6,
+  minutes: 7,
   async run(options) {
-    await measure(RUNS, options);
-    const [alone, ddp, swarm] = await Promise.all(RUNS.map((run) => resultOf(run, options)));
-    if (!alone || !ddp || !swarm) return NOT_MEASURED;
-    const gain = `${Math.round((100 * (alone.loss - swarm.loss)) / (alone.loss - ddp.loss))}%`;
+    const file = join(options.out, 'gpt.jsonl');
+    const command = speedUpCommand('gpt', options);
+    if (command !== null) await cacheOutput(file, [...command, '--many-peers']);
+    const [result] = await readCachedOutput<Result>(file);
+    if (result === undefined) return NOT_MEASURED;
+    const { peers, bits, ddp, swarm } = result;
     return markdownTable([
-      ['bits sent per receiver', 'alone', 'DDP', 'swarm', 'gain'],
-      [...[swarm.bits / (PEERS - 1), alone.loss, ddp.loss, swarm.loss].map((value) => value.toFixed(3)), gain],
+      ['bits sent per receiver', 'DDP', 'Murmuration', "as a share of DDP's"],
+      [(bits / (peers - 1)).toFixed(3), ddp.toFixed(1), swarm.toFixed(1), `${Math.round((100 * swarm) / ddp)}%`],
     ]);
   },
 };

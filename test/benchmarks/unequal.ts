@@ -2,7 +2,6 @@ import { join } from 'node:path';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, onAllCores, readCachedOutput } from './commands.ts';
-import { measure, resultOf } from './paced-runs.ts';
 import { mean } from './suite/mean.ts';
 
 const STEPS = 1_500;
@@ -40,15 +39,15 @@ export const unequal: Benchmark = {
 };
 
 async function mixedTable(options: BenchmarkOptions): Promise<string | null> {
-  const references = (['alone', 'ddp'] as const).map((system) => ({
-    system,
-    rate: 0.002,
-    seed: 1,
-  }));
-  await measure(references, options);
-  const [alone, ddp] = await Promise.all(references.map((run) => resultOf(run, options)));
   const { text } = options.datasets;
-  if (!alone || !ddp || text === undefined) return null;
+  if (text === undefined) return null;
+  const referenceOf = (system: string) => join(options.out, `${system}.jsonl`);
+  await onAllCores(options.cachedOnly ? [] : ['alone', 'ddp'], (system) =>
+    cacheOutput(referenceOf(system), [options.python, 'python/benchmarks/slow_link', 'gpt', text, system]),
+  );
+  const [alone] = await readCachedOutput<{ loss: number }>(referenceOf('alone'));
+  const [ddp] = await readCachedOutput<{ loss: number }>(referenceOf('ddp'));
+  if (!alone || !ddp) return null;
   const rows = [['speeds', 'steps of each peer', 'time', 'of the time that the speeds imply', 'loss', 'gain']];
   for (const { title, speeds, joinAfter } of SWARMS) {
     const file = join(options.out, `speeds-${speeds.join('-')}.jsonl`);

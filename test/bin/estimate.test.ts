@@ -16,7 +16,7 @@ test('GPT-2 on a home uplink is streamed', async () => {
 test('a link that is far too slow gets a warning and no figure', async () => {
   const { stdout, stderr } = await estimate('2B', '0.5s', '1mbit');
   expect(stdout).toContain('below the measured range');
-  expect(stderr).toContain('no better than one peer alone');
+  expect(stderr).toContain('slower than one machine');
 });
 
 test.each([

@@ -7,7 +7,6 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 CONTEXT = 32
-WIDTH = 96
 ENCODER = "sentence-transformers/all-MiniLM-L6-v2"
 DIGIT_PIXELS = 14 * 14
 
@@ -15,11 +14,11 @@ DIGIT_PIXELS = 14 * 14
 class Attention(nn.Module):
     """A transformer block."""
 
-    def __init__(self) -> None:
+    def __init__(self, width: int) -> None:
         super().__init__()
-        self.norm1, self.norm2 = nn.LayerNorm(WIDTH), nn.LayerNorm(WIDTH)
-        self.qkv, self.out = nn.Linear(WIDTH, 3 * WIDTH, bias=False), nn.Linear(WIDTH, WIDTH, bias=False)
-        self.up, self.down = nn.Linear(WIDTH, 4 * WIDTH, bias=False), nn.Linear(4 * WIDTH, WIDTH, bias=False)
+        self.norm1, self.norm2 = nn.LayerNorm(width), nn.LayerNorm(width)
+        self.qkv, self.out = nn.Linear(width, 3 * width, bias=False), nn.Linear(width, width, bias=False)
+        self.up, self.down = nn.Linear(width, 4 * width, bias=False), nn.Linear(4 * width, width, bias=False)
 
     def forward(self, x: Tensor) -> Tensor:
         q, k, v = self.qkv(self.norm1(x)).unflatten(-1, (3, 4, -1)).permute(2, 0, 3, 1, 4)
@@ -28,10 +27,10 @@ class Attention(nn.Module):
 
 
 class Gpt(nn.Module):
-    def __init__(self, symbols: int) -> None:
+    def __init__(self, symbols: int, width: int = 96) -> None:
         super().__init__()
-        self.tokens, self.positions = nn.Embedding(symbols, WIDTH), nn.Embedding(CONTEXT, WIDTH)
-        self.blocks, self.norm = nn.Sequential(Attention(), Attention()), nn.LayerNorm(WIDTH)
+        self.tokens, self.positions = nn.Embedding(symbols, width), nn.Embedding(CONTEXT, width)
+        self.blocks, self.norm = nn.Sequential(Attention(width), Attention(width)), nn.LayerNorm(width)
         for parameter in self.parameters():
             if parameter.dim() > 1:
                 nn.init.normal_(parameter, std=0.02)
@@ -141,5 +140,8 @@ class Classifier(nn.Sequential):
         hidden = (nn.Linear(DIGIT_PIXELS, width), nn.ReLU(), nn.Linear(width, width), nn.ReLU())
         super().__init__(*hidden, nn.Linear(width, 10))
 
+    def logits(self, rows: Tensor) -> Tensor:
+        return super().forward(rows[:, 1:])
+
     def forward(self, rows: Tensor) -> Tensor:
-        return functional.cross_entropy(super().forward(rows[:, 1:]), rows[:, 0].long())
+        return functional.cross_entropy(self.logits(rows), rows[:, 0].long())

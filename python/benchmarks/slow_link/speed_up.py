@@ -44,11 +44,12 @@ OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
 RIVAL_WORKLOADS = ("gpt", "diffusion", "recommender")
 # Four real peers on two cores can keep this pace.
 REAL_STEP_SECONDS = {"gpt": 0.07, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
-# The lengths of one machine's runs, as multiples of the steps per peer.
+# The lengths of one machine's runs, as multiples of the steps per peer. Each is twice the one before.
 LENGTHS = (0.25, 0.5, 1, 2, 4)
 # The first seed chooses the learning rate. Seed 0 is reserved for tuning the exchange.
 SEEDS = (1, 2)
 PEERS = 4
+MANY_PEERS = 16
 REFERENCES = Path(__file__).with_name("references.jsonl")
 
 
@@ -86,13 +87,14 @@ class Benchmark:
             print(json.dumps({"run": asdict(run), "result": result}), file=lines)
         return result
 
+    def best(self, run: Run) -> Run:
+        """Changes one learning rate at a time, until they beat all neighbors."""
+        best = min([run, *run.neighbors()], key=lambda each: self.result(each)["loss"])
+        return run if best == run else self.best(best)
+
     def tuned(self, run: Run) -> dict[str, Any]:
-        """Changes one learning rate at a time, until they beat all neighbors. Returns the mean over the seeds."""
-        while True:
-            best = min([run, *run.neighbors()], key=lambda each: self.result(each)["loss"])
-            if best == run:
-                break
-            run = best
+        """Returns the mean over the seeds with the best learning rates."""
+        run = self.best(run)
         # A rate at the edge of stability may fail on another seed.
         lower = replace(run, rate=run.rate / 2)
         if self.result(lower)["loss"] < self._mean_loss(run):
@@ -122,6 +124,18 @@ class Benchmark:
         for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
             rows += self._by_budget(workload, rival, BUDGETS)
         return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
+
+    def measure_many_peers(self, workload: str) -> dict[str, Any]:
+        """Returns the speed-ups of DDP and of a large swarm, with the higher budget per receiver and the first seed."""
+        losses, ddp = self.references(workload)
+        steps, _ = WORKLOADS[workload]
+        longer = self.tuned(Run(workload, "one machine", round(2 * LENGTHS[-1] * steps), ddp["rate"] / 2, peers=1))
+        many = Run(workload, "ddp", steps, ddp["rate"], peers=MANY_PEERS)
+        swarm = replace(many, system="swarm", rate=many.rate / 2, bits=BUDGETS[0] * (MANY_PEERS - 1))
+        # A run of so many peers takes too long to tune the swarm too.
+        results = {run.system: self.result(run) for run in (self.best(many), swarm)}
+        speed_ups = {system: speed_up(each["loss"], [*losses, longer["loss"]]) for system, each in results.items()}
+        return {**speed_ups, "peers": MANY_PEERS, "bits": results["swarm"]["bits"]}
 
     def compare_with_real(self, workload: str) -> dict[str, Any]:
         """Returns the speed-ups of a simulated and of a real swarm, with the higher budget and the first seed."""
@@ -182,7 +196,7 @@ def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:
 
 def speed_up(loss: float, losses: list[float]) -> float:
     """Returns the length at which one machine reaches a loss. The curve is linear in the logarithm of the length."""
-    segments = list(itertools.pairwise(zip(LENGTHS, losses, strict=True)))
+    segments = list(itertools.pairwise((LENGTHS[0] * 2**index, each) for index, each in enumerate(losses)))
     (short, high), (long, low) = next((each for each in segments if loss >= each[1][1]), segments[-1])
     return float(short * (long / short) ** ((high - loss) / (high - low)))
 
@@ -191,8 +205,13 @@ def main(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)
     benchmark = Benchmark(options.text, options.mnist, options.cifar, options.cache)
-    for row in [benchmark.compare_with_real(options.workload)] if options.real else benchmark.measure(options.workload):
-        print(json.dumps(row))
+    if options.real:
+        print(json.dumps(benchmark.compare_with_real(options.workload)))
+    elif options.many_peers:
+        print(json.dumps(benchmark.measure_many_peers(options.workload)))
+    else:
+        for row in benchmark.measure(options.workload):
+            print(json.dumps(row))
 
 
 if __name__ == "__main__":
@@ -202,4 +221,5 @@ if __name__ == "__main__":
         parser.add_argument(f"--{name}", type=Path, required=True)
     parser.add_argument("--cache", type=Path, required=True, help="the file in which the swarm's runs are cached")
     parser.add_argument("--real", action="store_true", help="compare one simulated run with real peers")
+    parser.add_argument("--many-peers", action="store_true", help=f"measure {MANY_PEERS} peers instead of {PEERS}")
     main(parser.parse_args())

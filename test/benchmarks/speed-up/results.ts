@@ -24,6 +24,8 @@ export interface SpeedUp {
   /** What the swarm has sent while it trained, and in its closing passes, in the same unit. */
   readonly bits?: number;
   readonly closing_bits?: number;
+  /** The fraction of the run before the swarm warned with `LINK_TOO_SLOW`, or 1 if it did not. */
+  readonly share_before_warning?: number;
 }
 
 /** The line that it prints with `--real`. */

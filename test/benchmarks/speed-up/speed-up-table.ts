@@ -23,6 +23,7 @@ export function speedUpTable(columns: readonly Series[]): string {
     row("as a share of DDP's", ({ geometricMean }) => `${Math.round((100 * geometricMean) / ddp.geometricMean)}%`),
     row('mean bits sent while training', (series) => meanBits(series, 'bits')?.toFixed(3) ?? ''),
     row('mean bits in the closing passes', (series) => meanBits(series, 'closing_bits')?.toFixed(3) ?? ''),
+    row('latest `LINK_TOO_SLOW`', latestWarning),
   ]);
 }
 
@@ -45,6 +46,11 @@ export function rivalTable(series: readonly Series[]): string {
       format(row.geometricMean),
     ]),
   ]);
+}
+
+function latestWarning({ results }: Series): string {
+  const share = Math.max(...results.map((each) => each.share_before_warning ?? 1));
+  return share < 1 ? `after ${Math.ceil(100 * share)}% of the run` : '';
 }
 
 function titleOf({ system, limit }: Series): string {

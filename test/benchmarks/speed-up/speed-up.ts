@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Benchmark } from '../benchmark.ts';
+import type { Benchmark, BenchmarkOptions } from '../benchmark.ts';
 import { NOT_MEASURED } from '../blocks.ts';
 import { cacheOutput, onAllCores, readCachedOutput } from '../commands.ts';
 import { comparisonsOf, type RealComparison, type SpeedUp, WORKLOAD_TITLES } from './results.ts';
@@ -14,16 +14,16 @@ export const speedUp: Benchmark = {
   name: 'speed-up',
   minutes: 50,
   isOptional: true,
-  async run({ datasets: { text, mnist, cifar }, out, python, selection, cachedOnly }) {
+  async run(options) {
     const names = Object.keys(WORKLOAD_TITLES);
-    const fileOf = (name: string) => join(out, `${name}.jsonl`);
-    if (!cachedOnly && text !== undefined && mnist !== undefined && cifar !== undefined) {
-      const flags = [`--text=${text}`, `--mnist=${mnist}`, `--cifar=${cifar}`, `--cache=${join(out, 'runs.jsonl')}`];
-      const chosen = names.filter((name) => selection.workloads?.includes(name) ?? true);
-      await onAllCores(chosen, (name) => cacheOutput(fileOf(name), [python, SCRIPT, name, ...flags]));
-      // Real peers are paced by the wall clock, so nothing runs beside them.
-      for (const name of chosen) await cacheOutput(fileOf(`${name}-real`), [python, SCRIPT, name, ...flags, '--real']);
-    }
+    const fileOf = (name: string) => join(options.out, `${name}.jsonl`);
+    const chosen = names.flatMap((name) => {
+      const command = speedUpCommand(name, options);
+      return command !== null && (options.selection.workloads?.includes(name) ?? true) ? { name, command } : [];
+    });
+    await onAllCores(chosen, ({ name, command }) => cacheOutput(fileOf(name), command));
+    // Real peers are paced by the wall clock, so nothing runs beside them.
+    for (const { name, command } of chosen) await cacheOutput(fileOf(`${name}-real`), [...command, '--real']);
     const results = await Promise.all(names.map((name) => readCachedOutput<SpeedUp>(fileOf(name))));
     const real = await Promise.all(names.map((name) => readCachedOutput<RealComparison>(fileOf(`${name}-real`))));
     if ([...results, ...real].some(({ length }) => length === 0)) return NOT_MEASURED;
@@ -34,3 +34,11 @@ export const speedUp: Benchmark = {
     );
   },
 };
+
+/** Returns the command that measures a workload, or null if nothing may run or a data set is missing. */
+export function speedUpCommand(workload: string, options: BenchmarkOptions): string[] | null {
+  const { datasets, out, python, cachedOnly } = options;
+  if (cachedOnly || Object.values(datasets).includes(undefined)) return null;
+  const paths = Object.entries({ ...datasets, cache: join(out, 'runs.jsonl') });
+  return [python, SCRIPT, workload, ...paths.map(([name, path]) => `--${name}=${path}`)];
+}

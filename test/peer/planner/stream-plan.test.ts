@@ -28,6 +28,10 @@ test('a round that is long because syncs are slow collects only once', () => {
   expect(planAt(1e9, 0.05, { fixedMs: 30 })).toMatchObject({ steps: 4, collectSteps: 4 });
 });
 
+test('slow coding neither thins out nor lengthens the passes of non-IID shards', () => {
+  expect(planAt(1e8, 4, { fixedMs: 30, denseCodingMs: 6000, isSkewed: true })).toEqual(planAt(1e8, 4));
+});
+
 test('a fast link gets denser updates, unless coding them would take long', () => {
   const rateOf = (denseCodingMs: number) => {
     const { rate, passRounds } = planAt(1e8, 4, { denseCodingMs });
