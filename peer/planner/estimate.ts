@@ -10,9 +10,9 @@ export interface SpeedUpRange {
 
 /** The speed-ups of four peers by their bits per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
-  { bits: 0.015, lowest: 0.5, highest: 1.8 },
-  { bits: 0.05, lowest: 1, highest: 2.4 },
-  { bits: 0.16, lowest: 1.6, highest: 2.8 },
+  { bits: 0.015, lowest: 0.5, highest: 1.9 },
+  { bits: 0.05, lowest: 0.9, highest: 2.3 },
+  { bits: 0.35, lowest: 1.5, highest: 2.7 },
 ];
 const MEASURED_PEERS = 4;
 /** With fewer bits than this, several of the measured workloads are slower than on one machine. */

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { estimateLoop } from '../../../runner/sidecar/estimate-loop.ts';
 
@@ -20,4 +21,18 @@ test('two peers are promised less than twice the speed, and sixteen no more than
 
 test('there is no figure below the measured range', () => {
   expect(speedUpOf(5)).toBeNull();
+});
+
+test("the ranges are those of the manual's table, without the classes that are split by peer", () => {
+  const page = readFileSync(new URL('../../../docs/benchmarks.md', import.meta.url), 'utf8');
+  const table = page.slice(page.indexOf('<!-- speed-up -->'), page.indexOf('| classes split by peer | 5'));
+  const rows = table.trim().split('\n').slice(3);
+  expect(rows).toHaveLength(7);
+  for (const [column, bits] of [10, 0.05, 0.015].entries()) {
+    const speedUps = rows.map((row) => Number(row.split('|')[3 + column]));
+    expect(speedUpOf((1.0001 * bits * 124) / 0.3)).toEqual({
+      lowest: expect.closeTo(Math.min(...speedUps)),
+      highest: expect.closeTo(Math.max(...speedUps)),
+    });
+  }
 });
