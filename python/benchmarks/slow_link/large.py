@@ -3,8 +3,8 @@
     murmur exec --peers 2 -- python python/benchmarks/slow_link/large.py gpt TEXT swarm --steps 400 --rate 0.001
     python python/benchmarks/slow_link/large.py gpt TEXT alone --steps 800 --rate 0.001
 
-`alone` has all the data, and `ddp` takes the batches of all peers. Prints one JSON line with the validation loss and the
-seconds from before `join` to the final model. A swarm needs Linux, and a core for each peer.
+`alone` has all the data, and `ddp` takes the batches of all peers. Prints one JSON line with the validation loss and
+the seconds from before `join` to the final model. A swarm needs Linux, and a core for each peer.
 """
 
 import argparse
