@@ -29,7 +29,7 @@ interface Result extends Run {
 /** Measures two real peers with one core each, on models above 2^23 parameters. */
 export const largeModels: Benchmark = {
   name: 'large-models',
-  minutes: 12,
+  minutes: 15,
   async run(options) {
     const rows = [await clockRow('gpt', 'GPT', options), await clockRow('diffusion', 'diffusion', options)];
     const classes = await classTable(options);
