@@ -16,8 +16,8 @@ const EARLY_STEPS = 100;
 /** The fewest partitions of a model that is always streamed, and of any other. */
 const MIN_PASS_ROUNDS = { always: 8, auto: 2 };
 /**
- * Bits beyond this many per entry gain little, so they are sent only if their coding takes little time. It is multiplied by the
- * square root of a pass's steps, as its change is.
+ * Slow coding lowers the bits per entry, but not below this times the square root of the steps per pass. A longer pass
+ * changes more entries, and needs more bits.
  */
 const LEAST_PASS_RATE = 0.05;
 /** A pass has this many rounds at 0.0005 bits per receiver, which is less than a swarm gains from. */

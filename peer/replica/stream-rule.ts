@@ -76,11 +76,11 @@ export class StreamRule {
     const { left, scale } = this.#captures[tensor]!;
     const published = scale * (1 - left);
     // Only what other peers learn too may be forgotten.
-    const loss = overlap * left;
+    const forgettable = overlap * left;
     // The second factor restores what a lasting direction loses to the decay.
-    const contribution = synchronousAmong(1 + (members - 1) * overlap) * (1 + loss * (1 - published));
+    const contribution = synchronousAmong(1 + (members - 1) * overlap) * (1 + forgettable * (1 - published));
     // Where peers agree, the others hold the same steps, and will publish them.
     const kept = Math.min(1, 1 - overlap + published ** 3 + (members - 1) * this.#agreement);
-    return { decay: 1 - loss * published, contribution, lookahead: kept / contribution };
+    return { decay: 1 - forgettable * published, contribution, lookahead: kept / contribution };
   }
 }
