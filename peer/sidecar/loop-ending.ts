@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Network } from '../../protocols/network.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -18,6 +19,7 @@ import type { LoopStatusBoard } from './loop-status.ts';
 import type { LoopWeights } from './loop-weights.ts';
 import type { SharedTensors } from './shared-tensors.ts';
 import type { StreamedReplica } from './streamed-replica.ts';
+import type { TailAverage } from './tail-average.ts';
 
 /** The closing passes may take this fraction of a timeout. The rest is left for the drain and the buffers. */
 const CLOSING_SHARE = 0.5;
@@ -32,7 +34,9 @@ export interface LoopEndingComponents {
   readonly weights: LoopWeights;
   readonly status: LoopStatusBoard;
   readonly average: FinalAverage;
+  readonly tail: TailAverage;
   readonly closing: ClosingPasses;
+  readonly pause: () => Promise<void>;
   readonly compression: LoopCompression | null;
   readonly state: LoopState | null;
 }
@@ -72,7 +76,7 @@ export class LoopEnding {
    */
   async finishTogether(signal: AbortSignal, timeoutMs: number | null): Promise<Outcome> {
     const { config, broadcastsBuffers } = this.#init;
-    const { network, engine, tensors, status, average, closing, compression } = this.#components;
+    const { network, engine, replica, tensors, status, average, tail, closing, pause, compression } = this.#components;
     const { node } = engine;
     const digests = tensors.finalDigests(network.self, broadcastsBuffers);
     let companions: readonly Member[] = [];
@@ -83,8 +87,14 @@ export class LoopEnding {
       bestLoss: tensors.best?.loss,
     };
     status.final = own;
+    node.announce();
     const deliver = () => closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), signal);
-    const afterClosing = average.isPending ? undefined : () => this.#dropRelearned(signal).then(deliver);
+    const settle = async () => {
+      await this.#dropRelearned(signal);
+      await replica.mutex.run(() => runInSlices(tail.apply(), pause));
+      await deliver();
+    };
+    const afterClosing = average.isPending ? undefined : settle;
     const afterTraining = async () => {
       if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
       companions = node.members.live();

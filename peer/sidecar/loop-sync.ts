@@ -4,6 +4,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { RoundConditions } from '../replica/replica-host.ts';
+import type { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { FinalAverage } from './final-average.ts';
 import { FinalShare } from './final-share.ts';
@@ -102,6 +103,10 @@ export class LoopSync {
       this.factors.overlap.received(delta);
       this.factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
     };
+  }
+
+  get conflict(): ShardConflict {
+    return this.#fairness.conflict;
   }
 
   get plan(): SyncPlan {

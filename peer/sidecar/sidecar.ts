@@ -40,6 +40,7 @@ import { SlowLinkWarning } from './slow-link-warning.ts';
 import { warnOfConstants } from './start-agreement.ts';
 import { StepMonitor } from './step-monitor.ts';
 import { StreamedReplica } from './streamed-replica.ts';
+import { TailAverage } from './tail-average.ts';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
@@ -207,21 +208,6 @@ export class Sidecar {
     this.#slowLink = new SlowLinkWarning(engine, clock);
     const shareOf = (tensor: number) => this.sync.finalShare.of(tensor);
     const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
-    this.#ending = new LoopEnding(
-      {
-        ...components,
-        engine,
-        replica,
-        tensors,
-        weights,
-        status,
-        average,
-        closing,
-        state,
-        compression: this.#compression,
-      },
-      init,
-    );
     this.tensors = tensors;
     this.weights = weights;
     this.status = status;
@@ -242,7 +228,30 @@ export class Sidecar {
       },
       config.layout,
     );
-    replica.onCaptured = (captures) => this.sync.factors.stream.published(captures);
+    const { conflict, factors } = this.sync;
+    const tail = new TailAverage(
+      { engine, core: replica.core, conflict, overlap: factors.overlap, createSpool },
+      config.layout,
+    );
+    this.#ending = new LoopEnding(
+      {
+        ...components,
+        engine,
+        replica,
+        tensors,
+        weights,
+        status,
+        average,
+        tail,
+        closing,
+        pause,
+        state,
+        compression: this.#compression,
+      },
+      init,
+    );
+    replica.onStreamed = (frame) => tail.record(frame);
+    replica.onCaptured = (captures) => factors.stream.published(captures);
     const contentOf = (name: RegionName, digest: string) =>
       tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
     serveTensors(

@@ -65,6 +65,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly mutex = new Mutex();
   /** Called with what each streamed update has captured. */
   onCaptured: (captures: readonly Capture[]) => void = () => {};
+  /** Called with the frame of each streamed update. */
+  onStreamed: (frame: Uint8Array) => void = () => {};
   /** The number of operations over the whole model that hold the mutex or wait for it. */
   #longOperations = 0;
   readonly #components: StreamedReplicaComponents;
@@ -127,7 +129,9 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
       if (isLarge || replica.sum.carries!.size > 0)
         requireRoom(replica, layout, partitionRange(partition, setting.partitions, layout.size));
       const header = { samples: ownSamples, publishedAtMs: this.#components.clock.nowMs(), isTraceable: true };
-      return { frame: this.core.publish(publication, header), isClipped: isLarge };
+      const frame = this.core.publish(publication, header);
+      if (setting.stream !== undefined) this.onStreamed(frame.bytes);
+      return { frame, isClipped: isLarge };
     });
   }
 

@@ -39,6 +39,26 @@ test.each(['never', 'always'] as const)(
   },
 );
 
+test.each([0, 5, 30])('a peer with other data does not win by taking %i more steps at the end', async (lag) => {
+  const world = new LoopWorld(undefined, { size: 4_000, streaming: 'always', initial: 0, stepMs: 100 });
+  await world.run(async () => {
+    const loops = await world.joinAll(2);
+    await Promise.all(
+      loops.map(async (loop, shard) => {
+        const random = seededRandom(shard);
+        const { weights } = loop;
+        await loop.train(200 + shard * lag, () => {
+          for (let i = 0; i < weights.length; i++)
+            weights[i]! += 0.04 * (2 * shard - 1 + random.uniform() - 0.5 - weights[i]!);
+        });
+        await loop.finish();
+      }),
+    );
+  });
+  const { weights } = world.loops[0]!;
+  expect(Math.hypot(...weights) / Math.sqrt(weights.length)).toBeLessThan(0.1);
+});
+
 test('with mixed shards, every sample counts alike', () => {
   const small = { steps: 4, batchSize: 8 };
   const large = { steps: 1, batchSize: 32 };
