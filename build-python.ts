@@ -23,6 +23,7 @@ export async function bundleForPython(): Promise<void> {
   await build({
     entryPoints: {
       sidecar: 'runner/sidecar/sidecar-process.ts',
+      'coding-worker': 'runner/sidecar/coding-worker.ts',
       'model-file': 'runner/sidecar/model-file-process.ts',
       murmur: 'bin/murmur-for-python.ts',
     },

@@ -26,6 +26,7 @@ const entries = [
   'peer/trainer/threads/start-thread.ts',
   'src/compute/probe-process.ts',
   'runner/sidecar/sidecar-process.ts',
+  'runner/sidecar/coding-worker.ts',
   'api/index.ts',
   'api/swarm.ts',
   'test/benchmarks/main.ts',

@@ -18,6 +18,7 @@ interface DoctorFlags {
   invite?: string;
   key?: string;
   port: number;
+  device?: string;
   json?: boolean;
 }
 
@@ -43,6 +44,10 @@ export const doctorCommand = (loadBackendCheck: LoadBackendCheck | null): Comman
     )
     .option('--invite <invitation>', 'invitation, or a file with it, that supplies the addresses and the key')
     .option('--key <file>', 'key file of the run')
+    .option(
+      '--device <name>',
+      'instead, train two PyTorch peers on cuda, mps or cpu, and check their weights and speed',
+    )
     .option('--json', 'print the findings as one line of JSON')
     .action(async (flags: DoctorFlags) => {
       const findings: Finding[] = [];
@@ -56,9 +61,10 @@ export const doctorCommand = (loadBackendCheck: LoadBackendCheck | null): Comman
     });
 
 async function* runChecks(
-  { port, run, invite, key: keyFile, ...flags }: DoctorFlags,
+  { port, device, run, invite, key: keyFile, ...flags }: DoctorFlags,
   loadBackendCheck: LoadBackendCheck | null,
 ): AsyncIterable<Finding> {
+  if (device !== undefined) return yield* (await import('./doctor/device.ts')).deviceFindings(device);
   const invitation = invite === undefined ? null : await readInvitation(invite, '--invite');
   const addresses = [...(invitation?.join ?? []), ...(flags.join ?? [])];
   const relays = [...(invitation?.relays ?? []), ...(flags.relay ?? [])];

@@ -33,6 +33,7 @@ const entries = (path: string) =>
   [
     'bin/murmur.ts',
     'bin/murmur-for-python.ts',
+    'runner/sidecar/coding-worker.ts',
     'runner/sidecar/model-file-process.ts',
     'api/index.ts',
     'api/swarm.ts',

@@ -14,12 +14,14 @@ export class TensorTransfer {
   readonly #buffer: ChunkSlots;
   readonly #slots: number;
   readonly #chunkValues: number;
+  readonly #chunkEntries: number;
 
-  constructor(client: SidecarLink, buffer: ChunkSlots, { slots, chunkValues }: Responses['open']) {
+  constructor(client: SidecarLink, buffer: ChunkSlots, { slots, chunkValues, chunkEntries }: Responses['open']) {
     this.#client = client;
     this.#buffer = buffer;
     this.#slots = slots;
     this.#chunkValues = chunkValues;
+    this.#chunkEntries = chunkEntries;
   }
 
   async upload(region: RegionOf<'upload'>, tensors: readonly Values[], first = 0): Promise<void> {
@@ -112,20 +114,26 @@ export class TensorTransfer {
   /** Adds the received updates to the trainable tensors. */
   async collect(tensors: readonly LoopTensor[]): Promise<void> {
     const changed = new Map<LoopTensor, Float32Array>();
-    for (let more = true; more; ) {
-      const response = await this.#client.request({ op: 'collect', slot: 0 });
+    for (let from: number | null = 0; from !== null; ) {
+      const response: Responses['collect'] = await this.#client.request({
+        op: 'collect',
+        slot: 0,
+        from,
+        isEarly: false,
+      });
       let at = 0;
       for (const { tensor: index, count } of response.pieces) {
         const tensor = tensors[index]!;
         const values = changed.get(tensor) ?? (await editable(tensor));
-        const words = new Float32Array(2 * count);
+        const [words, changes] = [new Float32Array(count), new Float32Array(count)];
         this.#buffer.read(0, words, at);
+        this.#buffer.read(0, changes, this.#chunkEntries + at);
         const indices = new Uint32Array(words.buffer);
-        for (let k = 0; k < count; k++) values[indices[k]!]! += words[count + k]!;
+        for (let k = 0; k < count; k++) values[indices[k]!]! += changes[k]!;
         changed.set(tensor, values);
-        at += 2 * count;
+        at += count;
       }
-      more = response.more;
+      from = response.next;
     }
     for (const [tensor, values] of changed) await store(tensor, values);
   }

@@ -132,9 +132,17 @@ export class RoundDriver {
     else this.#publisher.sendRound(published, this.#plan, round.codecMs);
   }
 
-  /** Publishes one of the `passRounds` partitions of a streamed round, after `end`. Throws TRAINING_DIVERGED. */
-  stream(partition: number): Promise<void> {
-    return this.#publisher.stream(this.#conditions(), partition, this.#plan.passRounds);
+  /**
+   * Publishes the partition of a streamed round, after `end`. An earlier plan may have chosen the number of partitions.
+   * Throws TRAINING_DIVERGED.
+   */
+  stream({ index, count }: { readonly index: number; readonly count: number }): Promise<void> {
+    return this.#publisher.stream(this.#conditions(), index, count, this.#plan.rate! * this.#plan.passRounds);
+  }
+
+  /** Records time that the client has spent on decoding or applying updates. */
+  coded(ms: number): void {
+    this.#publisher.coded(ms);
   }
 
   /**
@@ -222,7 +230,7 @@ export class RoundDriver {
 
   /** Applies the downloaded snapshot, if there is one, and then the received updates. */
   async absorb(): Promise<void> {
-    const { node, replica, checkpoints } = this.#components;
+    const { node, clock, replica, checkpoints } = this.#components;
     const { exchange, reporter, identity } = node;
     await this.#mutex.run(async () => {
       const { origin } = identity;
@@ -231,7 +239,9 @@ export class RoundDriver {
       if (identity.origin !== origin) await checkpoints.saveNow();
       const arrived = this.takeArrived();
       exchange.inbox.acknowledge();
-      reporter.drifted(await this.#publisher.timed(() => replica.absorb(arrived)));
+      const startMs = clock.nowMs();
+      reporter.drifted(await replica.absorb(arrived));
+      if (!replica.timesAbsorbing) this.coded(clock.nowMs() - startMs);
     });
     this.changes.notify();
   }

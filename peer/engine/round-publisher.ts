@@ -42,6 +42,8 @@ export class RoundPublisher {
   #publishedSamples = 0;
   /** The time spent on encoding and decoding since the last round. */
   #codingMs = 0;
+  /** The total time of encoding. */
+  #encodingMs = 0;
 
   constructor(components: RoundPublisherComponents, { layout, exchange }: SwarmConfig) {
     this.work = new UnpublishedWork(layout.size, exchange.partitions);
@@ -83,21 +85,26 @@ export class RoundPublisher {
 
   /**
    * Publishes one of `passRounds` partitions now, in as many updates as its size takes. If the link or a receiver cannot
-   * keep up, or the replica is busy, it stays in the residual until the next pass, because the loop is waiting.
+   * keep up, or the replica is busy, it stays in the residual until the next pass, because the sync is waiting.
+   *
+   * @param plannedRate In bits per entry of the partition.
    */
-  async stream(conditions: RoundConditions, partition: number, passRounds: number): Promise<void> {
+  async stream(conditions: RoundConditions, partition: number, passRounds: number, plannedRate: number): Promise<void> {
     const { node, clock, replica, planner, allowance, betweenPartitions } = this.#components;
     const { exchange } = node;
     const { size } = this.#layout;
     const updates = Math.ceil(conditions.setting.partitions / passRounds);
-    const wanted = (conditions.setting.rate! * size) / 8;
+    const wanted = (plannedRate * size) / passRounds / 8;
     const available = this.#available(wanted);
     if (exchange.catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * updates || available <= 0) return;
     const rate = (8 * available * passRounds) / size;
-    const stream = { peers: node.split.contributing() };
+    const rangeOf = (index: number) => partitionRange(partition * updates + index, passRounds * updates, size);
+    const ranges = Array.from({ length: updates }, (_, index) => rangeOf(index));
+    const stream = { peers: node.split.contributing(), ranges };
     const split = { ...conditions, setting: { ...conditions.setting, partitions: passRounds * updates, stream } };
     let bytes = 0;
     let sentMs: number | null = null;
+    const encodedMs = this.#encodingMs;
     for (let index = 0; index < updates && !replica.isBusy; index++) {
       bytes += await this.#publish(split, partition * updates + index, rate);
       sentMs ??= clock.nowMs();
@@ -107,6 +114,9 @@ export class RoundPublisher {
     this.#publishedSamples = conditions.ownSamples;
     planner.link.sent(exchange.published, bytes, sentMs);
     allowance.spend(bytes);
+    const encodingMs = this.#encodingMs - encodedMs;
+    planner.streamCosts.encoded(encodingMs, rate, 1 / passRounds);
+    planner.streamCosts.received(this.#codingMs - encodingMs, clock.nowMs());
     planner.recordCoding(this.#codingMs, rate, 1 / passRounds);
     this.#codingMs = 0;
   }
@@ -125,15 +135,10 @@ export class RoundPublisher {
     return bytes;
   }
 
-  /** Runs an action that encodes or decodes, and counts its time. */
-  async timed<T>(coding: () => Promise<T>): Promise<T> {
-    const { node, clock } = this.#components;
-    const startMs = clock.nowMs();
-    const result = await coding();
-    const tookMs = clock.nowMs() - startMs;
-    this.#codingMs += tookMs;
-    node.metrics.counters.codecMs += tookMs;
-    return result;
+  /** Records time that was spent on encoding, decoding or applying updates. */
+  coded(ms: number): void {
+    this.#codingMs += ms;
+    this.#components.node.metrics.counters.codecMs += ms;
   }
 
   #isAwaited(peer: PeerName): boolean {
@@ -198,13 +203,17 @@ export class RoundPublisher {
   }
 
   #publish(conditions: RoundConditions, partition: number, rate: number): Promise<number> {
-    const { replica, mutex } = this.#components;
+    const { clock, replica, mutex } = this.#components;
     const setting = { ...conditions.setting, rate, density: densityAtRate(rate) };
     const range = partitionRange(partition, setting.partitions, this.#layout.size);
     // Record the update first, because a jump may be added to the partition while it is encoded.
     this.work.published(range, rate);
     return mutex.run(async () => {
-      const update = await this.timed(() => replica.publish({ ...conditions, setting }, partition));
+      const startMs = clock.nowMs();
+      const update = await replica.publish({ ...conditions, setting }, partition);
+      const tookMs = clock.nowMs() - startMs;
+      this.#encodingMs += tookMs;
+      this.coded(tookMs);
       if (update.isClipped) this.work.addClipped(range);
       return this.#send(update);
     });

@@ -31,7 +31,8 @@ import { type Metrics, memberPaths, statusOf } from './metrics.ts';
 /** The interval for failure detection and pending acknowledgments. It must be well below the shutdown timeout. */
 const MEMBER_CHECK_MS = 1_000;
 
-export interface SwarmNodeComponents extends Pick<ExchangeComponents, 'replica' | 'reader' | 'allocate' | 'pause'> {
+export interface SwarmNodeComponents
+  extends Pick<ExchangeComponents, 'replica' | 'reader' | 'allocate' | 'pause' | 'prepare'> {
   readonly network: Network;
   readonly clock: Clock;
   /** Returns the memory use of this process. Omit it if another peer in the same process reports it. */

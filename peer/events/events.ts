@@ -46,9 +46,9 @@ export interface ReportedScores {
 
 /**
  * What holds a peer back: its `compute`, an `uplink` or budget that makes its updates sparse, a `downlink` on which those
- * of the others queue up, or a `forwarder` that cannot pass on more.
+ * of the others queue up, a `forwarder` that cannot pass on more, or a `sidecar` that cannot keep up with the steps.
  */
-export const limits = ['compute', 'uplink', 'downlink', 'forwarder'] as const;
+export const limits = ['compute', 'uplink', 'downlink', 'forwarder', 'sidecar'] as const;
 export type Limit = (typeof limits)[number];
 
 /** A peer's progress, emitted about once per second. Counters are totals since the peer started. */

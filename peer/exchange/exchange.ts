@@ -60,6 +60,8 @@ export interface ExchangeComponents {
   readonly reader?: UpdateReader | undefined;
   /** Awaited before received updates are decoded. */
   readonly pause?: () => Promise<void>;
+  /** See `UpdateFeedInit`. */
+  readonly prepare?: ((frame: Uint8Array) => Promise<void>) | undefined;
   /** Provides the storage for a downloaded snapshot. Defaults to memory. */
   readonly allocate?: CatchUpComponents['allocate'];
 }
@@ -171,8 +173,9 @@ export class Exchange {
     };
 
     const ackEvery = sendsReceipts ? 1 : Math.max(1, Math.floor(exchange.staleness / 4));
+    const { pause, prepare } = components;
     const createFeeds = () =>
-      this.#feeds({ layout, ackEvery, sendsReceipts, pause: components.pause, onInvalid, onTooFarBehind }, admits);
+      this.#feeds({ layout, ackEvery, sendsReceipts, pause, prepare, onInvalid, onTooFarBehind }, admits);
     const parts = { ...components, config, inbox: this.inbox, source: this.source, createFeeds, onInvalid };
     this.#delivery = init.createDelivery?.({ ...parts, admits: (peer) => connector.admitsSoon(peer) }) ?? {};
     const feeds = this.#delivery.feeds ?? createFeeds();

@@ -27,6 +27,7 @@ export interface FeedRunnerInit {
   readonly ackEvery: number;
   readonly sendsReceipts?: boolean;
   readonly pause?: (() => Promise<void>) | undefined;
+  readonly prepare?: ((frame: Uint8Array) => Promise<void>) | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Called if the log of `source` starts at `floor` for `origin`, which is beyond what this peer has received. */
   readonly onTooFarBehind: (origin: OriginKey, source: PeerName, floor: number) => void;
@@ -78,6 +79,7 @@ export class FeedRunner {
       ackEvery,
       sendsReceipts,
       pause: this.#init.pause,
+      prepare: this.#init.prepare,
       arrived: this.#inbox.arrived,
       receive: (origin, frame, from) => {
         hasNews = this.#inbox.accept(origin, frame, from) || hasNews;

@@ -1,5 +1,5 @@
 import type { MessagePort, Worker } from 'node:worker_threads';
-import { type Failure, isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { type Failure, isFailure, MurmurError } from '../../src/support/errors.ts';
 
 interface Call {
   readonly id: number;
@@ -74,7 +74,7 @@ export class ThreadCalls {
     this.#worker = worker;
     worker.on('message', (answer: Answer) => this.#settle(answer));
     worker.on('error', (error) => this.#end(error instanceof Error ? error : new Error(String(error))));
-    worker.on('exit', (code) => this.#end(new Error(`the replica thread exited with status ${code}`)));
+    worker.on('exit', (code) => this.#end(new Error(`a worker thread exited with status ${code}`)));
   }
 
   /** Calls a method in the worker. Rejects if the method throws or the worker exits. */

@@ -42,6 +42,10 @@ export const TOO_SLOW_MESSAGE =
   'the link or the budget allows so few bits per parameter that the swarm may be slower than one machine with all the ' +
   'data; accumulate gradients over more batches, train fewer parameters, or use fewer peers';
 
+export const SIDECAR_TOO_SLOW_MESSAGE =
+  'syncs cannot keep up with the steps, so this peer sends less than its link allows; give the job more processor cores, ' +
+  'accumulate gradients over more batches, or train fewer parameters';
+
 export function describeEstimate({
   bits,
   plan,

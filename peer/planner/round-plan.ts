@@ -34,6 +34,16 @@ const MAX_ROUNDS_IN_FLIGHT = 2;
 /** However slow the coding is, a round keeps this many bits per parameter, which is about 1% of the entries. */
 const LEAST_CODED_RATE = 0.08;
 
+/** What a stream costs a sidecar. */
+export interface StreamCosts {
+  /** The time to move the whole model in and out, one partition at a time. */
+  readonly copyMs: number;
+  /** The time to encode and publish it, for a `relativeCodingCost` of 1. */
+  readonly encodingMs: number;
+  /** The fraction of the time that goes to the updates of other peers. */
+  readonly receivingShare: number;
+}
+
 /** The measurements and limits from which a round is planned. */
 export interface PlanningConditions {
   readonly parameters: number;
@@ -51,6 +61,10 @@ export interface PlanningConditions {
   readonly fixedMs: number;
   /** The time to encode a dense round and to decode one from each other peer. See `relativeCodingCost`. */
   readonly denseCodingMs: number;
+  /** Defaults to no costs. */
+  readonly streamCosts?: StreamCosts;
+  /** Whether the steps run on an accelerator, and so leave the processor to the coding. */
+  readonly isAccelerated?: boolean;
   /** Whether the coding stops training. Otherwise it runs beside it. */
   readonly isCodingBlocking: boolean;
   readonly mayWait: boolean;
@@ -71,6 +85,8 @@ export interface RoundPlan {
   readonly passRounds: number;
   /** The steps after which a streaming loop adds the updates that have arrived, even in the middle of a round. */
   readonly collectSteps?: number | undefined;
+  /** Whether the sidecar's speed, and not the link's, has set the length of a pass. */
+  readonly isSidecarBound?: boolean | undefined;
 }
 
 /** Chooses the fewest local steps and the largest updates that the link, the budget and the processor allow. */

@@ -22,6 +22,7 @@ import {
   type RoundPlan,
   relativeCodingCost,
 } from './round-plan.ts';
+import { StreamCostMeter } from './stream-cost-meter.ts';
 import { StreamChoice, type Streaming } from './stream-plan.ts';
 import { WaitingLimit } from './waiting-limit.ts';
 
@@ -45,7 +46,8 @@ export interface RoundPlannerComponents {
   readonly budget: () => number | null;
 }
 
-export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isCodingBlocking'> {
+export interface RoundPlannerInit
+  extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isCodingBlocking' | 'isAccelerated'> {
   /** Returns a round's settings from the swarm's sample count. If set, nothing is measured. */
   readonly pinned: ((swarmSamples: number) => ExchangeSetting) | null;
   /** The number of updates that a planned round is split into. */
@@ -69,6 +71,7 @@ export interface ForwarderOffer {
 /** Measures the link, the step time and the coding cost, and plans each round from them. See docs/algorithm.md. */
 export class RoundPlanner {
   readonly link: LinkEstimate;
+  readonly streamCosts = new StreamCostMeter();
   readonly #components: RoundPlannerComponents;
   readonly #init: RoundPlannerInit;
   readonly #stepMs = new MovingAverage(SMOOTHING);
@@ -113,6 +116,11 @@ export class RoundPlanner {
     return this.#stepMs.value ?? FIRST_STEP_MS;
   }
 
+  /** Whether all further rounds are streamed. */
+  get keepsStreaming(): boolean {
+    return this.#choice.isFinal;
+  }
+
   /** How often this peer uploads each of its updates. */
   get copies(): number {
     const { source, split } = this.#components;
@@ -138,6 +146,7 @@ export class RoundPlanner {
 
   /** What has limited the latest plan. With `compute`, the updates are as large as is useful. */
   get limit(): Limit {
+    if (this.estimate?.plan.isSidecarBound) return 'sidecar';
     if (!this.isLinkBound) return 'compute';
     return this.allowedBytesPerSecond >= 0.99 * (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY)
       ? 'forwarder'
@@ -204,6 +213,7 @@ export class RoundPlanner {
       stepMs: this.stepMs,
       fixedMs: this.#fixedMs.value ?? 0,
       denseCodingMs: this.#denseCodingMs.value ?? 0,
+      streamCosts: this.streamCosts.value,
     };
     const budget =
       receivers === 0 ? null : Math.min(this.#components.budget() ?? Number.POSITIVE_INFINITY, copies * limit);

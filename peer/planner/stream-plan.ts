@@ -7,6 +7,7 @@ import {
   planRound,
   type RoundPlan,
   relativeCodingCost,
+  type StreamCosts,
 } from './round-plan.ts';
 
 /** With fewer bits per parameter and step, top-k over the whole model would spend most of them on positions. */
@@ -24,9 +25,15 @@ const LEAST_PASS_RATE = 0.05;
 const MAX_PASS_ROUNDS = 64;
 /** Rounds are lengthened until an update has this many bytes, so that it is not mostly headers. */
 const LEAST_BYTES = 600;
-/** The fraction of the time for which syncs may block the loop, and for which coding may run beside it. */
+/** The fraction of the time for which syncs may block the loop, and for which coding may compete with it for the processor. */
 const PAUSE_SHARE = 0.1;
-const CODING_SHARE = 0.5;
+/** A sidecar that is busy for more than the first fraction of the time lowers the rate, and beyond the second lengthens the pass. */
+const BUSY_SHARES = { rate: 0.5, pass: 0.75 };
+/** A busy sidecar gains nothing from partitions smaller than this, because each sync also has a fixed cost. */
+const LEAST_PARTITION = 2 ** 20;
+/** A sidecar counts as the limit if it makes a pass this many times as long as the link asks for. */
+const LATE_PASS = 1.5;
+const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0, receivingShare: 0 };
 
 /** Whether a client syncs one partition per round. With `auto`, it does unless whole rounds of one step are affordable. */
 export type Streaming = 'never' | 'auto' | 'always';
@@ -41,13 +48,17 @@ export class StreamChoice {
     this.#streaming = streaming;
   }
 
+  /** Whether all further rounds are streamed. */
+  get isFinal(): boolean {
+    return this.#streaming === 'always' || this.#isSettled;
+  }
+
   /** @param steps The steps that each peer has taken so far. */
   plan(conditions: PlanningConditions, steps: number): RoundPlan {
     const streaming = this.#streaming;
     if (streaming === 'never') return planRound(conditions);
     const minPassSteps = steps < EARLY_STEPS ? 0 : stablePassSteps(conditions.receivers + 1);
-    if (streaming === 'always' || this.#isSettled)
-      return planStream(conditions, MIN_PASS_ROUNDS[streaming], minPassSteps);
+    if (this.isFinal) return planStream(conditions, MIN_PASS_ROUNDS[streaming], minPassSteps);
     const whole = planRound(conditions);
     if (conditions.receivers === 0) return whole;
     const isSlow = linkRate(whole.steps, conditions) / whole.steps < WHOLE_MODEL_RATE;
@@ -58,32 +69,48 @@ export class StreamChoice {
 
 /** Plans a round that syncs and publishes one of at least `minPassRounds` partitions. */
 function planStream(conditions: PlanningConditions, minPassRounds: number, minPassSteps: number): RoundPlan {
-  const { parameters, receivers, link, stepMs } = conditions;
+  const { parameters, receivers, link, stepMs, isAccelerated = false } = conditions;
   // Non-IID shards need dense updates and short passes, whatever those cost, because only common entries cancel.
-  const { fixedMs, denseCodingMs } = conditions.isSkewed ? { fixedMs: 0, denseCodingMs: 0 } : conditions;
+  const { fixedMs, streamCosts = NO_COSTS } = conditions.isSkewed ? { fixedMs: 0 } : conditions;
+  const { copyMs, encodingMs, receivingShare } = streamCosts;
   const leastBytes = Math.min(LEAST_BYTES, (MAX_SPARSE_RATE * parameters) / minPassRounds / 8);
   const isTooSmall = (steps: number) => (linkRate(steps, conditions) * parameters) / 8 < leastBytes;
-  let steps = 1;
-  while (steps < MAX_STEPS && fixedMs > PAUSE_SHARE * steps * stepMs) steps *= 2;
-  const collectSteps = steps;
-  while (steps < MAX_STEPS && isTooSmall(steps) && 2 * steps * stepMs <= MAX_ROUND_MS) steps *= 2;
-  const allowed = linkRate(steps, conditions);
-  const wanted = Math.round(Math.max(minPassSteps, passSteps(allowed / steps)) / steps);
-
-  const codingShare = (rounds: number, rate: number) =>
-    (denseCodingMs * relativeCodingCost(rate)) / (rounds * steps * stepMs);
-  const rateAt = (rounds: number) => {
+  const roundsAt = (steps: number) => {
+    const wanted = Math.round(Math.max(minPassSteps, passSteps(linkRate(steps, conditions) / steps)) / steps);
+    return Math.min(MAX_PASS_ROUNDS, Math.max(minPassRounds, wanted));
+  };
+  // The other peers are assumed to choose the same rate, and receiving an entry to take as long as sending one.
+  const codingMs = (rate: number) =>
+    encodingMs * (relativeCodingCost(rate) + receivers * (relativeCodingCost(rate) - relativeCodingCost(0)));
+  const rateAt = (rounds: number, steps: number) => {
     // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
     if (receivers === 0) return MAX_RATE;
-    let rate = Math.min(MAX_SPARSE_RATE, allowed * rounds);
-    const least = LEAST_PASS_RATE * Math.sqrt(rounds * steps);
-    while (rate > least && codingShare(rounds, rate) > PAUSE_SHARE) rate *= 0.9;
+    const pass = rounds * steps;
+    const isTooCostly = (rate: number) =>
+      copyMs + codingMs(rate) > BUSY_SHARES.rate * pass * stepMs ||
+      (!isAccelerated && codingMs(rate) > PAUSE_SHARE * pass * stepMs);
+    let rate = Math.min(MAX_SPARSE_RATE, linkRate(steps, conditions) * rounds);
+    while (rate > LEAST_PASS_RATE * Math.sqrt(pass) && isTooCostly(rate)) rate *= 0.9;
     return rate;
   };
-  let passRounds = Math.min(MAX_PASS_ROUNDS, Math.max(minPassRounds, wanted));
-  while (passRounds < MAX_PASS_ROUNDS && codingShare(passRounds, rateAt(passRounds)) > CODING_SHARE) passRounds++;
-  const rate = Math.min(rateAt(passRounds) / passRounds, (8 * link.maxRoundBytes) / parameters);
-  return { steps, rate, waits: false, passRounds, collectSteps };
+  // A peer cannot slow down what it receives, so that takes at most half of its time from the pass.
+  const ownShare = Math.max(BUSY_SHARES.pass / 2, BUSY_SHARES.pass - receivingShare);
+  const isTooBusy = (rounds: number, steps: number) =>
+    copyMs + encodingMs * relativeCodingCost(rateAt(rounds, steps)) > ownShare * rounds * steps * stepMs;
+  const mostRounds = (steps: number) =>
+    Math.max(roundsAt(steps), Math.min(MAX_PASS_ROUNDS, Math.floor(parameters / LEAST_PARTITION)));
+
+  let steps = 1;
+  while (steps < MAX_STEPS && (fixedMs > PAUSE_SHARE * steps * stepMs || isTooBusy(mostRounds(steps), steps)))
+    steps *= 2;
+  const collectSteps = steps;
+  while (steps < MAX_STEPS && isTooSmall(steps) && 2 * steps * stepMs <= MAX_ROUND_MS) steps *= 2;
+  let passRounds = roundsAt(steps);
+  while (passRounds < mostRounds(steps) && isTooBusy(passRounds, steps)) passRounds++;
+  const isSidecarBound =
+    passRounds * steps > LATE_PASS * roundsAt(1) && (passRounds > roundsAt(steps) || steps === collectSteps);
+  const rate = Math.min(rateAt(passRounds, steps) / passRounds, (8 * link.maxRoundBytes) / parameters);
+  return { steps, rate, waits: false, passRounds, collectSteps, isSidecarBound };
 }
 
 /**

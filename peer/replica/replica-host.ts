@@ -111,6 +111,8 @@ export interface SumCheck {
 export interface ReplicaHost {
   /** Whether a long operation would hold up `publish`. */
   readonly isBusy?: boolean;
+  /** Whether it reports the time of `absorb` to `RoundDriver.coded` itself, because that also waits for other work. */
+  readonly timesAbsorbing?: boolean;
   /**
    * Loads everything that does not depend on the shard, so that a missing file is reported before the peer is assigned
    * a shard. Throws the same errors as `start`.

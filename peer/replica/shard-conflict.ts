@@ -1,3 +1,4 @@
+import { countBelow } from '../../src/codecs/gaps.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 
@@ -72,12 +73,13 @@ export class ShardConflict {
 
   #add({ positions, offset, values }: Delta, into: Float32Array): void {
     const bits = this.#periodBits;
-    const mask = 2 ** bits - 1;
-    for (let k = 0; k < values.length; k++) {
-      const position = positions === null ? offset + k : positions[k]!;
-      const place = position & mask;
-      if (place < 1 << RUN_BITS) into[((position >>> bits) << RUN_BITS) + place]! += values[k]!;
-      else if (positions === null) k += mask - place;
+    const [first, last] = positions === null ? [offset, offset + values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
+    for (let run = first >>> bits; run <= last >> bits; run++) {
+      const [start, end] = [run << bits, (run << bits) + (1 << RUN_BITS)];
+      const indexOf = (position: number) =>
+        positions === null ? Math.max(0, Math.min(values.length, position - offset)) : countBelow(positions, position);
+      for (let k = indexOf(start), after = indexOf(end); k < after; k++)
+        into[(run << RUN_BITS) + (positions?.[k] ?? offset + k) - start]! += values[k]!;
     }
   }
 }

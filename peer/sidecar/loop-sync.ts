@@ -13,18 +13,24 @@ import { LoopFairness } from './loop-fairness.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopProbe } from './loop-probe.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
-import type { LoopWeights, SparsePiece } from './loop-weights.ts';
+import type { Collected, LoopWeights } from './loop-weights.ts';
 import { type Partition, PartitionCursor } from './partition-cursor.ts';
 import { bytesOf } from './region.ts';
 import type { StepMonitor } from './step-monitor.ts';
 import { SyncFactors, type TensorFactors } from './sync-factors.ts';
+import { SyncQueue } from './sync-queue.ts';
 import { SyncTimer } from './sync-timer.ts';
+
+/** An accelerator works behind its host, so the next sync has to begin before the host has the result of the last. */
+const ACCELERATED_DEPTH = 2;
 
 export interface LoopSyncComponents {
   readonly engine: Engine;
   readonly clock: Clock;
   /** The number of planned peers. */
   readonly peers: number;
+  /** Whether the loop's weights are on an accelerator. */
+  readonly isAccelerated: boolean;
   readonly weights: LoopWeights;
   readonly core: ReplicaCore;
   readonly monitor: StepMonitor;
@@ -43,7 +49,7 @@ export interface SyncedSteps {
   readonly optimizer: StepScaling;
   /** Entries of the gradient of the loop's first step, if the client can read them. Otherwise empty. */
   readonly gradient: readonly number[];
-  /** The time for which the sync has blocked the loop, if the loop trains on while its chunks are transferred. */
+  /** If the loop trains on while its chunks are transferred, the time for which it was blocked since its last report. */
   readonly blockedMs?: number | undefined;
 }
 
@@ -56,6 +62,10 @@ export interface SyncPlan {
   readonly partition: Range | null;
   /** With a partition, the loop also collects the received updates at this interval of steps before the sync. */
   readonly collectSteps: number;
+  /** The partitions of the following syncs, if those may begin before this one has ended. */
+  readonly later: readonly Range[];
+  /** A loop that trains on during a sync waits for it after this many steps. */
+  readonly patience: number;
 }
 
 /**
@@ -66,14 +76,14 @@ export interface SyncPlan {
 export class LoopSync {
   readonly finalShare: FinalShare;
   readonly factors: SyncFactors;
+  readonly timer: SyncTimer;
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
   readonly #jumps: JumpDetector;
   readonly #cursor: PartitionCursor;
   readonly #fairness: LoopFairness;
-  readonly #timer: SyncTimer;
-  /** The partitions of the next sync and of the current or last one. Null stands for the whole model. */
-  #nextPartition: Partition | null = null;
+  readonly #syncs: SyncQueue;
+  /** The partition of the current or last sync. Null stands for the whole model. */
   #partition: Partition | null = null;
   /** The number of adopted snapshots when all weights were last handed out. */
   #adoptions = 0;
@@ -89,12 +99,13 @@ export class LoopSync {
     this.#components = components;
     this.#parameters = layout.size;
     const { counters } = components.engine.node.metrics;
-    this.#timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
+    this.timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
     this.#fairness = new LoopFairness(components.engine.node, layout.size, components.status.batchSize);
     this.#jumps = new JumpDetector(layout);
     this.factors = new SyncFactors(components.engine, components.core, this.#fairness, layout);
     this.finalShare = new FinalShare(layout, this.factors.overlap);
     this.#cursor = new PartitionCursor(layout.size);
+    this.#syncs = new SyncQueue(this.#cursor);
     components.core.onPublished = (delta) => this.#fairness.conflict.published(delta);
     components.core.onReceived = (delta) => {
       this.#fairness.conflict.received(delta);
@@ -110,10 +121,19 @@ export class LoopSync {
   }
 
   get plan(): SyncPlan {
-    const { rounds, node } = this.#components.engine;
-    const { localSteps, waits, collectSteps = localSteps } = rounds.plan;
-    const partition = this.#nextPartition && { low: this.#nextPartition.low, high: this.#nextPartition.high };
-    return { steps: localSteps - (node.metrics.swarm.own % localSteps), waits, partition, collectSteps };
+    const { rounds, planner, node } = this.#components.engine;
+    const { localSteps, passRounds, waits, collectSteps = localSteps } = rounds.plan;
+    const rangeOf = ({ low, high }: Range) => ({ low, high });
+    const { next, later } = this.#syncs;
+    return {
+      steps: localSteps - (node.metrics.swarm.own % localSteps),
+      waits,
+      partition: next && rangeOf(next),
+      collectSteps,
+      later: later.map(rangeOf),
+      // Non-IID shards need short passes. Otherwise, the loop waits only once a partition is due again.
+      patience: localSteps * (planner.isSkewed ? this.#depth : passRounds),
+    };
   }
 
   /** Plans the first sync. */
@@ -139,7 +159,7 @@ export class LoopSync {
     const { weights, engine } = this.#components;
     const { localSteps, passRounds } = engine.rounds.plan;
     this.#beginChunk(offset, localSteps === 1 && passRounds === 1, stepSize);
-    this.#inspect(values, offset);
+    this.#takeJumps(values, offset, this.#inspect(values, offset, this.plan.steps));
     const next = weights.handedOut(offset, values.length);
     this.factors.history?.record(next, values, offset, this.factors.contribution);
     for (const { low, high, contribution, lookahead } of this.#factorsOf(offset, values.length)) {
@@ -149,28 +169,47 @@ export class LoopSync {
     return next;
   }
 
-  /** See `LoopWeights.collect`. */
-  collect(chunk: Float32Array): SparsePiece[] {
-    const { weights, priority, engine } = this.#components;
+  /**
+   * Hands out received entries from a position on. See `LoopWeights.collect`.
+   *
+   * @param isEarly Whether the loop may take the next partition's snapshot before it adds them. They then skip that
+   *   partition, which gets them with its correction.
+   */
+  collect(chunk: Float32Array, from: number, isEarly: boolean): Collected {
+    const { weights, priority, engine, clock } = this.#components;
     const { localSteps, collectSteps = localSteps } = engine.rounds.plan;
-    const pieces = weights.collect(chunk);
-    // If the loop also collects in the middle of a round, no sync may follow that would end its priority.
-    if (weights.queue.isEmpty && collectSteps < localSteps) priority.release();
+    const startMs = clock.nowMs();
+    const skipped = (isEarly && this.#syncs.next) || { low: from, high: from };
+    const after = { low: Math.max(from, skipped.high), high: this.#parameters };
+    const collected = weights.collect(chunk, [{ low: from, high: skipped.low }, after]);
+    engine.rounds.coded(clock.nowMs() - startMs);
+    // No sync may follow that would end the loop's priority.
+    if (collected.next === null && (isEarly || collectSteps < localSteps)) priority.release();
     else priority.extend();
-    return pieces;
+    return collected;
   }
 
-  /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
-  upload(values: Float32Array, offset: number, stepSize: number | null): void {
+  /**
+   * Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED.
+   *
+   * @param steps The steps since the last sync. They exceed those of the plan if the sidecar has fallen behind.
+   */
+  upload(values: Float32Array, offset: number, stepSize: number | null, steps = this.plan.steps): void {
     const { weights, engine } = this.#components;
-    const isLastOfStream = this.#lastSteps !== null && engine.rounds.plan.passRounds > 1;
+    const isStreamed = engine.rounds.plan.passRounds > 1;
+    const isLastOfStream = this.#lastSteps !== null && isStreamed;
     this.#beginChunk(offset, false, stepSize);
+    const jumps = this.#inspect(values, offset, steps);
     const parts = isLastOfStream ? [] : [...this.#factorsOf(offset, values.length)];
-    for (const { low, high, decay } of parts) if (decay < 1) weights.scaleResidual(low, high - low, decay);
-    this.#inspect(values, offset);
+    // A jump must not decay.
+    if (jumps.length > 0) for (const { low, high, decay } of parts) weights.scaleResidual(low, high - low, decay);
+    this.#takeJumps(values, offset, jumps);
     if (isLastOfStream) this.finalShare.take(weights, values, offset, (range) => engine.rounds.hasJump(range));
-    for (const { low, high, contribution } of parts)
-      weights.takeSteps(values.subarray(low - offset, high - offset), low, contribution);
+    for (const { low, high, decay, contribution } of parts) {
+      const part = values.subarray(low - offset, high - offset);
+      if (isStreamed) weights.accumulate(part, low, jumps.length > 0 ? 1 : decay, contribution);
+      else weights.takeSteps(part, low, contribution);
+    }
     if (this.#lastSteps !== null) weights.keepLast(values, offset);
   }
 
@@ -178,7 +217,7 @@ export class LoopSync {
   download(offset: number, count: number): Float32Array {
     const { weights, priority } = this.#components;
     priority.extend();
-    const isStart = this.#beginsAtStart && !this.#timer.hasBegun;
+    const isStart = this.#beginsAtStart && !this.timer.hasBegun;
     if (isStart) weights.handOutStart(offset, count);
     for (const { low, high, lookahead } of isStart ? [] : this.#factorsOf(offset, count)) {
       weights.handOut(low, high - low, lookahead);
@@ -199,7 +238,7 @@ export class LoopSync {
       isRunOver: status.isDone || status.schedule !== null,
     };
     this.finalShare.others = this.#fairness.weightOfOthers(ending);
-    this.#nextPartition = null;
+    this.#syncs.clear();
   }
 
   /** Concludes the last upload. */
@@ -228,17 +267,17 @@ export class LoopSync {
    * progress events. Throws TRAINING_DIVERGED.
    */
   commit({ steps, optimizer, gradient, blockedMs }: SyncedSteps, loss: number): boolean {
-    const { engine, status, monitor, peers, supervise } = this.#components;
+    const { engine, status, monitor, supervise } = this.#components;
     const { isDiscarded, problem: discarded } = monitor.endSync(this.#partition === null);
-    const endsPass = this.#cursor.advance(this.#range, steps, (engine.node.shard.number / peers) % 1);
-    if (blockedMs !== undefined) this.#timer.overlapped(blockedMs);
+    const endsPass = this.#cursor.advance(this.#range, steps);
+    if (blockedMs !== undefined) this.timer.overlapped(blockedMs);
     this.#optimizer = optimizer;
     if (endsPass) this.#endPass();
     status.endSync(gradient, optimizer === 'adaptive');
     if (steps > 0) {
       const [first] = this.factors.within(this.#range);
       const lookahead = `${Number(first!.lookahead.residual.toFixed(1))} x residual`;
-      const times = { ...this.#timer.times, codecMs: 0 };
+      const times = { ...this.timer.times, codecMs: 0 };
       const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
       supervise(engine.sync({ ...round, ...times, skew: this.#fairness.conflict.level }));
     } else if (discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
@@ -250,7 +289,7 @@ export class LoopSync {
     const { engine, priority, probe, monitor } = this.#components;
     if (this.#partition !== null) {
       priority.release();
-      await engine.rounds.stream(this.#partition.index);
+      await engine.rounds.stream(this.#partition);
     }
     // If the first partition is frozen, the guard would otherwise wait for up to a pass to see a step.
     const needsBaseline = this.#isFirstSync && this.#partition !== null && monitor.lacksBaseline;
@@ -265,12 +304,17 @@ export class LoopSync {
     const { engine, priority } = this.#components;
     const step = engine.node.metrics.swarm.own;
     priority.release();
-    this.#timer.waited(await engine.rounds.wait());
+    this.timer.waited(await engine.rounds.wait());
     this.factors.setLookahead(({ samples }) => samples !== step);
   }
 
   get #range(): Range {
     return this.#partition ?? { low: 0, high: this.#parameters };
+  }
+
+  get #depth(): number {
+    const { engine, isAccelerated } = this.#components;
+    return isAccelerated && engine.planner.keepsStreaming ? ACCELERATED_DEPTH : 1;
   }
 
   #factorsOf(offset: number, count: number): Iterable<Range & TensorFactors> {
@@ -285,22 +329,22 @@ export class LoopSync {
   }
 
   #planNext(needsWholeModel: boolean): RoundConditions {
-    const { engine, core } = this.#components;
+    const { engine, core, peers } = this.#components;
     const conditions = engine.rounds.begin();
-    const { passRounds } = engine.rounds.plan;
     // After a snapshot, all weights have changed.
-    const isWhole = needsWholeModel || passRounds === 1 || core.adoptions !== this.#adoptions;
-    this.#nextPartition = isWhole ? null : this.#cursor.next(passRounds);
+    const isWhole = needsWholeModel || core.adoptions !== this.#adoptions;
+    const partitions = isWhole ? 1 : engine.rounds.plan.passRounds;
+    this.#syncs.advance({ partitions, depth: this.#depth, phase: (engine.node.shard.number / peers) % 1 });
     return conditions;
   }
 
   #beginChunk(offset: number, isSingleStep: boolean, stepSize: number | null): void {
     const { engine, core, priority, monitor } = this.#components;
     priority.extend();
-    if (offset > (this.#nextPartition?.low ?? 0)) return;
-    this.#partition = this.#nextPartition;
+    if (offset > (this.#syncs.next?.low ?? 0)) return;
+    this.#partition = this.#syncs.next;
     if (this.#partition === null) this.#adoptions = core.adoptions;
-    this.#timer.begin();
+    this.timer.begin();
     monitor.beginSync(stepSize);
     // The first change may turn out to be a jump, which is averaged, and has to be published in full.
     const scaling = this.#jumps.hasBaseline ? this.#optimizer : 'linear';
@@ -308,21 +352,27 @@ export class LoopSync {
     this.factors.beginSync({ scaling, isSingleStep, mayDecay });
   }
 
-  /** Applies the guard, sketches the first step, and takes any jumps out of a chunk before the rest is taken as steps. */
-  #inspect(values: Float32Array, offset: number): void {
-    const { weights, engine, core, status, average, monitor } = this.#components;
+  /** Applies the guard to a chunk, sketches the first step, and returns the jumps in it. */
+  #inspect(values: Float32Array, offset: number, syncedSteps: number): Range[] {
+    const { weights, core, status, monitor } = this.#components;
     const before = weights.handedOut(offset, values.length);
     weights.compressor?.dropPrunedSteps(before, values, offset);
     const isLast = this.#lastSteps !== null;
     this.#hasChanged ||= Buffer.compare(bytesOf(before), bytesOf(values)) !== 0;
     const steps =
-      this.#cursor.stepsSince({ low: offset, high: offset + values.length }) + (this.#lastSteps ?? this.plan.steps);
+      this.#cursor.stepsSince({ low: offset, high: offset + values.length }) + (this.#lastSteps ?? syncedSteps);
     // An edit just before the end is no step.
     monitor.correct(before, values, offset, this.#lastSteps === 0 ? 0 : steps);
     status.sketch.addStep(before, values);
     this.factors.overlap.uploaded(before, values, offset, core.replica.residual);
-    for (const jump of this.#jumps.jumpsIn(before, values, offset, steps, isLast)) {
-      if (isLast) average.add(jump);
+    return this.#jumps.jumpsIn(before, values, offset, steps, isLast);
+  }
+
+  /** Takes jumps out of a chunk, before the rest is taken as steps. */
+  #takeJumps(values: Float32Array, offset: number, jumps: readonly Range[]): void {
+    const { weights, engine, average } = this.#components;
+    for (const jump of jumps) {
+      if (this.#lastSteps !== null) average.add(jump);
       else {
         weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.factors.members);
         engine.rounds.addJump(jump);
@@ -333,7 +383,11 @@ export class LoopSync {
   #endChunk(end: number): void {
     if (end < this.#range.high) return;
     this.finalShare.handedOut([...this.factors.within(this.#range)]);
-    this.#components.priority.release();
-    this.#timer.end();
+    const { engine, priority } = this.#components;
+    const copyMs = this.timer.takeCopyMs();
+    if (this.timer.hasBegun) engine.node.metrics.counters.codecMs += copyMs;
+    if (this.#partition !== null) engine.planner.streamCosts.copied(copyMs, 1 / this.#partition.count);
+    priority.release();
+    this.timer.end();
   }
 }

@@ -1,6 +1,7 @@
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
 import {
+  accumulate,
   type LookaheadFactors,
   nextWeights,
   roundTo,
@@ -16,7 +17,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ModelTensor } from './model-layout.ts';
 import { bytesOf, type Region } from './region.ts';
-import { type SparseUpdate, UpdateQueue } from './update-queue.ts';
+import { type EntrySums, UpdateQueue } from './update-queue.ts';
 
 /** The most values that the client and the sidecar transfer at once. */
 export const CHUNK_VALUES = 2 ** 18;
@@ -30,11 +31,20 @@ export function createChunk(): Float32Array {
   return new Float32Array(shift + CHUNK_VALUES).subarray(shift);
 }
 
-/** Entries of one tensor to add to the loop's weights. A chunk holds their indices in the tensor, and then their values. */
+/** The most received entries in a chunk. Their indices within their tensors fill its first half, and their values the second. */
+export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
+
+/** Consecutive entries of one tensor to add to the loop's weights. Their indices are distinct. */
 export interface SparsePiece {
   /** The index of the tensor among the trainable ones. */
   readonly tensor: number;
   readonly count: number;
+}
+
+/** The entries in a chunk. `next` is the position at which the next chunk has to go on, or null if this is the last. */
+export interface Collected {
+  readonly pieces: readonly SparsePiece[];
+  readonly next: number | null;
 }
 
 /**
@@ -73,8 +83,9 @@ export class LoopWeights {
     this.#replica = replica;
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = new Float32Array(layout.size);
-    // Touch every page now, or else the first sync would block the loop for the page faults.
+    // Touch every page now, or else the page faults would make the first pass several times as slow.
     replica.residual.fill(0);
+    replica.sum.values.fill(0);
   }
 
   /** Adds the loop's steps since the last hand-out to the residual. Throws TRAINING_DIVERGED if a weight is not finite. */
@@ -84,6 +95,13 @@ export class LoopWeights {
     if (!takeSteps(residual, this.#handedOut.subarray(offset, end), weights, contribution)) {
       this.#reject(weights, offset);
     }
+  }
+
+  /** Like `takeSteps`, after a decay of the residual. It does not leave the steps for `handOut` to extrapolate. */
+  accumulate(weights: Float32Array, offset: number, decay: number, contribution: number): void {
+    const residual = this.#replica.residual.subarray(offset, offset + weights.length);
+    const handedOut = this.handedOut(offset, weights.length);
+    if (!accumulate(residual, { handedOut, weights }, { decay, factor: contribution })) this.#reject(weights, offset);
   }
 
   /** Adds a change to the residual without leaving it as a step, so that it is neither recorded nor extrapolated. */
@@ -122,22 +140,37 @@ export class LoopWeights {
     }
   }
 
-  /** Moves as many queued entries as fit into a chunk, and counts them as handed out. */
-  collect(chunk: Float32Array): SparsePiece[] {
-    const { tensors } = this.#layout;
-    const words = new Uint32Array(chunk.buffer, chunk.byteOffset, chunk.length);
-    const indexAt = (position: number) => tensorIndexAt(this.#layout, position);
-    const endOf = (position: number) => tensors[indexAt(position) + 1]?.offset ?? this.#layout.size;
+  /** Moves as many queued entries of these ascending ranges as fit into a chunk, and counts them as handed out. */
+  collect(chunk: Float32Array, ranges: readonly Range[]): Collected {
+    const { positions, values } = entriesIn(chunk);
     const pieces: SparsePiece[] = [];
-    for (let at = 0; at < chunk.length && !this.queue.isEmpty; ) {
-      const update = this.queue.take((chunk.length - at) / 2, endOf);
-      const count = update.values.length;
-      const tensor = indexAt(update.positions[0]!);
-      this.#handOutEntries(update, tensors[tensor]!, words.subarray(at), chunk.subarray(at + count, at + 2 * count));
-      pieces.push({ tensor, count });
-      at += 2 * count;
+    let at = 0;
+    for (const slice of ranges.flatMap((range) => [...tensorSlices(this.#layout, range)])) {
+      const first = at;
+      let next: number | null = null;
+      for (const part of this.queue.filledParts(slice)) {
+        if (at + part.count > CHUNK_ENTRIES) next = part.low;
+        if (next !== null) break;
+        at += this.queue.take(part, { positions: positions.subarray(at), values: values.subarray(at) });
+      }
+      if (at > first) {
+        const entries = { positions: positions.subarray(first, at), values: values.subarray(first, at) };
+        this.#handOutEntries(entries, slice.tensor);
+        pieces.push({ tensor: tensorIndexAt(this.#layout, slice.low), count: at - first });
+      }
+      if (next !== null) return { pieces, next };
     }
-    return pieces;
+    return { pieces, next: null };
+  }
+
+  /** Records that the loop has not added a chunk of collected entries. */
+  takeBackEntries(chunk: Float32Array, pieces: readonly SparsePiece[]): void {
+    const { positions: indices, values } = entriesIn(chunk);
+    let k = 0;
+    for (const { tensor, count } of pieces) {
+      const { offset } = this.#layout.tensors[tensor]!;
+      for (const end = k + count; k < end; k++) this.#handedOut[offset + indices[k]!]! -= values[k]!;
+    }
   }
 
   /** Records that the loop has not added a change that was handed out. */
@@ -215,26 +248,39 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Each change leads to a value of the tensor's precision, so the loop rounds nothing unless it has moved that weight. */
+  /**
+   * Turns sums at positions into changes at indices, in place. Each change is a value of the tensor's precision, and is
+   * added here as the loop will add it, so that rounding never counts as a step.
+   */
   #handOutEntries(
-    { positions, values }: SparseUpdate,
+    { positions, values: changes }: EntrySums,
     { name, offset, precision }: TensorLayout<ModelTensor>['tensors'][number],
-    indices: Uint32Array,
-    changes: Float32Array,
   ): void {
     const handedOut = this.#handedOut;
     const { unit } = this.#replica;
-    for (let k = 0; k < values.length; k++) changes[k] = unit * values[k]!;
     const mask = this.compressor?.maskOf(name);
-    if (mask) for (let k = 0; k < values.length; k++) changes[k]! *= mask[positions[k]! - offset]!;
-    if (precision === 'bfloat16' || precision === 'float16') {
-      for (let k = 0; k < values.length; k++) changes[k]! += handedOut[positions[k]!]!;
-      roundTo(precision, changes);
-      for (let k = 0; k < values.length; k++) changes[k]! -= handedOut[positions[k]!]!;
+    if (mask) for (let k = 0; k < changes.length; k++) changes[k]! *= mask[positions[k]! - offset]!;
+    if (precision !== 'bfloat16' && precision !== 'float16') {
+      for (let k = 0; k < changes.length; k++) {
+        changes[k]! *= unit;
+        handedOut[positions[k]!]! += changes[k]!;
+        positions[k]! -= offset;
+      }
+      return;
     }
-    for (let k = 0; k < values.length; k++) {
-      handedOut[positions[k]!]! += changes[k]!;
-      indices[k] = positions[k]! - offset;
+    const weights = this.#startChunk.subarray(0, changes.length);
+    for (let k = 0; k < changes.length; k++) {
+      weights[k] = handedOut[positions[k]!]!;
+      changes[k] = weights[k]! + unit * changes[k]!;
+    }
+    roundTo(precision, changes);
+    for (let k = 0; k < changes.length; k++) changes[k]! -= weights[k]!;
+    roundTo(precision, changes);
+    for (let k = 0; k < changes.length; k++) weights[k]! += changes[k]!;
+    roundTo(precision, weights);
+    for (let k = 0; k < changes.length; k++) {
+      handedOut[positions[k]!] = weights[k]!;
+      positions[k]! -= offset;
     }
   }
 
@@ -276,6 +322,12 @@ export class LoopWeights {
     this.#start().content.readInto(bytesOf(chunk), Float32Array.BYTES_PER_ELEMENT * offset);
     return chunk;
   }
+}
+
+/** Returns the two halves of a chunk of received entries. */
+export function entriesIn(chunk: Float32Array): EntrySums {
+  const positions = new Uint32Array(chunk.buffer, chunk.byteOffset, CHUNK_ENTRIES);
+  return { positions, values: chunk.subarray(CHUNK_ENTRIES) };
 }
 
 /** Throws TRAINING_DIVERGED, naming the tensor, if a value of this chunk is NaN or infinite. */

@@ -5,6 +5,8 @@ const BUCKETS = 1024;
 
 export interface Partition extends Range {
   readonly index: number;
+  /** The number of partitions in its pass. */
+  readonly count: number;
 }
 
 /** Walks over the model, one partition per round. The number of partitions may change from one round to the next. */
@@ -23,9 +25,20 @@ export class PartitionCursor {
   }
 
   /** Returns the next of `count` partitions. */
-  next(count: number): Partition {
+  peek(count: number): Partition {
     const index = Math.round(this.#position * count) % count;
-    return { index, ...partitionRange(index, count, this.#size) };
+    return { index, count, ...partitionRange(index, count, this.#size) };
+  }
+
+  /**
+   * Moves past a partition.
+   *
+   * @param phase Where this peer goes on after its first partition, as a fraction of the model. The first is the same on
+   *   all peers, so that their first steps can be compared.
+   */
+  take({ high }: Partition, phase: number): void {
+    this.#position = this.#isStaggered ? high / this.#size : phase;
+    this.#isStaggered = true;
   }
 
   /** Returns the most steps between the last sync of any part of a range and the latest sync. */
@@ -33,19 +46,10 @@ export class PartitionCursor {
     return this.#steps - Math.min(...this.#syncedAt.subarray(this.#bucketOf(low), this.#bucketOf(high - 1) + 1));
   }
 
-  /**
-   * Records the sync of a range, and returns whether it has ended a pass.
-   *
-   * @param phase Where this peer goes on after its first partition, as a fraction of the model. The first is the same on
-   *   all peers, so that their first steps can be compared.
-   */
-  advance({ low, high }: Range, steps: number, phase: number): boolean {
+  /** Records the sync of a range, and returns whether it has ended a pass. */
+  advance({ low, high }: Range, steps: number): boolean {
     this.#steps += steps;
     this.#syncedAt.fill(this.#steps, this.#bucketOf(low), this.#bucketOf(high));
-    if (high - low < this.#size) {
-      this.#position = this.#isStaggered ? high / this.#size : phase;
-      this.#isStaggered = true;
-    }
     this.#covered += high - low;
     if (this.#covered < this.#size) return false;
     this.#covered = 0;

@@ -35,11 +35,11 @@ import type { SyncedSteps } from './loop-sync.ts';
 import { LoopSync } from './loop-sync.ts';
 import { LoopWeights } from './loop-weights.ts';
 import type { ModelLayout, ModelTensor } from './model-layout.ts';
+import { PaceWarnings } from './pace-warnings.ts';
 import { type BestModel, SharedTensors } from './shared-tensors.ts';
-import { SlowLinkWarning } from './slow-link-warning.ts';
 import { warnOfConstants } from './start-agreement.ts';
 import { StepMonitor } from './step-monitor.ts';
-import { StreamedReplica } from './streamed-replica.ts';
+import { type CodingThreads, StreamedReplica } from './streamed-replica.ts';
 import { TailAverage } from './tail-average.ts';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
@@ -58,6 +58,8 @@ export interface SidecarComponents {
   /** Lets pending I/O and timers run. */
   readonly yieldToIo: () => Promise<void>;
   readonly memory?: () => MemoryUse;
+  /** Without them, the sidecar's own thread codes all updates. */
+  readonly threads?: CodingThreads | null;
 }
 
 export interface SidecarInit {
@@ -69,6 +71,8 @@ export interface SidecarInit {
   readonly launch: Launch;
   /** False if the loop keeps its buffers local, and so has not listed them. */
   readonly broadcastsBuffers: boolean;
+  /** Whether the loop's weights are on an accelerator. Defaults to false. */
+  readonly isAccelerated?: boolean | undefined;
   readonly shard: OwnShard;
   readonly identity: Identity;
   readonly join: readonly string[];
@@ -93,6 +97,8 @@ export interface Activity {
   /** The steps that this process has synced. */
   readonly localSteps: number;
   readonly blockedMs: number;
+  /** The time that the sidecar has spent on partitions and updates. */
+  readonly busyMs: number;
   readonly bytesSent: number;
   /** Includes this peer. */
   readonly peersInReach: number;
@@ -116,7 +122,7 @@ export class Sidecar {
   readonly #node: SwarmNode;
   readonly #replica: StreamedReplica;
   readonly #monitor: StepMonitor;
-  readonly #slowLink: SlowLinkWarning;
+  readonly #warnings: PaceWarnings;
   readonly #ending: LoopEnding;
   readonly #compression: LoopCompression | null;
   readonly #state: LoopState | null;
@@ -130,8 +136,8 @@ export class Sidecar {
 
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
-    const { network, clock, createSpool, yieldToIo } = components;
-    const { config, model, identity, budget, launch, framework, maxSteps, batchSize } = init;
+    const { network, clock, createSpool, yieldToIo, threads = null } = components;
+    const { config, model, identity, budget, launch, framework, maxSteps, batchSize, isAccelerated = false } = init;
     const parameters = config.layout.size;
     const isTrusted = config.maxUpdateNorm === null;
     const priority = new LoopPriority(clock, yieldToIo);
@@ -144,7 +150,7 @@ export class Sidecar {
     const restoreTensors = async (run: SavedRun) => warnOfConstants(this.#node, await state!.restoreTensors(run));
     const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
     const replica = new StreamedReplica(
-      { clock, createSpool, pause, restoreTensors },
+      { clock, createSpool, threads, pause, restoreTensors },
       { config, origin: identity.origin, random, framework },
     );
     const describe = () => this.#describe();
@@ -153,6 +159,7 @@ export class Sidecar {
         ...components,
         replica,
         reader: replica,
+        prepare: threads === null ? undefined : (frame) => replica.decoded.prepare(frame),
         allocate: createSpool,
         pause: priority.afterSync,
         yieldThread: pause,
@@ -170,6 +177,7 @@ export class Sidecar {
           maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
           budget,
           isCodingBlocking: false,
+          isAccelerated,
           // Waiting would hold a fast peer to the pace of a slow one.
           mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
           // The limit on an untrusted update and the poisoning detector assume rounds over the whole model.
@@ -205,7 +213,7 @@ export class Sidecar {
       compressor &&
       new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
     this.#state = state;
-    this.#slowLink = new SlowLinkWarning(engine, clock);
+    this.#warnings = new PaceWarnings(engine, clock);
     const shareOf = (tensor: number) => this.sync.finalShare.of(tensor);
     const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
     this.tensors = tensors;
@@ -218,6 +226,7 @@ export class Sidecar {
         clock,
         weights,
         peers: config.peers,
+        isAccelerated,
         core: replica.core,
         monitor,
         probe,
@@ -250,6 +259,7 @@ export class Sidecar {
       },
       init,
     );
+    replica.onCoded = (ms) => rounds.coded(ms);
     replica.onStreamed = (frame) => tail.record(frame);
     replica.onCaptured = (captures) => factors.stream.published(captures);
     const contentOf = (name: RegionName, digest: string) =>
@@ -274,10 +284,18 @@ export class Sidecar {
   /** The totals and the membership that the progress lines show. */
   get activity(): Activity {
     const { network, members, counters } = this.#node.metrics;
-    const { localSteps, blockedMs } = counters;
+    const { localSteps, blockedMs, codecMs: busyMs } = counters;
     const { estimate } = this.#engine.planner;
     const { bytesSent } = network.traffic();
-    return { step: this.step, localSteps, blockedMs, bytesSent, peersInReach: members.contributing(), estimate };
+    return {
+      step: this.step,
+      localSteps,
+      blockedMs,
+      busyMs,
+      bytesSent,
+      peersInReach: members.contributing(),
+      estimate,
+    };
   }
 
   /** Throws the error of a background task, if one has failed. */
@@ -329,10 +347,15 @@ export class Sidecar {
     this.#supervise(concluding);
     await concluding;
     this.status.advance(synced.steps);
-    this.#slowLink.check();
+    this.#warnings.check();
     if (this.#compression !== null) this.#supervise(this.#compression.refreshIfDue());
     if (waits) await this.sync.waitForPeers();
     return isDiscarded;
+  }
+
+  /** Records time for which the loop was blocked after its last sync began. */
+  blocked(ms: number): void {
+    this.#node.metrics.counters.blocked(ms);
   }
 
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. */

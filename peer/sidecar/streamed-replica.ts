@@ -1,8 +1,8 @@
 import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
+import type { Frame } from '../../protocols/updates/frame.ts';
 import type { DecodedUpdate, UpdateReader } from '../../protocols/updates/update-reader.ts';
-import { FrameReader } from '../../protocols/updates/update-reader.ts';
 import type { Capture } from '../../src/codecs/dead-zone-encoder.ts';
-import { partitionRange } from '../../src/sum/delta.ts';
+import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { Mutex } from '../../src/support/mutex.ts';
@@ -17,8 +17,8 @@ import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { Publisher } from '../replica/publishing/publisher.ts';
-import { inStream } from '../replica/publishing/rate-codec.ts';
 import { HostEntries } from '../replica/publishing/residual-entries.ts';
+import { type EncodingThreads, inStream } from '../replica/publishing/stream-codec.ts';
 import { ReplicaCore } from '../replica/replica-core.ts';
 import type {
   Adoption,
@@ -30,16 +30,21 @@ import type {
   RoundConditions,
   SumCheck,
 } from '../replica/replica-host.ts';
+import { DecodedUpdates } from './decoded-updates.ts';
 import { RegionWriter } from './region.ts';
 import { MAX_WHOLE_PARAMETERS } from './sidecar-config.ts';
 import { isClipped, requireRoom } from './weight-range.ts';
 
-/** Number of decoded updates that are kept between their validation in the inbox and their application. */
-const KEPT_UPDATES = 4;
+/** Worker threads that select, encode and decode. They give the same bits as the sidecar's own thread. */
+export interface CodingThreads extends EncodingThreads {
+  /** Throws MESSAGE_INVALID. */
+  readonly decode: (frame: Frame) => Promise<Delta>;
+}
 
 export interface StreamedReplicaComponents {
   readonly clock: Clock;
   readonly createSpool: CreateSpool;
+  readonly threads: CodingThreads | null;
   /** Lets the network and the user's loop run. Long operations call it every few milliseconds. */
   readonly pause: () => Promise<void>;
   /** Restores the tensors that are stored next to a checkpoint. */
@@ -60,34 +65,38 @@ export interface StreamedReplicaInit {
  * loop do not wait for these operations, because they can use the shared sum in any state.
  */
 export class StreamedReplica implements ReplicaHost, UpdateReader {
+  readonly timesAbsorbing = true;
   readonly core: ReplicaCore;
+  readonly decoded: DecodedUpdates;
   /** Held by everything that changes the shared sum or reads all of it. */
   readonly mutex = new Mutex();
   /** Called with what each streamed update has captured. */
   onCaptured: (captures: readonly Capture[]) => void = () => {};
   /** Called with the frame of each streamed update. */
   onStreamed: (frame: Uint8Array) => void = () => {};
+  /** Called with the time of each piece of decoding and applying. */
+  onCoded: (ms: number) => void = () => {};
   /** The number of operations over the whole model that hold the mutex or wait for it. */
   #longOperations = 0;
   readonly #components: StreamedReplicaComponents;
   readonly #init: StreamedReplicaInit;
-  readonly #reader: FrameReader;
   readonly #publisher: Publisher;
-  readonly #decoded = new Map<Uint8Array, DecodedUpdate>();
 
   constructor(components: StreamedReplicaComponents, init: StreamedReplicaInit) {
     const { config, origin, random } = init;
     const hasHistory = config.layout.size <= MAX_WHOLE_PARAMETERS;
-    this.core = new ReplicaCore({ config, hasHistory, read: (frame) => this.#decode(frame) }, origin);
+    const { clock, threads } = components;
+    const read = (frame: ArrivedFrame) => this.decoded.take(frame.origin, frame.bytes, clock.nowMs());
+    this.core = new ReplicaCore({ config, hasHistory, read }, origin);
     const { replica } = this.core;
     const entries = new HostEntries(replica, random, config.exchange);
     const parts = { config, replica, entries, phase: 0, sinceMs: null, measuresResidual: false };
     this.#components = components;
     this.#init = init;
-    this.#reader = new FrameReader(config.layout, replica.unit);
+    this.decoded = new DecodedUpdates(config.layout, replica.unit, threads?.decode ?? null);
     this.#publisher = new PartitionPublisher(
       parts,
-      inStream(parts, (captures) => this.onCaptured(captures)),
+      inStream(parts, threads, (captures) => this.onCaptured(captures)),
     );
   }
 
@@ -108,14 +117,11 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
 
   /** Decodes a frame for the inbox, and keeps the result for `absorb`. */
   read(origin: OriginKey, bytes: Uint8Array, nowMs: number): DecodedUpdate {
-    const update = this.#reader.read(origin, bytes, nowMs);
-    this.#decoded.set(update.entry.bytes, update);
-    if (this.#decoded.size > KEPT_UPDATES) this.#decoded.delete(this.#decoded.keys().next().value!);
-    return update;
+    return this.#timed(() => this.decoded.read(origin, bytes, nowMs));
   }
 
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {
-    return this.#run(this.core.absorb(arrived));
+    return this.#run(this.#inTimedSlices(this.core.absorb(arrived)));
   }
 
   publish({ setting, ownSamples }: RoundConditions, partition: number): Promise<PublishedUpdate> {
@@ -183,9 +189,19 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     return this.mutex.run(operation).finally(() => this.#longOperations--);
   }
 
-  #decode({ origin, bytes }: ArrivedFrame): DecodedUpdate {
-    const kept = this.#decoded.get(bytes);
-    this.#decoded.delete(bytes);
-    return kept ?? this.#reader.read(origin, bytes, this.#components.clock.nowMs());
+  *#inTimedSlices<T>(task: SlicedTask<T>): SlicedTask<T> {
+    for (;;) {
+      const { done, value } = this.#timed(() => task.next());
+      if (done) return value;
+      yield;
+    }
+  }
+
+  #timed<T>(coding: () => T): T {
+    const { clock } = this.#components;
+    const startMs = clock.nowMs();
+    const result = coding();
+    this.onCoded(clock.nowMs() - startMs);
+    return result;
   }
 }

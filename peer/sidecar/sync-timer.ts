@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/support/clock.ts';
 
-/** Splits a loop's time into training and syncing. */
+/** Splits a loop's time into training and syncing, and measures the sidecar's part in its transfers. */
 export class SyncTimer {
   /** The training time before the current sync, and the time for which the last one blocked, apart from its wait. */
   readonly times = { computeMs: 0, pausedMs: 0 };
@@ -12,6 +12,7 @@ export class SyncTimer {
   #isSyncing = false;
   #waitedMs = 0;
   #blockedMs: number | undefined;
+  #copyMs = 0;
 
   constructor(clock: Clock, onBlocked: (ms: number) => void) {
     this.#clock = clock;
@@ -37,9 +38,10 @@ export class SyncTimer {
     this.#waitedMs = ms;
   }
 
-  /** Records that the loop was blocked only for this long, and has been training since. */
+  /** Records that the loop trains on during this sync, and has been blocked for this long since the last one began. */
   overlapped(blockedMs: number): void {
     this.#blockedMs = blockedMs;
+    this.times.computeMs = Math.max(0, this.times.computeMs - blockedMs);
   }
 
   end(): void {
@@ -47,8 +49,22 @@ export class SyncTimer {
     this.#resumedMs = this.#clock.nowMs();
     if (this.#beganMs === null) return;
     const blockedMs = this.#blockedMs ?? this.#resumedMs - this.#beganMs;
-    this.#resumedMs = this.#beganMs + blockedMs;
+    if (this.#blockedMs !== undefined) this.#resumedMs = this.#beganMs;
     this.times.pausedMs = blockedMs - this.#waitedMs;
     this.#onBlocked(blockedMs);
+  }
+
+  /** Runs the transfer of a chunk of the weights, and counts its time. */
+  copying(transfer: () => void): void {
+    const startMs = this.#clock.nowMs();
+    transfer();
+    this.#copyMs += this.#clock.nowMs() - startMs;
+  }
+
+  /** Returns the time of the transfers since the last call. */
+  takeCopyMs(): number {
+    const copyMs = this.#copyMs;
+    this.#copyMs = 0;
+    return copyMs;
   }
 }

@@ -1,14 +1,26 @@
+import { countBelow } from '../../src/codecs/gaps.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 
 /** The queue holds at most this fraction of the model's entries, or the minimum, at 8 bytes each. */
 const MAX_SHARE = 1 / 8;
 const MIN_CAPACITY = 2 ** 16;
+/** Entries are stored and merged in blocks of this many positions, whose sums fit in the level 2 cache. */
+export const BLOCK_POSITIONS = 2 ** 16;
+
+const sums = new Float32Array(BLOCK_POSITIONS);
+const occupied = new Int32Array(BLOCK_POSITIONS / 32);
 
 /** A top-k update, or a part of one. */
-export interface SparseUpdate {
+interface SparseUpdate {
   /** Ascending. */
   readonly positions: Uint32Array;
   readonly values: Int32Array;
+}
+
+/** Memory for sums of entries, in fixed-point units. */
+export interface EntrySums {
+  readonly positions: Uint32Array;
+  readonly values: Float32Array;
 }
 
 /**
@@ -16,59 +28,109 @@ export interface SparseUpdate {
  * fit is skipped, and reaches the weights when their partition is synced next.
  */
 export class UpdateQueue {
-  #updates: SparseUpdate[] = [];
+  readonly #blocks: SparseUpdate[][];
   #entries = 0;
   readonly #capacity: number;
 
   constructor(parameters: number) {
     this.#capacity = Math.max(MIN_CAPACITY, MAX_SHARE * parameters);
-  }
-
-  get isEmpty(): boolean {
-    return this.#updates.length === 0;
+    this.#blocks = Array.from({ length: Math.ceil(parameters / BLOCK_POSITIONS) }, () => []);
   }
 
   add(delta: Delta): void {
-    const update = sparseOf(delta);
-    if (update === null || update.values.length === 0) return;
-    const { positions, values } = update;
-    if (this.#entries + values.length > this.#capacity) return;
-    this.#updates.push({ positions, values });
-    this.#entries += values.length;
+    let rest = sparseOf(delta);
+    if (rest === null || this.#entries + rest.values.length > this.#capacity) return;
+    this.#entries += rest.values.length;
+    while (rest.values.length > 0) {
+      const block = blockOf(rest.positions[0]!);
+      const [inside, after]: [SparseUpdate, SparseUpdate] = splitAt(rest, (block + 1) * BLOCK_POSITIONS);
+      this.#blocks[block]!.push(inside);
+      rest = after;
+    }
+  }
+
+  /** Yields the parts of a range that may have entries, each within one block and with a bound on their number. */
+  *filledParts({ low, high }: Range): Generator<Range & { readonly count: number }> {
+    for (let block = blockOf(low); low < high && block * BLOCK_POSITIONS < high; block++) {
+      const updates = this.#blocks[block]!;
+      if (updates.length === 0) continue;
+      const part = { low: Math.max(low, block * BLOCK_POSITIONS), high: Math.min(high, (block + 1) * BLOCK_POSITIONS) };
+      const entries = updates.reduce((sum, { values }) => sum + values.length, 0);
+      yield { ...part, count: Math.min(part.high - part.low, entries) };
+    }
   }
 
   /** Returns the sum of the queued entries at each position of a range. */
-  sumsWithin({ low, high }: Range): Map<number, number> {
+  sumsWithin(range: Range): Map<number, number> {
     const sums = new Map<number, number>();
-    for (const update of this.#updates) {
-      const [{ positions, values }] = splitAt(splitAt(update, low)[1], high);
-      for (const [k, position] of positions.entries()) sums.set(position, (sums.get(position) ?? 0) + values[k]!);
+    for (const { low, high } of this.filledParts(range)) {
+      for (const update of this.#blocks[blockOf(low)]!) {
+        const [{ positions, values }] = splitAt(splitAt(update, low)[1], high);
+        for (const [k, position] of positions.entries()) sums.set(position, (sums.get(position) ?? 0) + values[k]!);
+      }
     }
     return sums;
   }
 
   /** Drops the entries of a range whose weights have been computed from the shared sum. */
-  drop({ low, high }: Range): void {
-    this.#updates = this.#updates
-      .flatMap((update) => [splitAt(update, low)[0], splitAt(update, high)[1]])
-      .filter(({ values }) => values.length > 0);
-    this.#entries = this.#updates.reduce((sum, { values }) => sum + values.length, 0);
+  drop(range: Range): void {
+    for (const part of this.filledParts(range)) this.#remove(part);
   }
 
-  /**
-   * Removes and returns up to `count` entries of the oldest update.
-   *
-   * @param endOf Returns the end of the tensor that holds a position. The entries all lie in one tensor.
-   */
-  take(count: number, endOf: (position: number) => number): SparseUpdate {
-    const oldest = this.#updates[0]!;
-    const end = Math.min(endOf(oldest.positions[0]!), oldest.positions[count] ?? Number.POSITIVE_INFINITY);
-    const [taken, rest] = splitAt(oldest, end);
-    if (rest.values.length > 0) this.#updates[0] = rest;
-    else this.#updates.shift();
-    this.#entries -= taken.values.length;
-    return taken;
+  /** Removes the entries of one of the `filledParts`, writes their sums by ascending position, and returns their number. */
+  take(part: Range, into: EntrySums): number {
+    const updates = this.#remove(part);
+    if (updates.length > 1) return merge(updates, blockOf(part.low) * BLOCK_POSITIONS, into);
+    for (const { positions, values } of updates) {
+      into.positions.set(positions);
+      into.values.set(values);
+    }
+    return updates[0]?.values.length ?? 0;
   }
+
+  #remove({ low, high }: Range): SparseUpdate[] {
+    const kept: SparseUpdate[] = [];
+    const removed: SparseUpdate[] = [];
+    for (const update of this.#blocks[blockOf(low)]!) {
+      const { positions } = update;
+      if (positions[0]! >= low && positions.at(-1)! < high) removed.push(update);
+      else {
+        const [before, rest] = splitAt(update, low);
+        const [inside, after] = splitAt(rest, high);
+        kept.push(...[before, after].filter(({ values }) => values.length > 0));
+        if (inside.values.length > 0) removed.push(inside);
+      }
+    }
+    this.#blocks[blockOf(low)] = kept;
+    for (const { values } of removed) this.#entries -= values.length;
+    return removed;
+  }
+}
+
+function blockOf(position: number): number {
+  return Math.floor(position / BLOCK_POSITIONS);
+}
+
+/** Adds up updates of the block that begins at `first`. */
+function merge(updates: readonly SparseUpdate[], first: number, into: EntrySums): number {
+  for (const { positions, values } of updates) {
+    for (let k = 0; k < values.length; k++) {
+      const at = positions[k]! - first;
+      sums[at]! += values[k]!;
+      occupied[at >> 5]! |= 1 << at;
+    }
+  }
+  let count = 0;
+  for (let word = 0; word < occupied.length; word++) {
+    for (let bits = occupied[word]!; bits !== 0; bits &= bits - 1) {
+      const at = 32 * word + 31 - Math.clz32(bits & -bits);
+      into.positions[count] = first + at;
+      into.values[count++] = sums[at]!;
+      sums[at] = 0;
+    }
+  }
+  occupied.fill(0);
+  return count;
 }
 
 /** Returns the nonzero entries of an update, or null if it is dense. One in a dense code may still be mostly zeros. */
@@ -86,14 +148,9 @@ function sparseOf({ positions, offset, values }: Delta): SparseUpdate | null {
 
 /** Returns the entries below a position, and the others. */
 function splitAt({ positions, values }: SparseUpdate, position: number): [SparseUpdate, SparseUpdate] {
-  let [low, high] = [0, positions.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (positions[middle]! < position) low = middle + 1;
-    else high = middle;
-  }
+  const count = countBelow(positions, position);
   return [
-    { positions: positions.subarray(0, low), values: values.subarray(0, low) },
-    { positions: positions.subarray(low), values: values.subarray(low) },
+    { positions: positions.subarray(0, count), values: values.subarray(0, count) },
+    { positions: positions.subarray(count), values: values.subarray(count) },
   ];
 }

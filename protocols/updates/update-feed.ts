@@ -10,7 +10,13 @@ import {
   MAX_ORIGIN_NUMBERS,
   UPDATES_PROTOCOL,
 } from './constants.ts';
-import { decodeSourceMessage, encodeReceiverMessage, type NumberedFrame, type ReceiverMessage } from './messages.ts';
+import {
+  decodeSourceMessage,
+  encodeReceiverMessage,
+  type NumberedFrame,
+  type ReceiverMessage,
+  type SourceMessage,
+} from './messages.ts';
 import { type Scope, scopeTest } from './scope.ts';
 import { aliasOf } from './short-vector.ts';
 
@@ -29,6 +35,8 @@ export interface UpdateFeedInit {
   readonly sendsReceipts?: boolean;
   /** Awaited before each message is decoded, so that more urgent work on this thread can go first. */
   readonly pause?: (() => Promise<void>) | undefined;
+  /** Awaited for each update before it is passed to `receive`, so that another thread can decode it. */
+  readonly prepare?: ((frame: Uint8Array) => Promise<void>) | undefined;
   /** The version vector of received updates, which determines where the feed starts. */
   readonly arrived: VersionVector;
   /** Called for each update, in stream order. Throwing MESSAGE_INVALID closes the feed. */
@@ -103,10 +111,20 @@ export class UpdateFeed {
     try {
       await channel.send(this.#subscription());
       if (signal.aborted) close();
-      for await (const message of channel.messages()) {
+      for await (const bytes of channel.messages()) {
         this.#completeBytes = channel.bytesMoved ?? 0;
         if (this.#init.pause !== undefined) await this.#init.pause();
-        this.#onMessage(message, signal);
+        const message = decodeSourceMessage(bytes, this.#init.maxMessageBytes);
+        if (message.kind !== 'updates') {
+          this.#onMessage(message);
+          continue;
+        }
+        if (this.#init.sendsReceipts && !signal.aborted) this.#confirm(message.updates.length);
+        for (const update of message.updates) {
+          if (this.#init.prepare !== undefined) await this.#init.prepare(update.frame);
+          this.#receive(update, signal);
+        }
+        if (!signal.aborted) this.#init.onReceived?.();
       }
       await channel.close();
     } catch (error) {
@@ -195,8 +213,7 @@ export class UpdateFeed {
     return encodeReceiverMessage({ kind: 'subscribe', scope, vector, windowBytes, salt });
   }
 
-  #onMessage(bytes: Uint8Array, signal: AbortSignal): void {
-    const message = decodeSourceMessage(bytes, this.#init.maxMessageBytes);
+  #onMessage(message: Exclude<SourceMessage, { kind: 'updates' }>): void {
     switch (message.kind) {
       case 'origins':
         if (this.#origins.length + message.origins.length > MAX_ORIGIN_NUMBERS) {
@@ -204,11 +221,6 @@ export class UpdateFeed {
         }
         for (const origin of message.origins) this.#checkScope(origin);
         this.#origins.push(...message.origins);
-        return;
-      case 'updates':
-        if (this.#init.sendsReceipts && !signal.aborted) this.#confirm(message.updates.length);
-        for (const update of message.updates) this.#receive(update, signal);
-        if (!signal.aborted) this.#init.onReceived?.();
         return;
       case 'who':
         this.#sendNames(message.numbers);

@@ -35,11 +35,13 @@ export class FrameReader implements UpdateReader {
     this.#unit = unit;
   }
 
-  read(origin: OriginKey, message: Uint8Array, nowMs: number): DecodedUpdate {
+  /** @param decoded The frame's delta, if it has been decoded already. */
+  read(origin: OriginKey, message: Uint8Array, nowMs: number, decoded?: Delta): DecodedUpdate {
     const isSmallPart = MAX_BUFFER_RATIO * message.length < message.buffer.byteLength;
     const bytes = isSmallPart ? new Uint8Array(message) : message;
     const frame = decodeFrame(bytes, { layout: this.#layout, nowMs });
     const { from, to } = frame;
-    return { frame, delta: decodeUpdate(frame, this.#layout, this.#unit), entry: { origin, from, to, bytes } };
+    const delta = decoded ?? decodeUpdate(frame, this.#layout, this.#unit);
+    return { frame, delta, entry: { origin, from, to, bytes } };
   }
 }

@@ -2,6 +2,7 @@
 
 import time
 
+import psutil
 import pytest
 import torch
 import torch.distributed as dist
@@ -9,7 +10,6 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
-from murmuration import _staging
 from support import assert_same_bits, finish_all, in_process, in_threads, join_all, places, state_of
 
 STEPS = 40
@@ -39,28 +39,7 @@ def pull(model, swarm, rate=0.05, steps=STEPS):
         swarm.step()
 
 
-class LateStream:
-    """Stands in for a GPU's side stream. Its copies happen as late as they may."""
-
-    def __init__(self):
-        self.copies = []
-
-    def follow(self):
-        pass
-
-    def copy(self, into, source):
-        self.copies.append((into, source))
-
-    def wait(self):
-        while self.copies:
-            into, source = self.copies.pop(0)
-            into.copy_(source)
-
-
-@pytest.mark.parametrize("has_side_stream", [False, True])
-def test_a_peer_alone_trains_as_it_would_without_a_swarm(has_side_stream, monkeypatch):
-    stream = LateStream() if has_side_stream else None
-    monkeypatch.setattr(_staging, "side_stream", lambda _: stream)
+def test_a_peer_alone_trains_as_it_would_without_a_swarm():
     model = Large()
     expected = [each * 0.95**STEPS for each in model.moved()]
     with murmuration.join(model) as swarm:
@@ -136,3 +115,20 @@ def test_weights_that_all_peers_load_at_the_end_are_final(steps):
             parameter.data.fill_(0.5)
     finish_all(swarms)
     assert (models[0].matrix - 0.5).abs().max() < 0.1
+
+
+def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
+    model = Large()
+    with murmuration.join(model) as swarm:
+        pull(model, swarm, steps=10)
+        while swarm._unsynced_steps > 0 or swarm._next_sync["partition"] is None:
+            pull(model, swarm, steps=1)
+        sidecar = psutil.Process(swarm._peer.sidecar.pid)
+        sidecar.suspend()
+        try:
+            # The sync that has just begun cannot end, and the next step returns all the same.
+            in_threads(murmuration.Swarm.step, [swarm])
+            assert swarm._has_jobs
+        finally:
+            sidecar.resume()
+        pull(model, swarm, steps=10)

@@ -10,6 +10,7 @@ const advice: Readonly<Record<Limit, string>> = {
     'The uplink or the budget makes the updates sparse. A relay or a well-connected peer would forward larger ones.',
   downlink: 'The updates of the others arrive late. A budget on those peers would let the downlink keep up.',
   forwarder: 'The forwarder cannot pass on more. Raise its budget, unless its uplink or the downlinks are full.',
+  sidecar: 'Syncs cannot keep up with the steps, so passes are long. More processor cores or longer steps would help.',
 };
 
 /** Renders each peer's share of the work and what limits it. Returns nothing until a peer has trained. */

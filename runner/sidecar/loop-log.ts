@@ -133,7 +133,8 @@ function sourceText({ source, state }: Joined, step: string): string {
 function progressLine(before: Activity, now: Activity, intervalMs: number, peers: number): string {
   const upload = `uploading ${formatBytes((1000 * (now.bytesSent - before.bytesSent)) / intervalMs)}/s`;
   const blocked = blockedText((now.blockedMs - before.blockedMs) / intervalMs);
-  const line = `step ${formatCount(now.step)}: ${reachText(now, peers)}, ${upload}, ${blocked}`;
+  const busy = `sidecar busy ${percentOf((now.busyMs - before.busyMs) / intervalMs)}`;
+  const line = `step ${formatCount(now.step)}: ${reachText(now, peers)}, ${upload}, ${blocked}, ${busy}`;
   if (now.localSteps > 0) return line;
   return `${line}; no step has been counted yet, so call swarm.step() if the loop is already training`;
 }
@@ -148,5 +149,9 @@ function reachText({ peersInReach }: Activity, peers: number): string {
 }
 
 function blockedText(share: number): string {
-  return `blocked ${Math.round(100 * Math.min(1, share || 0))}% of the time`;
+  return `blocked ${percentOf(share)} of the time`;
+}
+
+function percentOf(share: number): string {
+  return `${Math.round(100 * Math.min(1, share || 0))}%`;
 }

@@ -3,8 +3,8 @@ import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/even
 import type { ProbeRequest } from '../../peer/sidecar/loop-probe.ts';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
-import type { SparsePiece } from '../../peer/sidecar/loop-weights.ts';
-import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
+import type { Collected } from '../../peer/sidecar/loop-weights.ts';
+import { CHUNK_ENTRIES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../scenarios/check.ts';
@@ -13,9 +13,11 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 6;
+export const SIDECAR_PROTOCOL_VERSION = 7;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
+/** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
+export const SLOT_VALUES = 2 ** 20;
 /** The most entries of a gradient that a client may send for the batch sketch. */
 const MAX_GRADIENT_ENTRIES = 4096;
 
@@ -26,7 +28,7 @@ const MAX_REASON_LENGTH = 1000;
 export const PROBE_BATCHES = 16;
 
 const count = z.int().min(0);
-const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.max(CHUNK_VALUES) };
+const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.max(SLOT_VALUES) };
 
 /** The largest optimizer step since the last sync, if the client can measure it. See `relativeStep`. */
 const stepSize = z.number().min(0).nullable().optional();
@@ -41,6 +43,8 @@ export const requestSchema = z.discriminatedUnion('op', [
     broadcastsBuffers: z.boolean(),
     /** Whether the launcher's ranks belong to a process group inside this peer, and so say nothing about the swarm. */
     inGroup: z.boolean(),
+    /** Whether the trainable tensors are on an accelerator. */
+    isAccelerated: z.boolean().optional(),
     options: loopOptionsSchema,
     tensors: tensorsSchema,
   }),
@@ -49,6 +53,8 @@ export const requestSchema = z.discriminatedUnion('op', [
     region: z.enum(['start', 'constants', 'weights', 'declined', 'buffers']),
     ...chunk,
     stepSize,
+    /** The steps since the last sync, if they may differ from those of the plan. */
+    steps: count.optional(),
   }),
   z.strictObject({
     op: z.literal('download'),
@@ -56,7 +62,13 @@ export const requestSchema = z.discriminatedUnion('op', [
     ...chunk,
   }),
   z.strictObject({ op: z.literal('exchange'), region: z.literal('weights'), ...chunk, stepSize }),
-  z.strictObject({ op: z.literal('collect'), slot: chunk.slot }),
+  /** See `LoopSync.collect`. */
+  z.strictObject({ op: z.literal('collect'), slot: chunk.slot, from: count, isEarly: z.boolean() }),
+  z.strictObject({
+    op: z.literal('decline'),
+    slot: chunk.slot,
+    pieces: z.array(z.strictObject({ tensor: count, count: count.max(CHUNK_ENTRIES) })).max(MAX_TENSORS),
+  }),
   z.strictObject({ op: z.literal('join') }),
   z.strictObject({
     op: z.literal('sync'),
@@ -78,6 +90,7 @@ export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({
     op: z.literal('end'),
     steps: count,
+    blockedMs: z.number().min(0).optional(),
     /** The buffers and frozen tensors that the model has now, and the names of those that are new or have changed. */
     tensors: tensorsSchema,
     changed: z.array(z.string()).max(MAX_TENSORS),
@@ -124,14 +137,16 @@ export interface Responses {
     readonly buffer: string;
     readonly slots: number;
     readonly chunkValues: number;
+    /** The most entries of a `collect`. Their indices begin the slot, and their values begin at this word. */
+    readonly chunkEntries: number;
     /** The names of the tensors in each region, in order. The `start` and `shared` regions hold those of `weights`. */
     readonly regions: Readonly<Record<'weights' | 'constants', readonly string[]>>;
   };
   readonly upload: object;
   readonly download: object;
   readonly exchange: object;
-  /** `more` is true if the slot could not hold all received entries. */
-  readonly collect: { readonly pieces: readonly SparsePiece[]; readonly more: boolean };
+  readonly collect: Collected;
+  readonly decline: object;
   readonly join: {
     readonly shard: number;
     readonly peers: number;

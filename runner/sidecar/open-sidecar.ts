@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
@@ -22,6 +22,7 @@ import { unlessKeysDiffer } from '../key-watch.ts';
 import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
 import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
+import { codingThreadCount, startCodingThreads } from './coding-threads.ts';
 import type { LoopLog } from './loop-log.ts';
 import { compressionOf, resolveLoopOptions } from './loop-options.ts';
 import type { Request } from './messages.ts';
@@ -32,7 +33,7 @@ const LOCK_WAIT_MS = 10_000;
 
 /** Creates a sidecar on the real network, clock and disk. Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED. */
 export async function openSidecar(
-  { script, framework, broadcastsBuffers, inGroup, options: given }: Extract<Request, { op: 'open' }>,
+  { script, framework, broadcastsBuffers, inGroup, isAccelerated, options: given }: Extract<Request, { op: 'open' }>,
   model: ModelLayout,
   log: LoopLog,
 ): Promise<OpenedSidecar> {
@@ -74,9 +75,11 @@ export async function openSidecar(
       maxSteps: options.maxSteps ?? null,
       batchSize: options.batchSize ?? null,
       compression,
+      isAccelerated,
       ...sidecarLimits(run.parameters),
       state: options.state ?? null,
     };
+    const threadCount = codingThreadCount(run.parameters, availableParallelism());
     const sidecar = new Sidecar(
       {
         network,
@@ -85,6 +88,7 @@ export async function openSidecar(
         createSpool,
         yieldToIo: () => new Promise(setImmediate),
         memory: memoryOfProcess,
+        threads: threadCount === 0 ? null : startCodingThreads(threadCount, config),
       },
       { ...settings, config, model, run, launch, framework, broadcastsBuffers, shard, identity, emit },
     );

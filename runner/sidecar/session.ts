@@ -1,6 +1,6 @@
 import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
-import { CHUNK_VALUES, createChunk, requireFiniteWeights } from '../../peer/sidecar/loop-weights.ts';
+import { CHUNK_ENTRIES, CHUNK_VALUES, createChunk, requireFiniteWeights } from '../../peer/sidecar/loop-weights.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
@@ -9,7 +9,7 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import type { LoopLog } from './loop-log.ts';
 import type { LoopOptions } from './loop-options.ts';
-import { BUFFER_SLOTS, PROBE_BATCHES, type Request, type Responses } from './messages.ts';
+import { BUFFER_SLOTS, PROBE_BATCHES, type Request, type Responses, SLOT_VALUES } from './messages.ts';
 import type { ChunkSlots } from './transfer-buffer.ts';
 
 /** A sidecar together with the network and the files that it runs on. */
@@ -32,6 +32,11 @@ type RequestOf<Op> = Extract<Request, { op: Op }>;
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 const namesOf = ({ tensors }: TensorLayout) => tensors.map(({ name }) => name);
+
+/** Returns the size of a slot. A small model has small ones, so that several are in flight. */
+export function slotValuesFor({ trainable }: ModelLayout): number {
+  return trainable.size > 2 * BUFFER_SLOTS * SLOT_VALUES ? SLOT_VALUES : CHUNK_VALUES;
+}
 
 /** Serves the requests of one client, after its `open` request. See README.md. */
 export class Session {
@@ -57,7 +62,8 @@ export class Session {
     return {
       buffer: this.#buffer.path,
       slots: BUFFER_SLOTS,
-      chunkValues: CHUNK_VALUES,
+      chunkValues: slotValuesFor(this.#model),
+      chunkEntries: CHUNK_ENTRIES,
       regions: { weights: namesOf(trainable), constants: copiesConstants ? namesOf(constants) : [] },
     };
   }
@@ -71,19 +77,16 @@ export class Session {
     sidecar.check();
     switch (request.op) {
       case 'upload':
-        this.#upload(request);
-        return {};
       case 'download':
-        this.#buffer.write(request.slot, this.#download(request));
-        return {};
       case 'exchange':
-        this.#buffer.write(
-          request.slot,
-          sidecar.sync.exchange(this.#read(request), request.offset, request.stepSize ?? null),
-        );
+        if (request.region === 'weights') sidecar.sync.timer.copying(() => this.#transfer(request));
+        else this.#transfer(request);
         return {};
       case 'collect':
-        return this.#collect(request.slot);
+        return this.#collect(request);
+      case 'decline':
+        sidecar.weights.takeBackEntries(this.#read(request.slot, 0, CHUNK_VALUES), request.pieces);
+        return {};
       case 'join':
         return this.#join();
       case 'sync': {
@@ -100,6 +103,7 @@ export class Session {
         sidecar.status.stop();
         return {};
       case 'end': {
+        sidecar.blocked(request.blockedMs ?? 0);
         const offered = sidecar.end(request.steps, request.tensors, new Set(request.changed), request.best);
         return { buffers: namesOf(offered) } satisfies Responses['end'];
       }
@@ -129,25 +133,35 @@ export class Session {
     return { next: sync.plan, done: status.isDone, progress: status.schedule?.progress ?? null };
   }
 
-  #read({ slot, count }: { slot: number; count: number }): Float32Array {
+  #read(slot: number, at: number, count: number): Float32Array {
     const values = this.#chunk.subarray(0, count);
-    this.#buffer.read(slot, values);
+    this.#buffer.read(slot, values, at);
     return values;
   }
 
-  #collect(slot: number): Responses['collect'] {
-    const { sync, weights } = this.#opened.sidecar;
-    const pieces = sync.collect(this.#chunk);
-    const entries = pieces.reduce((sum, { count }) => sum + count, 0);
-    this.#buffer.write(slot, this.#chunk.subarray(0, 2 * entries));
-    return { pieces, more: !weights.queue.isEmpty };
+  /** Works through a slot in chunks that fit in the processor's cache. */
+  #transfer(request: RequestOf<'upload' | 'download' | 'exchange'>): void {
+    const { sync } = this.#opened.sidecar;
+    const { slot } = request;
+    for (let at = 0; at < request.count; at += CHUNK_VALUES) {
+      const [offset, count] = [request.offset + at, Math.min(CHUNK_VALUES, request.count - at)];
+      if (request.op === 'upload') this.#upload(request, this.#read(slot, at, count), offset);
+      else if (request.op === 'download') this.#buffer.write(slot, this.#download(request.region, offset, count), at);
+      else this.#buffer.write(slot, sync.exchange(this.#read(slot, at, count), offset, request.stepSize ?? null), at);
+    }
   }
 
-  #upload({ region, slot, offset, count, stepSize = null }: RequestOf<'upload'>): void {
+  #collect({ slot, from, isEarly }: RequestOf<'collect'>): Responses['collect'] {
+    const collected = this.#opened.sidecar.sync.collect(this.#chunk, from, isEarly);
+    const entries = collected.pieces.reduce((sum, { count }) => sum + count, 0);
+    for (const at of [0, CHUNK_ENTRIES]) this.#buffer.write(slot, this.#chunk.subarray(at, at + entries), at);
+    return collected;
+  }
+
+  #upload({ region, stepSize = null, steps }: RequestOf<'upload'>, values: Float32Array, offset: number): void {
     const { sidecar, createSpool } = this.#opened;
-    const values = this.#read({ slot, count });
     if (region === 'weights') {
-      sidecar.sync.upload(values, offset, stepSize);
+      sidecar.sync.upload(values, offset, stepSize, steps);
       return;
     }
     if (region === 'declined') {
@@ -158,10 +172,10 @@ export class Session {
     if (region === 'start') requireFiniteWeights(layout, values, offset);
     if (offset === 0) this.#writer = new RegionWriter(createSpool());
     this.#writer!.append(bytesOf(values));
-    if (offset + count === layout.size) sidecar.tensors.regions[region] = this.#writer!.finish();
+    if (offset + values.length === layout.size) sidecar.tensors.regions[region] = this.#writer!.finish();
   }
 
-  #download({ region, offset, count }: RequestOf<'download'>): Float32Array {
+  #download(region: RequestOf<'download'>['region'], offset: number, count: number): Float32Array {
     const { sidecar } = this.#opened;
     if (region === 'weights') return sidecar.sync.download(offset, count);
     if (region === 'current') return sidecar.weights.handedOut(offset, count);

@@ -5,7 +5,6 @@
 import '../../src/support/polyfill.ts';
 import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
-import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
@@ -14,7 +13,7 @@ import { LoopLog } from './loop-log.ts';
 import { BUFFER_SLOTS, departureSchema, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
 import { openSidecar } from './open-sidecar.ts';
 import { rescueFrom } from './rescue.ts';
-import { Session } from './session.ts';
+import { Session, slotValuesFor } from './session.ts';
 import { TransferBuffer } from './transfer-buffer.ts';
 
 /** Time for the other side of a failed handshake to ask for this peer's description, so that both can name the difference. */
@@ -49,7 +48,7 @@ async function respond(message: unknown): Promise<object> {
   if (request.inGroup) setInterval(sendHeartbeat, HEARTBEAT_MS);
   const model = modelLayoutOf(request.tensors);
   const opened = await openSidecar(request, model, log);
-  session = new Session(model, opened, log, TransferBuffer.create(BUFFER_SLOTS, CHUNK_VALUES));
+  session = new Session(model, opened, log, TransferBuffer.create(BUFFER_SLOTS, slotValuesFor(model)));
   return session.opening;
 }
 

@@ -1,6 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
@@ -13,7 +12,7 @@ import { Mutex } from '../../src/support/mutex.ts';
 import type { LoopLog } from '../sidecar/loop-log.ts';
 import { compressionOf } from '../sidecar/loop-options.ts';
 import type { Request, Responses } from '../sidecar/messages.ts';
-import { parseRequest } from '../sidecar/messages.ts';
+import { parseRequest, SLOT_VALUES } from '../sidecar/messages.ts';
 import { Session } from '../sidecar/session.ts';
 import type { ChunkSlots } from '../sidecar/transfer-buffer.ts';
 import { MemorySpool } from './memory-spool.ts';
@@ -32,7 +31,7 @@ class MemorySlots implements ChunkSlots {
   readonly #slots: Float32Array[] = [];
 
   write(slot: number, values: Float32Array, at = 0): void {
-    this.#slots[slot] ??= new Float32Array(CHUNK_VALUES);
+    this.#slots[slot] ??= new Float32Array(SLOT_VALUES);
     this.#slots[slot].set(values, at);
   }
 

@@ -1,11 +1,16 @@
+import { FoundEntries } from '../compute/simd/simd.ts';
 import { tensorIndexAt, tensorSlices } from '../sum/tensor-layout.ts';
+import { type Candidates, estimateFirstBin, findCandidates } from './candidates.ts';
 import { deadZoneCodec, encodeScaled } from './dead-zone.ts';
+import { binOf } from './magnitude-bins.ts';
 import { MagnitudeHistogram } from './magnitude-histogram.ts';
-import type { CodedUpdate } from './rate-encoder.ts';
+import { type CodedUpdate, densityAtRate } from './rate-encoder.ts';
 import type { CodecContext } from './update-codec.ts';
 
 /** Entries below this fraction of their tensor's root mean square are never sent. They hold at most 4% of its energy. */
 const FLOOR = 0.2;
+
+const selection = new FoundEntries();
 
 /** What an update has captured of one tensor's residual. */
 export interface Capture {
@@ -17,46 +22,97 @@ export interface Capture {
   readonly scale: number;
 }
 
+export interface DeadZoneSetting {
+  /** In bits per parameter. */
+  readonly rate: number;
+  /** The number of peers that publish. See `overlapScale`. */
+  readonly peers: number;
+}
+
+export interface DeadZoneUpdate extends CodedUpdate {
+  readonly captures: readonly Capture[];
+}
+
+/** Like `encodeCandidates`, but it may run on another thread, for which it copies the candidates at once. */
+export type CandidateEncoder = (
+  ...given: Parameters<typeof encodeCandidates>
+) => DeadZoneUpdate | number[] | Promise<DeadZoneUpdate | number[]>;
+
 /**
- * Encodes a range of the residual with `deadZoneCodec`, in about `rate` bits per parameter. All tensors get the same
- * rate, except that the bits that a frozen or sparse one cannot use go to the others. Throws TRAINING_DIVERGED.
- *
- * @param peers The number of peers that publish. See `overlapScale`.
+ * Encodes a range of the residual with `deadZoneCodec`. All tensors get the same rate, except that the bits that a frozen
+ * or sparse one cannot use go to the others. It usually reads the residual only once. Throws TRAINING_DIVERGED.
  */
-export function encodeWithDeadZone(
+export async function encodeWithDeadZone(
   residual: Float32Array,
-  { rate, peers }: { readonly rate: number; readonly peers: number },
+  setting: DeadZoneSetting,
   context: CodecContext,
-): CodedUpdate & { readonly captures: readonly Capture[] } {
+  encode: CandidateEncoder = encodeCandidates,
+): Promise<DeadZoneUpdate> {
+  const { layout, unit } = context;
+  const density = densityAtRate(setting.rate);
+  let wanted = Array.from(tensorSlices(layout, context.range), ({ low, high }) => ({
+    range: { low, high },
+    firstBin: Math.max(binOf(unit), estimateFirstBin(residual, { low, high }, density)),
+  }));
+  for (;;) {
+    const candidates = findCandidates(residual, wanted);
+    const result = await encode(candidates, setting, context);
+    if (!Array.isArray(result)) return result;
+    wanted = candidates.map((each, index) => (result.includes(index) ? { ...each, firstBin: floorBinOf(each, unit) } : each));
+  }
+}
+
+/** Selects and encodes the candidates of each tensor. If some have too few for their bits, it returns their indices instead. */
+export function encodeCandidates(
+  candidates: readonly Candidates[],
+  { rate, peers }: DeadZoneSetting,
+  context: CodecContext,
+): DeadZoneUpdate | number[] {
   const { layout, range, unit } = context;
-  const slices = [...tensorSlices(layout, range)].map((slice) => {
-    const histogram = new MagnitudeHistogram(residual, slice, (rms) => Math.max(unit, FLOOR * rms));
-    const tensor = tensorIndexAt(layout, slice.low);
-    return { tensor, histogram, weight: slice.high - slice.low, need: histogram.bitsAt(0) };
+  const slices = candidates.map((each) => {
+    const floorBin = floorBinOf(each, unit);
+    const histogram = new MagnitudeHistogram(each, floorBin);
+    const need = each.firstBin <= floorBin ? histogram.bitsAt(0) : Number.POSITIVE_INFINITY;
+    const { low, high } = each.range;
+    return { tensor: tensorIndexAt(layout, low), energy: each.energy, histogram, weight: high - low, need };
   });
   const allowed = waterFill(slices, rate * (range.high - range.low));
-  const selections = slices.map(({ histogram }, index) => histogram.select(allowed[index]!));
-  const positions = new Uint32Array(selections.reduce((count, { length }) => count + length, 0));
+  const short = slices.flatMap(({ histogram, need }, index) =>
+    need === Number.POSITIVE_INFINITY && histogram.bitsAt(0) < allowed[index]! ? index : [],
+  );
+  if (short.length > 0) return short;
+
+  selection.reserve(candidates.reduce((count, { values }) => count + values.length, 0));
+  const { positions, values } = selection;
   const scales = new Map<number, number>();
-  let count = 0;
-  for (const [index, selection] of selections.entries()) {
-    const { tensor, weight } = slices[index]!;
-    scales.set(tensor, overlapScale(selection.length / weight, peers));
-    positions.set(selection, count);
-    count += selection.length;
+  const ends = [0];
+  for (const [index, { tensor, histogram, weight }] of slices.entries()) {
+    ends.push(histogram.select(allowed[index]!, { positions, values }, ends[index]!));
+    scales.set(tensor, overlapScale((ends[index + 1]! - ends[index]!) / weight, peers));
   }
-  const { encoded, delta } = encodeScaled(residual, positions, context, (tensor) => scales.get(tensor)!);
-  let at = 0;
-  const captures = slices.flatMap(({ tensor, histogram: { energy } }, index) => {
+  const selected = { positions: positions.slice(0, ends.at(-1)), values };
+  const { encoded, delta } = encodeScaled(selected, context, (tensor) => scales.get(tensor)!);
+  const captures = slices.flatMap(({ tensor, energy }, index) => {
     const scale = scales.get(tensor)!;
-    let left = energy;
-    for (const end = at + selections[index]!.length; at < end; at++) {
-      const value = (unit / scale) * delta.values[at]!;
-      left -= value * (2 * residual[positions[at]!]! - value);
-    }
-    return energy === 0 ? [] : { tensor, left: Math.max(0, Math.min(1, left / energy)), scale };
+    const [low, high] = [ends[index], ends[index + 1]];
+    const captured = capturedEnergy(values.subarray(low, high), delta.values.subarray(low, high), unit / scale);
+    return energy === 0 ? [] : { tensor, left: Math.max(0, Math.min(1, 1 - captured / energy)), scale };
   });
   return { code: deadZoneCodec.id, encoded, delta, captures };
+}
+
+function floorBinOf({ energy, range }: Candidates, unit: number): number {
+  return binOf(Math.max(unit, FLOOR * Math.sqrt(energy / (range.high - range.low))));
+}
+
+/** Returns by how much subtracting `factor` times the quantized values lowers the sum of the entries' squares. */
+function capturedEnergy(entries: Float32Array, quantized: Int32Array, factor: number): number {
+  let captured = 0;
+  for (let k = 0; k < entries.length; k++) {
+    const value = factor * quantized[k]!;
+    captured += value * (2 * entries[k]! - value);
+  }
+  return captured;
 }
 
 /**
@@ -71,7 +127,7 @@ function overlapScale(density: number, peers: number): number {
 function waterFill(claims: readonly { readonly weight: number; readonly need: number }[], total: number): number[] {
   let weights = claims.reduce((sum, { weight }) => sum + weight, 0);
   let rest = total;
-  for (const { weight, need } of claims.toSorted((a, b) => a.need / a.weight - b.need / b.weight)) {
+  for (const { weight, need } of claims.toSorted((a, b) => a.need / a.weight - b.need / b.weight || 0)) {
     if (need / weight > rest / weights)
       return claims.map((each) => Math.min(each.need, (each.weight * rest) / weights));
     rest -= need;

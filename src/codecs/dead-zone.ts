@@ -1,9 +1,10 @@
-import { BitReader, BitWriter } from '../entropy-coding/bits.ts';
+import { fromLevels, type Levels, magnitudeRange, readGaps, toLevels, writeGaps } from '../compute/simd/dead-zone.ts';
+import { BitReader, BitWriter, invalidCode } from '../entropy-coding/bits.ts';
 import { AdaptiveRice, readRice, writeRice } from '../entropy-coding/rice.ts';
 import type { Delta, Range } from '../sum/delta.ts';
-import { fixedPointValue, isMagnitude, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
+import { fixedPointValue, isMagnitude, isWithin, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
 import { tensorIndexAt } from '../sum/tensor-layout.ts';
-import { countBits, everyPosition, gapsOf, readCount, runsByTensor } from './gaps.ts';
+import { countBits, everyPosition, readCount, runsByTensor } from './gaps.ts';
 import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 /** The dead zone reaches this many steps from zero. Each level above it is one step wide. */
@@ -11,10 +12,10 @@ export const DEAD_ZONE = 0.7;
 /** A level has at most this many bits, which bounds its code. */
 const MAX_LEVEL_BITS = 20;
 
-/** The selected entries of an update. A level is at least 1, and is negated for an entry that decreases. */
-interface Levels {
+/** Entries of the residual at ascending positions. `values` may be longer than `positions`. */
+export interface Entries {
   readonly positions: Uint32Array;
-  readonly levels: Int32Array;
+  readonly values: Float32Array;
 }
 
 /**
@@ -30,7 +31,7 @@ export const deadZoneCodec: UpdateCodec = {
 
   encode(residual, selected, context) {
     const positions = selected === null ? everyPosition(context.range) : selected.slice();
-    return encodeScaled(residual, positions, context, () => 1);
+    return encodeScaled({ positions, values: Float32Array.from(positions, (at) => residual[at]!) }, context, () => 1);
   },
 
   decode: ({ magnitudes, payload }, context) => dequantize(read(payload, context.range), magnitudes, context),
@@ -42,8 +43,7 @@ export const deadZoneCodec: UpdateCodec = {
  * @param scaleOf Returns the scale of the tensor with this index, which is at most 1.
  */
 export function encodeScaled(
-  residual: Float32Array,
-  positions: Uint32Array,
+  { positions, values }: Entries,
   context: CodecContext,
   scaleOf: (tensor: number) => number,
 ): { readonly encoded: EncodedDelta; readonly delta: Delta } {
@@ -51,34 +51,22 @@ export function encodeScaled(
   const entries = { positions, levels: new Int32Array(positions.length) };
   const magnitudes = [...runsByTensor(positions, layout)].flatMap((run) => {
     const scale = scaleOf(tensorIndexAt(layout, positions[run.low]!));
-    return quantize(residual, entries, run, unit).map((magnitude) => Math.max(1, Math.round(scale * magnitude)));
+    const magnitudes = quantize(values.subarray(run.low, run.high), entries.levels.subarray(run.low, run.high), unit);
+    return magnitudes.map((magnitude) => Math.max(1, Math.round(scale * magnitude)));
   });
   const payload = write(entries, range);
   return { encoded: { magnitudes, payload }, delta: dequantize(entries, magnitudes, context) };
 }
 
-/** Sets the levels of a run of entries in one tensor, and returns that tensor's magnitudes. */
-function quantize(residual: Float32Array, { positions, levels }: Levels, { low, high }: Range, unit: number): number[] {
-  let [least, most] = [Number.POSITIVE_INFINITY, 0];
-  for (let i = low; i < high; i++) {
-    least = Math.min(least, Math.abs(residual[positions[i]!]!));
-    most = Math.max(most, Math.abs(residual[positions[i]!]!));
-  }
+/** Sets the levels of the entries of one tensor, and returns that tensor's magnitudes. */
+function quantize(entries: Float32Array, levels: Int32Array, unit: number): number[] {
+  const { least, most } = magnitudeRange(entries);
   requireFinite(most);
   const finest = Math.min(most, MAX_MAGNITUDE * unit) / 2 ** (MAX_LEVEL_BITS - 2);
   const step = Math.max(1, fixedPointValue(Math.max(finest, least / DEAD_ZONE), unit));
-  let [sum, ones] = [0, 0];
-  for (let i = low; i < high; i++) {
-    const entry = residual[positions[i]!]!;
-    const size = Math.min(Math.abs(entry) / unit, MAX_MAGNITUDE);
-    const level = Math.max(1, Math.floor(size / step + 1 - DEAD_ZONE));
-    levels[i] = (1 - 2 * +(entry < 0)) * level;
-    if (level > 1) continue;
-    sum += size;
-    ones++;
-  }
-  const first = ones === 0 ? step : Math.max(1, Math.round(sum / ones));
-  return ones === high - low ? [first] : [first, step];
+  const { ones, sum } = toLevels(entries, levels, { largest: MAX_MAGNITUDE * unit, step: step * unit, offset: 1 - DEAD_ZONE });
+  const first = ones === 0 ? step : Math.max(1, fixedPointValue(sum / ones, unit));
+  return ones === entries.length ? [first] : [first, step];
 }
 
 /** Replaces the levels with their values. */
@@ -95,35 +83,22 @@ function dequantize(
     return magnitude;
   };
   for (const { low, high } of runsByTensor(positions, layout)) {
-    const first = next();
-    let step = 0;
-    for (let i = low; i < high; i++) {
-      const sign = signOf(levels[i]!);
-      const level = sign * levels[i]!;
-      if (level > 1 && step === 0) step = next();
-      levels[i] = sign * (level === 1 ? first : Math.min(MAX_MAGNITUDE, first + (level - 1) * step));
-    }
+    const run = levels.subarray(low, high);
+    fromLevels(run, next(), isWithin(run, 1) ? 1 : next());
   }
   if (used < magnitudes.length) throw invalidUpdate('magnitudes', 'are more than the tensors in the update need');
   return { positions, offset: range.low, values: levels };
 }
 
-/** Returns -1 or 1 without a branch, which random signs would mispredict half of the time. */
-function signOf(level: number): number {
-  return (level >> 31) | 1;
-}
-
-function write({ positions, levels }: Levels, range: Range): Uint8Array {
-  const writer = new BitWriter(2 * positions.length);
-  const gaps = gapsOf(positions, range);
-  const rice = beginList(writer, gaps.length, range);
+function write(entries: Levels, range: Range): Uint8Array {
+  const { levels } = entries;
+  const writer = new BitWriter(2 * levels.length);
+  writer.writeLong(levels.length, countBits(range));
+  writer.delegate((partial, writeBytes) => writeGaps(entries, range, partial, writeBytes));
   const higher: number[] = [];
-  for (let i = 0; i < gaps.length; i++) {
-    writeRice(writer, gaps[i]!, rice);
-    writer.write(levels[i]! >>> 31, 1);
-    if (signOf(levels[i]!) * levels[i]! > 1) higher.push(i);
-  }
-  const higherRice = beginList(writer, higher.length, { low: 0, high: levels.length });
+  for (let i = 0; i < levels.length; i++) if (levels[i]! > 1 || levels[i]! < -1) higher.push(i);
+  writer.writeLong(higher.length, countBits({ low: 0, high: levels.length }));
+  const higherRice = new AdaptiveRice(levels.length, higher.length);
   let next = 0;
   for (const i of higher) {
     writeRice(writer, i - next, higherRice);
@@ -137,23 +112,13 @@ function write({ positions, levels }: Levels, range: Range): Uint8Array {
   return writer.finish();
 }
 
-/** Writes the number of positions in a list, and returns the Rice code of its gaps. */
-function beginList(writer: BitWriter, count: number, range: Range): AdaptiveRice {
-  writer.writeLong(count, countBits(range));
-  return new AdaptiveRice(range.high - range.low, count);
-}
-
 function read(payload: Uint8Array, range: Range): Levels {
-  const reader = new BitReader(payload);
-  const count = readCount(reader, range);
+  const count = readCount(new BitReader(payload), range);
   const [positions, levels] = [new Uint32Array(count), new Int32Array(count)];
-  const rice = new AdaptiveRice(range.high - range.low, count);
-  // Each gap must leave room for the entries after it.
-  for (let i = 0, next = range.low; i < count; i++) {
-    next += readRice(reader, rice, range.high - next - (count - i));
-    positions[i] = next++;
-    levels[i] = 1 - 2 * reader.read(1);
-  }
+  const end = readGaps(payload, countBits(range), range, { positions, levels });
+  if (typeof end === 'string') throw invalidCode(end);
+  const reader = new BitReader(payload.subarray(Math.floor(end / 8)));
+  reader.read(end % 8);
   const higher = readCount(reader, { low: 0, high: count });
   const higherRice = new AdaptiveRice(count, higher);
   for (let k = 0, next = 0; k < higher; k++) {

@@ -65,7 +65,18 @@ export function everyPosition({ low, high }: Range): Uint32Array {
 export function* runsByTensor(positions: Uint32Array, layout: TensorLayout): Generator<Range> {
   for (let low = 0, high = 0; low < positions.length; low = high) {
     const { offset, size } = layout.tensors[tensorIndexAt(layout, positions[low]!)]!;
-    while (high < positions.length && positions[high]! < offset + size) high++;
+    high = countBelow(positions, offset + size);
     yield { low, high };
   }
+}
+
+/** Returns how many of the ascending positions are below a limit. */
+export function countBelow(positions: Uint32Array, limit: number): number {
+  let [low, high] = [0, positions.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (positions[middle]! < limit) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

@@ -1,3 +1,4 @@
+import type { PartialByte } from '../compute/simd/dead-zone.ts';
 import { MurmurError } from '../support/errors.ts';
 
 /** Creates the error that an entropy decoder throws for malformed input. */
@@ -49,6 +50,17 @@ export class BitWriter {
   writeLong(value: number, bits: number): void {
     if (bits > MAX_BITS_PER_CALL) this.write(Math.floor(value / 2 ** MAX_BITS_PER_CALL), bits - MAX_BITS_PER_CALL);
     this.write(value % 2 ** MAX_BITS_PER_CALL, Math.min(bits, MAX_BITS_PER_CALL));
+  }
+
+  /** Lets a faster routine continue the code. It gets the incomplete byte, writes complete ones, and returns the next. */
+  delegate(continueFrom: (partial: PartialByte, write: (bytes: Uint8Array) => void) => PartialByte): void {
+    const { bits, held } = continueFrom({ bits: this.#heldBits, held: this.#held }, (bytes) => {
+      while (this.#length + bytes.length > this.#bytes.length) this.#grow();
+      this.#bytes.set(bytes, this.#length);
+      this.#length += bytes.length;
+    });
+    this.#heldBits = bits;
+    this.#held = held;
   }
 
   /** Pads the last byte with zeros and returns a copy of the bytes written. */

@@ -27,19 +27,21 @@ export class Carries {
     this.#words = new Map(entries);
   }
 
-  /** Records the carries that adding a delta to `sum` will cause. */
-  add(sum: Int32Array, { positions, offset, values }: Delta): void {
-    // A native scan rules out any carry for nearly every dense update, because its entries are bounded.
-    if (positions === null && isWithin(sum.subarray(offset, offset + values.length), CARRY / 2 - 1 - MAX_MAGNITUDE))
-      return;
+  /** Records the carries that adding a dense delta to `sum` will cause. */
+  addDense(sum: Int32Array, { offset, values }: Delta): void {
+    // A native scan rules out any carry for nearly every update, because its entries are bounded.
+    if (isWithin(sum.subarray(offset, offset + values.length), CARRY / 2 - 1 - MAX_MAGNITUDE)) return;
     for (let k = 0; k < values.length; k++) {
-      const index = positions === null ? offset + k : positions[k]!;
-      const exact = sum[index]! + values[k]!;
-      if (exact === (exact | 0)) continue;
-      const word = this.get(index) + Math.sign(exact);
-      if (word === 0) this.#words.delete(index);
-      else if (this.size < MAX_CARRIES || this.#words.has(index)) this.#words.set(index, word);
+      const exact = sum[offset + k]! + values[k]!;
+      if (exact !== (exact | 0)) this.add(offset + k, Math.sign(exact));
     }
+  }
+
+  /** Records that the low word of an entry has wrapped around, upward (1) or downward (-1). */
+  add(index: number, direction: number): void {
+    const word = this.get(index) + direction;
+    if (word === 0) this.#words.delete(index);
+    else if (this.size < MAX_CARRIES || this.#words.has(index)) this.#words.set(index, word);
   }
 
   /** Adds the carries to a chunk of float weights that begins at `offset`. */

@@ -60,13 +60,8 @@ export class LinearHash {
       const { first, second } = cachedWeights(seed, offset + values.length);
       return [weightedSum(values, first.subarray(offset)) >>> 0, weightedSum(values, second.subarray(offset)) >>> 0];
     }
-    let first = 0;
-    let second = 0;
-    for (let k = 0; k < values.length; k++) {
-      first = (first + Math.imul(values[k]!, firstWeight(positions[k]!, seed))) | 0;
-      second = (second + Math.imul(values[k]!, secondWeight(positions[k]!, seed))) | 0;
-    }
-    return [first >>> 0, second >>> 0];
+    const lane = (shift: number) => simd.hashedEntries(values, positions, shift, seed) >>> 0;
+    return [lane(0), lane(LANE_OFFSET)];
   }
 }
 

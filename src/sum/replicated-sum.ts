@@ -52,8 +52,7 @@ export class ReplicatedSum {
   apply(update: Update): UpdateOrder {
     const order = this.vector.classify(update.origin, update.from, update.to);
     if (order !== 'next') return order;
-    this.carries?.add(this.values, update.delta);
-    addDelta(this.values, update.delta);
+    addDelta(this.values, update.delta, this.carries);
     this.#origins.set(
       update.origin,
       addFingerprints(this.originFingerprint(update.origin), this.#hash.ofDelta(update.delta)),
@@ -97,13 +96,19 @@ export class ReplicatedSum {
   }
 }
 
-function addDelta(values: Int32Array, { positions, offset, values: added }: Delta): void {
+function addDelta(values: Int32Array, delta: Delta, carries: Carries | null): void {
+  const { positions, offset, values: added } = delta;
   if (positions === null) {
+    carries?.addDense(values, delta);
     addTo(values.subarray(offset, offset + added.length), added);
-  } else {
-    for (let k = 0; k < added.length; k++) {
-      const index = positions[k]!;
-      values[index] = (values[index]! + added[k]!) | 0;
-    }
+    return;
+  }
+  for (let k = 0; k < added.length; k++) {
+    const index = positions[k]!;
+    const before = values[index]!;
+    const after = (before + added[k]!) | 0;
+    values[index] = after;
+    // A sum has overflowed if its sign differs from those of both terms.
+    if (((before ^ after) & (added[k]! ^ after)) < 0) carries?.add(index, Math.sign(before));
   }
 }

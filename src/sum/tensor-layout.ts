@@ -43,10 +43,11 @@ export function tensorIndexAt({ tensors }: TensorLayout, position: number): numb
 
 /** Yields the part of each tensor that lies in `[low, high)`. */
 export function* tensorSlices<Spec extends TensorSpec>(
-  { tensors }: TensorLayout<Spec>,
+  layout: TensorLayout<Spec>,
   { low, high }: Range,
 ): Generator<Range & { readonly tensor: Placed<Spec> }> {
-  for (const tensor of tensors) {
+  for (let index = tensorIndexAt(layout, low); index < layout.tensors.length; index++) {
+    const tensor = layout.tensors[index]!;
     if (tensor.offset >= high) return;
     const slice = { tensor, low: Math.max(low, tensor.offset), high: Math.min(high, tensor.offset + tensor.size) };
     if (slice.low < slice.high) yield slice;

@@ -1,9 +1,11 @@
 import type { Benchmark } from './benchmark.ts';
 import { fineTuning } from './fine-tuning.ts';
+import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
 import { rivals } from './rivals.ts';
 import { scale } from './scale.ts';
+import { sidecarSpeed } from './sidecar-speed.ts';
 import { sixteenPeers } from './sixteen-peers.ts';
 import { speedUp } from './speed-up/speed-up.ts';
 import { suite } from './suite/suite.ts';
@@ -19,6 +21,8 @@ export const benchmarks: readonly Benchmark[] = [
   swarmSize,
   suite,
   rivals,
+  gpu,
+  sidecarSpeed,
   scale,
   fineTuning,
   homes,

@@ -5,7 +5,7 @@ import type { Streaming } from '../../peer/planner/stream-plan.ts';
 import { relativeStep, sampleEntries } from '../../peer/replica/guards/step-size.ts';
 import type { SidecarResult } from '../../peer/sidecar/loop-ending.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
-import { CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
+import { CHUNK_VALUES, entriesIn, type SparsePiece } from '../../peer/sidecar/loop-weights.ts';
 import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
@@ -46,6 +46,8 @@ export interface LoopInit {
   readonly shapes?: readonly number[][];
   /** Whether a streamed sync takes effect after the next step, as with the PyTorch client's thread. */
   readonly overlapsSync?: boolean;
+  /** Whether it takes effect after two steps, with the updates that had arrived by then, as on an accelerator. */
+  readonly isAccelerated?: boolean;
   /** The initial weights, which replace `initial`. */
   readonly start?: Float32Array;
   /** The value of every initial weight and constant. Defaults to the shard. */
@@ -59,6 +61,14 @@ export interface LoopInit {
   readonly streaming?: Streaming;
   /** A folder under `/data` on the world's disk. */
   readonly state?: string;
+}
+
+/** What a sync in the background has brought, and has yet to be added to the weights. */
+interface PendingChange {
+  /** The count of the loop's steps after which it is added. */
+  readonly due: number;
+  readonly correction: { readonly offset: number; readonly change: Float32Array } | null;
+  readonly entries: readonly { readonly chunk: Float32Array; readonly pieces: readonly SparsePiece[] }[];
 }
 
 /** A simulated network, clock and disk for training loops and their sidecars. */
@@ -134,22 +144,25 @@ export class SimulatedLoop {
   readonly #measured: Float32Array;
   readonly #stepMs: number;
   readonly #overlapsSync: boolean;
-  /** The result of an overlapped sync, until it is added to the weights. */
-  #correction: { readonly offset: number; readonly change: Float32Array } | null = null;
+  readonly #isAccelerated: boolean;
+  readonly #pending: PendingChange[] = [];
+  #takenSteps = 0;
+  #wasNextAnnounced = false;
   /** Whether each sync was streamed, without repetitions. */
   readonly modes: boolean[] = [];
   /** Called after a sync whose steps were discarded. */
   onDiscarded = () => {};
   #largestStep = 0;
   #unsyncedSteps = 0;
-  #next: SyncPlan = { steps: 1, waits: false, partition: null, collectSteps: 1 };
+  #next: SyncPlan = { steps: 1, waits: false, partition: null, collectSteps: 1, later: [], patience: 1 };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, headSize = 0, initial = shard, precision = 'float32' } = init;
     this.#optimizer = init.optimizer ?? 'linear';
     this.measuresSteps = init.measuresSteps ?? true;
     this.#stepMs = init.stepMs ?? STEP_MS;
-    this.#overlapsSync = init.overlapsSync ?? false;
+    this.#isAccelerated = init.isAccelerated ?? false;
+    this.#overlapsSync = init.overlapsSync ?? this.#isAccelerated;
     const trainable = (name: string, shape: number[]): ModelTensor[] =>
       shape.includes(0) ? [] : [{ name, shape, role: 'trainable', precision, probe: [] }];
     const bodyAndHead = [...trainable('weight', [size - headSize]), ...trainable('weight.head', [headSize])];
@@ -183,6 +196,7 @@ export class SimulatedLoop {
         framework: 'test',
         launch: { name: init.name ?? null, script: init.script ?? 'test', step: init.step ?? 0 },
         broadcastsBuffers: true,
+        isAccelerated: init.isAccelerated,
         shard: new OwnShard(shard),
         identity: new Identity(name, () => 1000n * incarnation + origins++),
         join: [init.join ?? []].flat().map((other) => `/simulated/${other}`),
@@ -248,8 +262,13 @@ export class SimulatedLoop {
       const size = relativeStep(before, sampleEntries(this.#measured));
       if (Number.isFinite(size)) this.#largestStep = Math.max(this.#largestStep, size);
       this.buffer[0]!++;
-      if (++this.#unsyncedSteps >= this.#next.steps) await this.#sync();
-      else if (this.#next.partition !== null && this.#unsyncedSteps % this.#next.collectSteps === 0) this.#collect();
+      this.#takenSteps++;
+      while (this.#pending[0] !== undefined && this.#pending[0].due <= this.#takenSteps) this.#applyPending();
+      if (++this.#unsyncedSteps >= this.#next.steps && this.#maySync) await this.#sync();
+      else if (this.#next.partition !== null && this.#unsyncedSteps % this.#next.collectSteps === 0) {
+        if (!this.#isAccelerated) this.#collect();
+        else if (this.#pending.length === 0) this.#postpone(null);
+      }
     }
   }
 
@@ -258,7 +277,10 @@ export class SimulatedLoop {
     await this.train(steps);
     this.sidecar.end(this.#unsyncedSteps, this.#tensors.slice(-2), new Set(['count']));
     this.#store('buffers', this.buffer);
-    if (this.#correction !== null) this.sidecar.weights.takeBack(this.#correction.change, this.#correction.offset);
+    for (const { correction, entries } of this.#pending) {
+      if (correction !== null) this.sidecar.weights.takeBack(correction.change, correction.offset);
+      for (const { chunk, pieces } of entries) this.sidecar.weights.takeBackEntries(chunk, pieces);
+    }
     this.#upload();
     const result = await this.sidecar.finish(timeoutMs);
     if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
@@ -277,19 +299,25 @@ export class SimulatedLoop {
     for (let i = 0; i < weights.length; i++) weights[i]! += 0.2 * (SimulatedLoop.targetAt(i) - weights[i]!);
   }
 
+  /** Whether the sidecar had announced the next sync before the one that is pending, if any. */
+  get #maySync(): boolean {
+    return this.#wasNextAnnounced || this.#pending.every(({ correction }) => correction === null);
+  }
+
   async #sync(): Promise<void> {
     const { sync } = this.sidecar;
     const { waits, partition } = this.#next;
     const isStreamed = (this.sidecar.activity.estimate?.plan.passRounds ?? 1) > 1;
     if (this.modes.at(-1) !== isStreamed) this.modes.push(isStreamed);
-    if (partition === null) this.#correct();
-    else this.#collect();
+    this.#wasNextAnnounced = this.#next.later.length > 0;
+    while (partition === null && this.#pending.length > 0) this.#applyPending();
+    if (partition !== null && !this.#isAccelerated) this.#collect();
     if (waits || partition !== null) {
       const uploaded = this.#overlapsSync && partition && this.weights.slice(partition.low, partition.high);
       this.#upload(partition);
       await this.#commit();
       this.#download((offset, count) => sync.download(offset, count), partition);
-      if (uploaded) this.#postpone(uploaded, partition.low);
+      if (uploaded) this.#postpone(this.#restore(uploaded, partition.low));
     } else {
       const stepSize = this.#takeStepSize();
       this.#download((offset, count) => sync.exchange(this.weights.subarray(offset, offset + count), offset, stepSize));
@@ -304,32 +332,49 @@ export class SimulatedLoop {
     return this.measuresSteps ? size : null;
   }
 
-  /** Restores the weights that were uploaded, and keeps their difference from the downloaded ones. */
-  #postpone(uploaded: Float32Array, offset: number): void {
+  /** Restores the weights that were uploaded, and returns their difference from the downloaded ones. */
+  #restore(uploaded: Float32Array, offset: number): PendingChange['correction'] {
     const change = this.weights.slice(offset, offset + uploaded.length);
     addScaled(change, uploaded, -1);
     this.weights.set(uploaded, offset);
-    this.#correction = { offset, change };
+    return { offset, change };
   }
 
-  #correct(): void {
-    if (this.#correction === null) return;
-    const { offset, change } = this.#correction;
-    addScaled(this.weights.subarray(offset, offset + change.length), change, 1);
-    this.#correction = null;
+  #postpone(correction: PendingChange['correction']): void {
+    const early = this.#isAccelerated ? this.#received(true) : [];
+    const entries = Array.from(early, (pieces) => ({ chunk: collected.slice(), pieces }));
+    this.#pending.push({ due: this.#takenSteps + (this.#isAccelerated ? 2 : 1), correction, entries });
+  }
+
+  #applyPending(): void {
+    const { correction, entries } = this.#pending.shift()!;
+    if (correction !== null) {
+      const { offset, change } = correction;
+      addScaled(this.weights.subarray(offset, offset + change.length), change, 1);
+    }
+    for (const { chunk, pieces } of entries) this.#addEntries(chunk, pieces);
   }
 
   #collect(): void {
-    this.#correct();
-    const indices = new Uint32Array(collected.buffer);
-    do {
-      let at = 0;
-      for (const { tensor, count } of this.sidecar.sync.collect(collected)) {
-        const { offset } = this.config.layout.tensors[tensor]!;
-        for (let k = at; k < at + count; k++) this.weights[offset + indices[k]!]! += collected[k + count]!;
-        at += 2 * count;
-      }
-    } while (!this.sidecar.weights.queue.isEmpty);
+    for (const pieces of this.#received(false)) this.#addEntries(collected, pieces);
+  }
+
+  /** Fills `collected` again and again, and yields its pieces. */
+  *#received(isEarly: boolean): Generator<readonly SparsePiece[]> {
+    for (let from: number | null = 0; from !== null; ) {
+      const { pieces, next } = this.sidecar.sync.collect(collected, from, isEarly);
+      if (pieces.length > 0) yield pieces;
+      from = next;
+    }
+  }
+
+  #addEntries(chunk: Float32Array, pieces: readonly SparsePiece[]): void {
+    const { positions: indices, values } = entriesIn(chunk);
+    let k = 0;
+    for (const { tensor, count } of pieces) {
+      const { offset } = this.config.layout.tensors[tensor]!;
+      for (const end = k + count; k < end; k++) this.weights[offset + indices[k]!]! += values[k]!;
+    }
   }
 
   #upload(range: Range | null = null): void {

@@ -1,5 +1,5 @@
 import type { EncodedDelta } from '../../../src/codecs/update-codec.ts';
-import type { Delta } from '../../../src/sum/delta.ts';
+import type { Delta, Range } from '../../../src/sum/delta.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { UpdateGuard } from '../guards/update-guard.ts';
 import type { Replica } from '../replica.ts';
@@ -16,8 +16,13 @@ export interface ExchangeSetting {
   readonly density: number;
   /** The size of the update in bits per parameter, or infinity to empty the residual. Omitted in a pinned plan. */
   readonly rate?: number | undefined;
-  /** Set if the update is part of a streamed partition, with the number of peers that publish. */
-  readonly stream?: { readonly peers: number };
+  /** Set if the update is part of a streamed partition. All of its updates get the same object. */
+  readonly stream?: {
+    /** The number of peers that publish. */
+    readonly peers: number;
+    /** The ranges of all updates of the partition. */
+    readonly ranges: readonly Range[];
+  };
   /** Whether this peer has waited for the others' updates of the last round. */
   readonly isAfterWait?: boolean | undefined;
 }

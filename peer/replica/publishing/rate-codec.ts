@@ -1,6 +1,5 @@
-import { type Capture, encodeWithDeadZone } from '../../../src/codecs/dead-zone-encoder.ts';
 import { denseInt32Codec } from '../../../src/codecs/dense.ts';
-import { encodeAtRate, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+import { encodeAtRate, MAX_SPARSE_RATE } from '../../../src/codecs/rate-encoder.ts';
 import type { PartEncoder } from './partition-publisher.ts';
 import type { PublisherComponents } from './publisher.ts';
 
@@ -15,22 +14,5 @@ export function atPlannedRate({ config, replica, entries }: PublisherComponents)
       return { code: denseInt32Codec.id, ...denseInt32Codec.encode(residual, null, context) };
     }
     return encodeAtRate(residual, usable, context, (slice, wanted) => entries.topK(slice, wanted, mask));
-  };
-}
-
-/** Like `atPlannedRate`, with the dead-zone code for streamed partitions. A peer that is alone sends every entry. */
-export function inStream(
-  components: PublisherComponents,
-  onCaptured: (captures: readonly Capture[]) => void,
-): PartEncoder {
-  const { config, replica } = components;
-  const whole = atPlannedRate(components);
-  return async (part) => {
-    const { range, rate = MAX_SPARSE_RATE, stream } = part;
-    if (stream === undefined || rate >= MIN_DENSE_RATE) return whole(part);
-    const context = { layout: config.layout, range, unit: replica.unit };
-    const { captures, ...coded } = encodeWithDeadZone(replica.residual, { rate, peers: stream.peers }, context);
-    onCaptured(captures);
-    return coded;
   };
 }

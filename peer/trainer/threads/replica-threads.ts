@@ -14,6 +14,7 @@ import type {
   SumState,
 } from '../../learner/learner-host.ts';
 import { withoutSteps } from '../../learner/learner-host.ts';
+import { ThreadCalls } from '../../machine/thread-calls.ts';
 import type { OwnShard } from '../../membership/shard-assignment.ts';
 import type {
   Adoption,
@@ -24,7 +25,6 @@ import type {
   RoundConditions,
 } from '../../replica/replica-host.ts';
 import type { ReplicaCall, ReplicaStart, ReplicaThreadInit } from './replica-worker.ts';
-import { ThreadCalls } from './thread-calls.ts';
 
 /** Options for one replica. Its shard must be assigned before `start` is called. */
 export interface HostedInit {

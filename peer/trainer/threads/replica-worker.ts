@@ -21,11 +21,11 @@ import type { EvaluationScope } from '../../learner/learner.ts';
 import type { RoundInput, SavedModel } from '../../learner/learner-host.ts';
 import type { RoundRunner } from '../../learner/round-runner.ts';
 import { probeBackend } from '../../machine/tensorflow-home.ts';
+import { serve, withTransfer } from '../../machine/thread-calls.ts';
 import type { Adoption, ArrivedFrame, ReplicaInfo } from '../../replica/replica-host.ts';
 import { readStart, startValues } from '../start-values.ts';
 import { swarmConfigOf } from '../swarm-config-of.ts';
 import { createTrainerRunner, type TrainerComponents } from '../trainer.ts';
-import { serve, withTransfer } from './thread-calls.ts';
 
 /** Settings shared by all replicas of a worker thread. */
 export interface ReplicaThreadInit {

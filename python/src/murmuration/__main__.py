@@ -12,6 +12,8 @@ from ._node import command_of
 
 def main() -> None:
     command = [*command_of("murmur.mjs"), *sys.argv[1:]]
+    if sys.argv[1:2] == ["doctor"]:
+        os.environ["MURMUR_PYTHON"] = sys.executable
     if os.name != "nt":
         os.execv(command[0], command)
     # Ctrl-C reaches the child too, which decides when to exit.

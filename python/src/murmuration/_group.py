@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 import torch.distributed as dist
+from torch import Tensor
 
 from ._errors import MurmurationError
 from ._model import ModelTensor
+
+T = TypeVar("T")
 
 
 class Group:
@@ -19,31 +23,44 @@ class Group:
         self.rank = dist.get_rank() if self.is_distributed else 0
         self.is_leader = self.rank == 0
 
-    def lead(self, action: Callable[[], dict[str, Any]]) -> dict[str, Any]:
-        """Runs `action` on rank 0, and gives every rank its result or its error."""
+    def lead(self, action: Callable[[], T]) -> T:
+        """Runs `action` on rank 0, and gives every rank its result, which must not be None, or its error."""
         if not self.is_distributed:
             return action()
+        group = _host_group(dist.group.WORLD)
         outcome: list[Any] = [None]
         if self.is_leader:
             try:
                 outcome[0] = action()
             except MurmurationError as error:
                 outcome[0] = error
-            dist.broadcast_object_list(outcome, src=0)
+            dist.broadcast_object_list(outcome, src=0, group=group)
         while outcome[0] is None:
-            dist.broadcast_object_list(outcome, src=0)
+            dist.broadcast_object_list(outcome, src=0, group=group)
         if isinstance(outcome[0], MurmurationError):
             raise outcome[0]
-        result: dict[str, Any] = outcome[0]
+        result: T = outcome[0]
         return result
 
     def keep_waiting(self) -> None:
         """Call periodically during a long `action`. It completes the other ranks' collective before that times out."""
-        dist.broadcast_object_list([None], src=0)
+        if self.is_distributed:
+            dist.broadcast_object_list([None], src=0, group=_host_group(dist.group.WORLD))
+
+    def share(self, values: Tensor) -> None:
+        """Gives every rank a contiguous tensor of rank 0."""
+        if self.is_distributed:
+            dist.broadcast(values, src=0)
 
     def broadcast(self, tensors: Sequence[ModelTensor]) -> None:
         """Gives every rank the tensors of rank 0."""
         for each in tensors if self.is_distributed else ():
             values = each.data.contiguous()
-            dist.broadcast(values, src=0)
+            self.share(values)
             each.data.copy_(values)
+
+
+@functools.lru_cache(maxsize=1)
+def _host_group(world: Any) -> Any:
+    """Returns a group for objects. NCCL would send them through the current GPU, and wait for its queue to read them."""
+    return world if "gloo" in dist.get_backend() else dist.new_group(backend="gloo")

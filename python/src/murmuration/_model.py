@@ -50,6 +50,11 @@ class ModelTensor:
         return torch.view_as_real(data) if data.is_complex() else data
 
     @property
+    def size(self) -> int:
+        """The number of elements of `data`, for a parameter."""
+        return self.tensor.numel() * (2 if self.tensor.is_complex() else 1)
+
+    @property
     def format(self) -> tuple[torch.Size, torch.dtype]:
         data = self.data
         return data.shape, data.dtype

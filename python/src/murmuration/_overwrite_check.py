@@ -5,11 +5,14 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
+import torch
 from torch import Tensor
 
+from ._device import Readback
 from ._errors import MurmurationError
 from ._samples import sample, spread
 from ._tracked_model import TrackedModel
+from ._views import storage_of
 
 # With fewer entries, a step can undo a sync by chance.
 MIN_MOVED = 32
@@ -24,24 +27,32 @@ class OverwriteCheck:
         self._model = model
         # A sample of the weights before and after the last sync, until the next step has been checked.
         self._sync: tuple[Tensor, Tensor] | None = None
+        self._readback = Readback(3, self._sample().device)
+        self._is_reading = False
         self._furthest = 0.0
         self._syncs = 0
 
     @contextlib.contextmanager
     def syncing(self) -> Iterator[None]:
-        before = self._sample() if self._syncs % CHECK_EVERY == 0 else None
+        before = self._sample() if self._syncs % CHECK_EVERY == 0 and not self._is_reading else None
         self._syncs += 1
         yield
         self._sync = None if before is None else (before, self._sample())
 
-    def check(self) -> None:
-        """Call after each step, and before anything is published."""
-        if self._sync is None:
+    def check(self, waits: bool) -> None:
+        """Call after each step, and before anything is published. Unless it `waits`, a device may answer later."""
+        if self._sync is not None:
+            (before, after), self._sync = self._sync, None
+            moved = after - before
+            sizes = [(self._sample() - before).norm(), moved.norm(), moved.count_nonzero().float()]
+            self._readback.start(torch.stack(sizes))
+            self._is_reading = True
+        if not self._is_reading or not (waits or self._readback.has_arrived):
             return
-        (before, after), self._sync = self._sync, None
-        self._furthest = max(self._furthest, float((self._sample() - before).norm()))
-        moved = after - before
-        if moved.count_nonzero() >= MIN_MOVED and moved.norm() > FACTOR * self._furthest:
+        self._is_reading = False
+        distance, moved_norm, moved_count = self._readback.result()
+        self._furthest = max(self._furthest, distance)
+        if moved_count >= MIN_MOVED and moved_norm > FACTOR * self._furthest:
             raise MurmurationError(
                 "CONFIG_INVALID",
                 "optimizer: the loop restored the weights from before the last sync, which would undo the training of "
@@ -49,4 +60,4 @@ class OverwriteCheck:
             )
 
     def _sample(self) -> Tensor:
-        return sample(spread([each.data for each in self._model.trainable]))
+        return sample([storage_of(each.data) for each in spread(self._model.trainable)])

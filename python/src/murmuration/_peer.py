@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import sys
-import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from torch import Tensor
+
+from ._device import Readback
 from ._loss_probe import LossProbe
 from ._samples import sample, spread
 from ._sidecar import PROTOCOL_VERSION, Sidecar
-from ._stream import Partition, Stream
+from ._staging import Partition, Stage
+from ._stream import Stream
 from ._tracked_model import TrackedModel
 from ._transfer import Transfer
 
@@ -31,12 +34,14 @@ class BestModel:
 
 
 class Peer:
-    def __init__(self, model: TrackedModel, probe: LossProbe | None) -> None:
+    def __init__(self, model: TrackedModel, stages: Sequence[Stage], probe: LossProbe | None) -> None:
+        self._stages = stages
         self._probe = probe
         self.sidecar = Sidecar()
         self._model = model
         self._weight_names: list[str] = []
         self._has_synced = False
+        self._gradient: Callable[[], list[float]] = list
         self._stream: Stream | None = None
 
     @property
@@ -53,13 +58,14 @@ class Peer:
             script=Path(sys.argv[0]).stem.strip("-") or "python",
             broadcastsBuffers=broadcasts_buffers,
             inGroup=in_group,
+            isAccelerated=self._model.is_accelerated,
             options=options,
             tensors=[each.describe() for each in self._model.tensors.values()],
         )
         self._weight_names = opening["regions"]["weights"]
         weights, constants = self._model.named(self._weight_names), self._model.named(opening["regions"]["constants"])
         self._transfer = Transfer(self.sidecar, opening)
-        self._stream = Stream(self._transfer)
+        self._stream = Stream(self.sidecar, self._transfer, self._stages)
         self._transfer.upload("start", weights)
         self._transfer.upload("constants", constants)
         joined = self.sidecar.request("join")
@@ -68,14 +74,14 @@ class Peer:
         self._transfer.download("weights", weights)
         self._model.remember()
         if joined["next"]["partition"] is not None:
-            self._stream.reserve(weights, joined["next"]["partition"])
-        return joined
+            self._stream.reserve(joined["next"]["partition"])
+        return {**joined, "weights": self._weight_names}
 
     def sync(self, steps: int, waits: bool, optimizer: str, step_size: float | None) -> dict[str, Any]:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
         weights = self._model.named(self._weight_names)
-        self.stream.correct(weights)
-        gradient = self._first_gradient()
+        self.stream.drain()
+        gradient = self._first_gradient()()
         if waits:
             self._transfer.upload("weights", weights, stepSize=step_size)
         else:
@@ -87,33 +93,21 @@ class Peer:
             self._test_updates(self._probe)
         return response
 
-    def collect(self) -> list[str]:
-        """Adds the last correction and the received updates to the model. Returns the names of the changed tensors."""
-        weights = self._model.named(self._weight_names)
-        changed = self.stream.correct(weights) | self.stream.collect(weights)
-        return [self._weight_names[index] for index in sorted(changed)]
+    def snapshot(self, stage: int, partition: Partition | None, step_size: Tensor | None) -> None:
+        """Begins to copy a partition, if any, for a job of the stream."""
+        if partition is not None:
+            self._gradient = self._first_gradient()
+        self.stream.prepare(stage, partition).snapshot(self._model.named(self._weight_names), partition, step_size)
 
     def start_sync(
-        self, partition: Partition, steps: int, optimizer: str, step_size: float | None, began: float
-    ) -> list[str]:
-        """Like `sync` for one partition, but `Stream.wait` has the response. Returns the names of the changed tensors.
-
-        Args:
-            began: The `perf_counter` time since which the loop has been blocked.
-        """
-        changed = self.collect()
-        self.stream.snapshot(self._model.named(self._weight_names), partition)
-        synced = {"steps": steps, "waits": False, "optimizer": optimizer, "gradient": self._first_gradient()}
-        blocked = 1000 * (time.perf_counter() - began)
-        self.stream.start(step_size, lambda: self.sidecar.request("sync", **synced, blockedMs=blocked))
-        return changed
-
-    def post(self, op: str, **fields: Any) -> None:
-        """Sends a request whose response is not needed, without waiting for a sync that is running."""
-        if self.stream.is_busy:
-            self.stream.submit(lambda: self.sidecar.request(op, **fields))
-        else:
-            self.sidecar.request(op, **fields)
+        self, stage: int, partition: Partition, steps: int, optimizer: str, is_measured: bool, blocked_seconds: float
+    ) -> None:
+        """Like `sync` for the partition of a snapshot, but a later turn of the stream has the response."""
+        gradient = self._gradient
+        synced = {"steps": steps, "waits": False, "optimizer": optimizer, "blockedMs": 1000 * blocked_seconds}
+        self.stream.start_sync(
+            stage, partition, steps, is_measured, lambda: self.sidecar.request("sync", **synced, gradient=gradient())
+        )
 
     def close(self, reason: str) -> None:
         """Makes the peer leave the swarm, and waits for it to exit."""
@@ -124,16 +118,16 @@ class Peer:
             self.sidecar.close(reason)
 
     def finish(
-        self, steps: int, timeout: float | None, step_size: float | None, best: BestModel | None
+        self, steps: int, timeout: float | None, step_size: float | None, blocked_seconds: float, best: BestModel | None
     ) -> dict[str, Any]:
         """Waits for the other peers and overwrites the model with the final weights and buffers."""
         model = self._model
         weights = model.named(self._weight_names)
-        self.stream.decline()
         changed = model.changed()
         tensors = [each.describe() for each in model.untrained]
         candidate = None if best is None else {"loss": best.loss, "hasWeights": best.load is not None}
-        offered = self.sidecar.request("end", steps=steps, tensors=tensors, changed=changed, best=candidate)["buffers"]
+        ending = {"steps": steps, "blockedMs": 1000 * blocked_seconds, "best": candidate}
+        offered = self.sidecar.request("end", **ending, tensors=tensors, changed=changed)["buffers"]
         self._transfer.upload("weights", weights, stepSize=step_size)
         if best is not None and best.load is not None:
             best.load()
@@ -155,11 +149,17 @@ class Peer:
             response = self.sidecar.request("probe", losses=probe.losses())
         self._transfer.download("current", weights)
 
-    def _first_gradient(self) -> list[float]:
-        """Returns a sample of the gradient for the first sync, and nothing for later ones."""
+    def _first_gradient(self) -> Callable[[], list[float]]:
+        """Begins to read a sample of the gradient for the first sync. Later ones get nothing."""
         if self._has_synced:
-            return []
+            return list
         self._has_synced = True
         gradients = (each.tensor.grad for each in self._model.named(self._weight_names))
         dense = [each for each in gradients if each is not None and each.is_floating_point() and not each.is_sparse]
-        return sample(spread(dense)).nan_to_num(0, 0, 0).tolist() if dense else []
+        if not dense:
+            return list
+        values = sample(spread(dense)).nan_to_num(0, 0, 0)
+        # The thread of the stream must not be the one that frees pinned memory.
+        self._readback = Readback(len(values), values.device)
+        self._readback.start(values)
+        return self._readback.result

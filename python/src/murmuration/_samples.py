@@ -28,9 +28,10 @@ def spread(items: Sequence[T], count: int = SAMPLED_TENSORS) -> Sequence[T]:
 
 
 def sample(tensors: Sequence[Tensor]) -> Tensor:
-    """Returns some values of each tensor, as one vector on the host. Tensors of one shape give the same positions."""
-    parts = [each.detach().reshape(-1)[_distinct_positions(each.numel(), each.device)].float() for each in tensors]
-    return torch.cat([part.to(parts[0].device) for part in parts]).cpu()
+    """Returns some values of each tensor, on the device of the first. Tensors of one shape give the same positions."""
+    vectors = [each.detach().reshape(-1) for each in tensors]
+    parts = [vector.index_select(0, _distinct_positions(len(vector), vector.device)) for vector in vectors]
+    return torch.cat([part.to(parts[0].device) for part in parts]).float()
 
 
 @functools.lru_cache(maxsize=256)

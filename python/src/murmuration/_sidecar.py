@@ -9,7 +9,7 @@ import os
 import signal
 import subprocess
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import IO, Any, cast
 
 from ._arguments import with_python_names
@@ -17,7 +17,7 @@ from ._errors import MurmurationError
 from ._logging import info, warn
 from ._node import start_script
 
-PROTOCOL_VERSION = 6
+PROTOCOL_VERSION = 7
 # Time for the peer to deliver its last updates and write a checkpoint. Slurm allows a canceled job 30 seconds.
 EXIT_TIMEOUT_SECONDS = 25
 QUOTED_LINES = 10
@@ -33,8 +33,7 @@ class Sidecar:
         self._requests = cast(IO[bytes], self._process.stdin)
         self._responses = cast(IO[bytes], self._process.stdout)
         self._last_lines: collections.deque[str] = collections.deque(maxlen=QUOTED_LINES)
-        self.on_heartbeat: Callable[[], None] | None = None
-        """Called about once per second while a request of a process group is pending."""
+        self._heartbeats: dict[int, Callable[[], None]] = {}
         self._closing = threading.RLock()
         self._forwarder = threading.Thread(target=self._forward_log, name="murmuration", daemon=True)
         self._forwarder.start()
@@ -54,8 +53,7 @@ class Sidecar:
     def receive(self) -> dict[str, Any]:
         """Returns the response to the oldest unanswered request."""
         while "waiting" in (response := self._read()):
-            if self.on_heartbeat is not None:
-                self.on_heartbeat()
+            self.heartbeat()
         if "error" in response:
             raise MurmurationError(
                 response["error"]["failure"]["code"], with_python_names(response["error"]["message"])
@@ -65,6 +63,18 @@ class Sidecar:
     def request(self, op: str, **fields: Any) -> dict[str, Any]:
         self.send(op, **fields)
         return self.receive()
+
+    @contextlib.contextmanager
+    def beating(self, on_heartbeat: Callable[[], None]) -> Iterator[None]:
+        """Calls a function about once per second while this thread waits for the peer of a process group."""
+        self._heartbeats[threading.get_ident()] = on_heartbeat
+        try:
+            yield
+        finally:
+            del self._heartbeats[threading.get_ident()]
+
+    def heartbeat(self) -> None:
+        self._heartbeats.get(threading.get_ident(), lambda: None)()
 
     def close(self, reason: str) -> None:
         """Makes the peer leave the swarm and waits for it to exit. A timeout or a second Ctrl-C kills it."""

@@ -57,6 +57,7 @@ class StepCounter:
 
     def start(self) -> None:
         _install_hook()
+        self.step_size.start()
         for optimizer in self._given:
             _add_hook_to_wrapper(optimizer)
         _listeners.append(self)

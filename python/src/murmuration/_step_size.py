@@ -10,6 +10,7 @@ from torch import Tensor
 from ._model import ModelTensor
 from ._samples import SAMPLED_VALUES, positions, spread
 from ._tracked_model import TrackedModel
+from ._views import storage_of
 
 # Weights that start at zero count as having this root mean square. peer/replica/guards/step-size.ts agrees.
 MIN_WEIGHT_SCALE = 0.01
@@ -18,7 +19,7 @@ MEASURED_TENSORS = 4
 
 
 class StepSize:
-    """Samples a few tensors around each step. It never waits for the device, except in `take`."""
+    """Samples a few tensors around each step. It never waits for the device."""
 
     def __init__(self, model: TrackedModel) -> None:
         self._model = model
@@ -39,10 +40,14 @@ class StepSize:
         size = ((self._sample() - before).norm(dim=1) / weights).nan_to_num_(0).max()
         self._largest = size if self._largest is None else torch.maximum(self._largest, size)
 
-    def take(self) -> float | None:
+    def start(self) -> None:
+        """Copies the sampled positions to the device now, because that waits for it."""
+        self._sample()
+
+    def take(self) -> Tensor | None:
         """Returns the largest step since the last call, relative to the weights, or None if no optimizer took one."""
         largest, self._largest = self._largest, None
-        return None if largest is None else float(largest)
+        return largest
 
     def _sample(self) -> Tensor:
         if self._trainable is not self._model.trainable:
@@ -52,5 +57,6 @@ class StepSize:
             layers = [each for each in tensors if each.output_axis is not None]
             matrices = [each for each in tensors if each.tensor.dim() > 1]
             self._chosen = spread(layers or matrices or tensors, MEASURED_TENSORS)
-        parts = [data.take(positions(data.numel(), data.device)) for data in (each.data for each in self._chosen)]
-        return torch.stack([part.to(parts[0].device, torch.float32) for part in parts])
+        vectors = [storage_of(each.data) for each in self._chosen]
+        parts = [vector.index_select(0, positions(len(vector), vector.device)) for vector in vectors]
+        return torch.stack([part.to(parts[0].device) for part in parts]).float()

@@ -6,7 +6,6 @@ import contextlib
 import datetime
 import os
 import threading
-import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
@@ -19,6 +18,7 @@ from torch.utils.data import DataLoader, Dataset
 from . import _departures, _live_swarms, _model_file
 from ._arguments import checked, score_batches
 from ._departures import Departure
+from ._device import Stopwatch
 from ._errors import MurmurationError
 from ._group import Group
 from ._interrupts import deferred_interrupt
@@ -30,7 +30,9 @@ from ._peer import BestModel, Peer
 from ._private_noise import PrivateNoise, shared_noise_error
 from ._schedule import Schedule
 from ._split import split
+from ._staging import Stage
 from ._step_counter import StepCounter
+from ._stream import Turn
 from ._tracked_model import TrackedModel
 from ._uncounted_steps import watch_for_uncounted_steps
 from ._weight_copies import WeightCopies
@@ -56,7 +58,7 @@ class Summary(TypedDict):
     bytes_sent: int
     bytes_received: int
     blocked_seconds: float
-    """The total time for which syncs blocked the loop."""
+    """The total time for which syncs held up the loop. On a GPU, it is measured in the device's queue."""
     unpublished: float
     """The fraction of this replica's change since the start that the final model lacks. Above 0.15, it warns."""
     warnings: list[str]
@@ -97,14 +99,17 @@ class Swarm:
         self._counter = StepCounter(self._model, optimizers, self._after_optimizer, self._count)
         self._schedule = Schedule(options.get("maxSteps"))
         self._group = Group()
+        # An accelerator works behind the host, so the next sync begins before the last has ended.
+        self._stages = [Stage(self._model.trainable) for _ in range(1 + self._model.is_accelerated)]
+        self._stopwatch = Stopwatch(self._model.device)
         self._peer: Peer | None = None
         self._summary: Summary | None = None
         self.peers = 1
         self._unsynced_steps = 0
         self._steps_after_done = 0
-        # The steps of a streamed sync whose response has not been read.
+        # The steps of the streamed syncs whose responses have not been read.
         self._streaming_steps = 0
-        self._is_busy = self._is_stop_pending = False
+        self._has_jobs = self._is_busy = self._is_stop_pending = False
         self._departure: Departure | None = None
         # The score of the best checkpoint of all peers, if they have offered any.
         self._best_loss: float | None = None
@@ -118,6 +123,7 @@ class Swarm:
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
         self.addresses, self.done = joined["addresses"], joined["done"]
         self.is_main = self.shard == 0 and self._group.is_leader
+        self._weight_names: list[str] = joined["weights"]
         self._next_sync: dict[str, Any] = joined["next"]
         self._schedule.synced(joined["progress"])
         self._schedule.advance(self.steps, 0)
@@ -165,7 +171,7 @@ class Swarm:
         batches = list(score_batches(values))
         with deferred_interrupt(), self._requesting():
             for scores in batches:
-                self._peer.post("log", steps=self._unsynced_steps, values=scores)
+                self._peer.stream.post("log", steps=self._unsynced_steps, values=scores)
 
     def stop(self) -> None:
         """Ends the run for all peers: `done` becomes true here at once, and on the others at their next sync."""
@@ -244,50 +250,67 @@ class Swarm:
     def _count(self, steps: int) -> None:
         self.steps += steps
         self._unsynced_steps += steps
-        began = time.perf_counter()
         with self._requesting():
-            self._await_stream()
             plan = self._next_sync
             is_due = self._unsynced_steps >= plan["steps"]
             collects = plan["partition"] is not None and self._unsynced_steps % plan["collectSteps"] == 0
-            if is_due or collects or self._unsynced_steps == steps:
+            if is_due or collects or self._has_jobs or self._unsynced_steps == steps:
                 self._model.refresh(is_last=False)
-                self._overwrites.check()
-            if is_due:
-                self._sync(began)
-            elif collects:
-                with self._copies.following():
-                    self._change_weights(Peer.collect)
+                self._overwrites.check(waits=is_due and plan["partition"] is None)
+            if self._has_jobs or (plan["partition"] is not None and (is_due or collects)):
+                self._stream(steps)
+            if self._next_sync["partition"] is None and self._unsynced_steps >= self._next_sync["steps"]:
+                self._sync()
         self._schedule.advance(self.steps, self._unsynced_steps + self._streaming_steps)
         self.done = self.done or self._schedule.is_complete
         self._steps_after_done += self.done
         if self._steps_after_done == STEPS_AFTER_DONE:
             warn("the run is over, and the other peers are waiting for this one; end the loop once swarm.done is true")
 
-    def _sync(self, began: float) -> None:
-        steps, kind, step_size = self._unsynced_steps, self._counter.take_kind(), self._counter.step_size.take()
-        waits, partition = self._next_sync["waits"], self._next_sync["partition"]
+    def _sync(self) -> None:
+        steps, kind, step_size = self._unsynced_steps, self._counter.take_kind(), self._read_step_size()
         with self._overwrites.syncing(), self._copies.following():
-            if partition is None:
-                response = self._lead(lambda peer: peer.sync(steps, waits, kind, step_size))
-                self._group.broadcast(self._model.trainable)
-            else:
-                self._change_weights(lambda peer: peer.start_sync(partition, steps, kind, step_size, began))
-        if partition is None:
-            self._conclude_sync(response)
-        else:
-            self._streaming_steps = steps
+            response = self._lead(lambda peer: peer.sync(steps, self._next_sync["waits"], kind, step_size))
+            self._group.broadcast(self._model.trainable)
+        self._conclude_sync(response)
         self._unsynced_steps = 0
 
-    def _change_weights(self, action: Callable[[Peer], list[str]]) -> None:
-        """Runs an action on the group's peer, and gives every rank the tensors whose names it returns."""
-        changed = self._lead(lambda peer: {"changed": action(peer)})["changed"]
-        self._group.broadcast(self._model.named(changed))
+    def _stream(self, steps: int) -> None:
+        """Adds what the stream has brought to the weights, and gives it the next partition if it is ready for one."""
 
-    def _await_stream(self) -> None:
-        if self._streaming_steps > 0:
-            self._streaming_steps = 0
-            self._conclude_sync(self._lead(lambda peer: peer.stream.wait()))
+        def take_turn(peer: Peer) -> Turn:
+            if peer.stream.is_full:
+                self._stopwatch.catch_up()
+            return peer.stream.turn(self._next_sync, steps, self._unsynced_steps)
+
+        with self._stopwatch.running():
+            turn = self._lead(take_turn)
+            stage, partition = turn["stage"], turn["partition"]
+            self._apply(turn)
+            step_size = None if partition is None else self._counter.step_size.take()
+            if self._peer is not None and stage is not None:
+                self._peer.snapshot(stage, partition, step_size)
+        self._streaming_steps, self._has_jobs = turn["streaming_steps"], turn["is_busy"]
+        if partition is not None:
+            synced, kind, blocked = self._unsynced_steps, self._counter.take_kind(), self._stopwatch.take()
+            self._unsynced_steps = 0
+            if self._peer is not None and stage is not None:
+                self._peer.start_sync(stage, partition, synced, kind, step_size is not None, blocked)
+        elif self._peer is not None and stage is not None:
+            self._peer.stream.start_collecting(stage)
+
+    def _apply(self, turn: Turn) -> None:
+        for response in turn["responses"]:
+            self._conclude_sync(response)
+        if turn["changes"]:
+            weights = self._model.named(self._weight_names)
+            with self._overwrites.syncing(), self._copies.following():
+                for stage, change in turn["changes"]:
+                    self._stages[stage].apply(weights, change, self._group.is_leader, self._group.share)
+
+    def _read_step_size(self) -> float | None:
+        step_size = self._counter.step_size.take()
+        return None if step_size is None else float(step_size)
 
     def _conclude_sync(self, response: dict[str, Any]) -> None:
         if response["discarded"]:
@@ -302,12 +325,15 @@ class Swarm:
             return self._summary
         with self._requesting():
             self._end_training()
-            self._await_stream()
+            # The loop may have loaded its final weights, which the stream must not change.
+            for response in self._lead(lambda peer: peer.stream.decline()):
+                self._conclude_sync(response)
             self._model.refresh(is_last=True)
-            self._overwrites.check()
-            step_size = self._counter.step_size.take()
+            self._overwrites.check(waits=True)
+            self._stopwatch.catch_up()
+            steps, step_size, blocked = self._unsynced_steps, self._read_step_size(), self._stopwatch.take()
             with self._copies.averaged(), self._copies.following():
-                result = self._lead(lambda peer: peer.finish(self._unsynced_steps, timeout, step_size, best))
+                result = self._lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best))
                 self._group.broadcast([*self._model.trainable, *self._model.named(result["buffers"])])
         self._unsynced_steps = 0
         self.is_main = result["isMain"] and self._group.is_leader
@@ -345,7 +371,7 @@ class Swarm:
             yield
             if self._is_stop_pending and self._peer is not None:
                 self._is_stop_pending = False
-                self._peer.post("stop")
+                self._peer.stream.post("stop")
         except BaseException as error:
             # A script that catches an exception of its own, such as Ctrl-C, does not expect the peer to have left.
             self._leave_after(error, is_acknowledged=isinstance(error, MurmurationError))
@@ -353,15 +379,12 @@ class Swarm:
         finally:
             self._is_busy = False
 
-    def _lead(self, action: Callable[[Peer], dict[str, Any]]) -> dict[str, Any]:
+    def _lead(self, action: Callable[[Peer], T]) -> T:
         """Runs an action on the group's peer, and returns its result on every rank."""
 
-        def on_leader() -> dict[str, Any]:
-            peer = self._peer = self._peer or Peer(self._model, self._probe)
-            peer.sidecar.on_heartbeat = self._group.keep_waiting
-            try:
+        def on_leader() -> T:
+            peer = self._peer = self._peer or Peer(self._model, self._stages, self._probe)
+            with peer.sidecar.beating(self._group.keep_waiting):
                 return action(peer)
-            finally:
-                peer.sidecar.on_heartbeat = None
 
         return self._group.lead(on_leader)

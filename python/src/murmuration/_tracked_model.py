@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
+from ._device import CPU
 from ._errors import MurmurationError
 from ._model import ModelTensor, extra_tensors, tensors_of
 from ._samples import checksum
@@ -26,6 +28,15 @@ class TrackedModel:
         self._had_gradient = {each.name for each in listed if each.role == "frozen" and each.tensor.grad is not None}
         self._checksums: dict[str, int] = {}
         self._classify()
+
+    @property
+    def device(self) -> torch.device:
+        """The first accelerator that holds trainable tensors, or else the CPU."""
+        return next((each.tensor.device for each in self.trainable if each.tensor.device != CPU), CPU)
+
+    @property
+    def is_accelerated(self) -> bool:
+        return self.device != CPU
 
     def named(self, names: Sequence[str]) -> list[ModelTensor]:
         return [self.tensors[name] for name in names]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import mmap
 import os
 from collections.abc import Iterator, Sequence
@@ -77,6 +78,7 @@ class Transfer:
     def __init__(self, sidecar: Sidecar, opening: dict[str, Any]) -> None:
         self._sidecar = sidecar
         self._chunk: int = opening["chunkValues"]
+        self.chunk_entries: int = opening["chunkEntries"]
         # Windows cannot delete a mapped file, unless it was opened to be deleted with its last handle.
         descriptor = os.open(opening["buffer"], os.O_RDWR | getattr(os, "O_TEMPORARY", 0))
         try:
@@ -113,16 +115,37 @@ class Transfer:
         """Replaces the vector of `upload_range` with its difference to the next weights."""
         self._download("weights", [[_Change(part)] for part in torch.split(values, self._chunk)], offset)
 
-    def collect(self) -> Iterator[tuple[int, Tensor, Tensor]]:
-        """Yields received entries as a tensor's index, positions and values. The next ones overwrite them."""
-        more = True
-        while more:
-            response = self._sidecar.request("collect", slot=0)
-            more, at = response["more"], 0
+    def collect(self, indices: Tensor, values: Tensor, is_early: bool) -> tuple[list[tuple[int, int]], bool]:
+        """Fills two vectors with received entries.
+
+        Returns:
+            For each tensor that has entries, its index and their number; and whether all entries have fit.
+        """
+        counts: collections.Counter[int] = collections.Counter()
+        position, at = 0, 0
+        while position is not None and at + self.chunk_entries <= len(values):
+            response = self._sidecar.request("collect", slot=0, isEarly=is_early, **{"from": position})
+            position, count = response["next"], sum(piece["count"] for piece in response["pieces"])
             for piece in response["pieces"]:
-                positions, values = self._slots[0, at : at + 2 * piece["count"]].view(2, -1)
-                yield piece["tensor"], positions.view(torch.int32), values
-                at += 2 * piece["count"]
+                counts[piece["tensor"]] += piece["count"]
+            for vector, staged in zip((indices, values), self._staged_entries(count), strict=True):
+                vector[at : at + count].copy_(staged)
+            at += count
+        return list(counts.items()), position is None
+
+    def decline(self, indices: Tensor, values: Tensor, pieces: Sequence[tuple[int, int]]) -> None:
+        """Returns the entries of `collect` unused."""
+        at = 0
+        for tensor, total in pieces:
+            for count in (min(self.chunk_entries, total - done) for done in range(0, total, self.chunk_entries)):
+                for vector, staged in zip((indices, values), self._staged_entries(count), strict=True):
+                    staged.copy_(vector[at : at + count])
+                self._sidecar.request("decline", slot=0, pieces=[{"tensor": tensor, "count": count}])
+                at += count
+
+    def _staged_entries(self, count: int) -> tuple[Tensor, Tensor]:
+        indices, values = self._slots[0].view(-1, self.chunk_entries)[:2, :count]
+        return indices.view(torch.int32), values
 
     def _upload(self, region: str, chunks: Sequence[Sequence[_Piece]], offset: int, fields: dict[str, Any]) -> None:
         for index, pieces in enumerate(chunks):

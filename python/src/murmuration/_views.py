@@ -3,6 +3,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+import torch
 from torch import Tensor
 
 
@@ -22,3 +23,22 @@ def views(tensor: Tensor, start: int, end: int) -> Iterator[Tensor]:
             count = min(row - inside, end - start)
             yield from views(tensor[index], inside, inside + count)
             start += count
+
+
+def storage_of(tensor: Tensor) -> Tensor:
+    """Returns the memory of a tensor as a vector. For a contiguous one, it has the elements in row-major order."""
+    if tensor.is_contiguous():
+        return tensor.view(-1)
+    span = 1 + sum((side - 1) * stride for side, stride in zip(tensor.shape, tensor.stride(), strict=True))
+    return tensor.as_strided((span,), (1,))
+
+
+def storage_indices(tensor: Tensor, indices: Tensor) -> Tensor:
+    """Converts row-major indices to those of `storage_of(tensor)`."""
+    if tensor.is_contiguous():
+        return indices
+    result, rest = torch.zeros_like(indices), indices
+    for side, stride in zip(reversed(tensor.shape), reversed(tensor.stride()), strict=True):
+        result.add_(rest % side, alpha=stride)
+        rest = rest.div(side, rounding_mode="floor")
+    return result

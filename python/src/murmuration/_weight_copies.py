@@ -101,7 +101,7 @@ class _Search:
         for path, group in groups.items():
             matched = _match(group, parameters)
             if matched and path not in self._is_copy:
-                copies, weights = (sample(side) for side in zip(*matched, strict=True))
+                copies, weights = (sample(side).cpu() for side in zip(*matched, strict=True))
                 if weights.any():
                     self._is_copy[path] = bool((copies - weights).norm() < MAX_RELATIVE_DISTANCE * weights.norm())
             if self._is_copy.get(path):

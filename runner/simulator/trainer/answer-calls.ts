@@ -1,4 +1,4 @@
-import { failureOutcome, type Outcome, TransferResult } from '../../../peer/trainer/threads/thread-calls.ts';
+import { failureOutcome, type Outcome, TransferResult } from '../../../peer/machine/thread-calls.ts';
 import {
   ANSWERED,
   ASKED,

@@ -1,5 +1,5 @@
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
-import { type Outcome, unwrapOutcome } from '../../../peer/trainer/threads/thread-calls.ts';
+import { type Outcome, unwrapOutcome } from '../../../peer/machine/thread-calls.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import { ANSWERED, ASKED, type BlockingCall, count, createCounters, type Numbered, received } from './call-channel.ts';

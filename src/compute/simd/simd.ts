@@ -50,6 +50,38 @@ export function hashedSum(values: Int32Array, first: number, seed: number): numb
   return sum;
 }
 
+/** Like `hashedSum`, for entries at these positions, to each of which `shift` is added. */
+export function hashedEntries(values: Int32Array, positions: Uint32Array, shift: number, seed: number): number {
+  const { kernels, operands } = simd();
+  const [a, b] = operands;
+  let sum = 0;
+  forEachTile(values.length, (low, count) => {
+    const addresses = [a.load(values, low, count), b.load(positions, low, count)];
+    sum = (sum + kernels['hashedEntries']!(count, ...addresses, shift, seed)) | 0;
+  });
+  return sum;
+}
+
+/**
+ * Computes `residual = decay * residual + factor * (weights - handedOut)`, and flushes results below 2^-60 to zero.
+ * Returns whether all steps are finite.
+ */
+export function accumulate(
+  residual: Float32Array,
+  { handedOut, weights }: { readonly handedOut: Float32Array; readonly weights: Float32Array },
+  { decay, factor }: { readonly decay: number; readonly factor: number },
+): boolean {
+  const { kernels, operands } = simd();
+  const [a, b, c] = operands;
+  let failed = 0;
+  forEachTile(weights.length, (low, count) => {
+    const addresses = [a.load(residual, low, count), b.load(handedOut, low, count), c.load(weights, low, count)];
+    failed |= kernels['accumulate']!(count, ...addresses, decay, factor);
+    a.store(residual, low, count);
+  });
+  return failed === 0;
+}
+
 /**
  * Replaces `handedOut` with the steps `weights - handedOut`, and adds `factor` times them to the residual. Returns
  * whether all steps are finite.
@@ -98,14 +130,12 @@ export function nextWeights(
   const { kernels, operands } = simd();
   const [a, b, c, d] = operands;
   forEachTile(steps.length, (low, count) => {
-    const addresses = [
-      a.load(steps, low, count),
-      b.load(start, low, count),
-      c.load(sum, low, count),
-      d.load(residual, low, count),
-    ];
-    kernels['nextWeights']!(count, ...addresses, unit, lookahead.residual, lookahead.steps);
-    a.store(steps, low, count);
+    const inputs = [b.load(start, low, count), c.load(sum, low, count), d.load(residual, low, count)];
+    // Steps that do not count need not be read.
+    const output = lookahead.steps === 0 ? b : a;
+    if (output === a) a.load(steps, low, count);
+    kernels['nextWeights']!(count, output.address, ...inputs, unit, lookahead.residual, lookahead.steps);
+    output.store(steps, low, count);
   });
 }
 
@@ -162,6 +192,39 @@ export function gather(values: Float32Array, threshold: number, first: number, p
     total += found;
   });
   return total;
+}
+
+/** Memory for the entries that `scan` finds. It grows, and a caller may reuse it by setting `length` to 0. */
+export class FoundEntries {
+  positions = new Uint32Array(TILE);
+  values = new Float32Array(TILE);
+  length = 0;
+
+  /** Makes room for this many more. Views of the earlier ones stay valid. */
+  reserve(count: number): void {
+    const { positions, values } = this;
+    if (this.length + count <= values.length) return;
+    this.positions = new Uint32Array(2 * (this.length + count));
+    this.values = new Float32Array(this.positions.length);
+    this.positions.set(positions);
+    this.values.set(values);
+  }
+}
+
+/** Like `gather`, but appends the positions and the entries to `into`. Returns the sum of the squares of all values. */
+export function scan(values: Float32Array, threshold: number, first: number, into: FoundEntries): number {
+  const { kernels, operands } = simd();
+  const [a, b, c] = operands;
+  let energy = 0;
+  forEachTile(values.length, (low, count) => {
+    const found = kernels['scan']!(count, a.load(values, low, count), b.address, c.address, threshold, first + low);
+    into.reserve(found);
+    b.store(into.positions, into.length, found);
+    c.store(into.values, into.length, found);
+    into.length += found;
+    energy += a.floats[0]!;
+  });
+  return energy;
 }
 
 /**

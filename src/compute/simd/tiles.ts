@@ -27,11 +27,13 @@ interface Assembly {
 export class Operand {
   readonly address: number;
   readonly words: Int32Array;
+  readonly floats: Float32Array;
   readonly bytes: Uint8Array;
 
   constructor(memory: ArrayBuffer, address: number) {
     this.address = address;
     this.words = new Int32Array(memory, address, TILE);
+    this.floats = new Float32Array(memory, address, TILE);
     this.bytes = new Uint8Array(memory, address, 4 * TILE);
   }
 

@@ -1,11 +1,14 @@
 import { expect, test } from 'vitest';
-import { UpdateQueue } from '../../../peer/sidecar/update-queue.ts';
+import { createChunk } from '../../../peer/sidecar/loop-weights.ts';
+import { BLOCK_POSITIONS, UpdateQueue } from '../../../peer/sidecar/update-queue.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { type LoopInit, LoopWorld, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
 
 /** With steps of half a second, this budget is 0.06 bits per parameter and step. */
 const SLOW = { size: 2 ** 17, initial: 0, budget: 2_000 };
 const SMALL = { size: 6_000, streaming: 'always' } as const;
+const TWO_TENSORS = { ...SMALL, headSize: 1_000 };
+const ACCELERATED = { ...SMALL, isAccelerated: true };
 
 function scenario(
   name: string,
@@ -95,18 +98,64 @@ scenario(
   },
 );
 
-test('the queue drops a synced range, and splits updates at tensors and at the chunk size', () => {
-  const queue = new UpdateQueue(100);
-  queue.add({
-    offset: 0,
-    positions: Uint32Array.of(1, 2, 3, 20, 30, 55, 70),
-    values: Int32Array.of(1, 2, 3, 4, 5, 6, 7),
-  });
+test('the queue drops a synced range, and adds up the entries of different updates', () => {
+  const queue = new UpdateQueue(2 * BLOCK_POSITIONS);
+  const add = (positions: number[], values: number[]) =>
+    queue.add({ offset: 0, positions: Uint32Array.from(positions), values: Int32Array.from(values) });
+  add([1, 3, 20, 30, 31, BLOCK_POSITIONS], [1, 2, 3, 4, 5, 6]);
+  add([2, 3, 25, 31], [10, 20, 30, 40]);
   queue.drop({ low: 20, high: 30 });
-  const taken = [];
-  while (!queue.isEmpty) taken.push([...queue.take(2, (position) => (position < 50 ? 50 : 100)).values]);
-  expect(taken).toEqual([[1, 2], [3], [5], [6, 7]]);
+  const take = (low: number, high: number) =>
+    [...queue.filledParts({ low, high })].flatMap((part) => {
+      const into = { positions: new Uint32Array(part.count), values: new Float32Array(part.count) };
+      return Array.from({ length: queue.take(part, into) }, (_, k) => `${into.positions[k]}: ${into.values[k]}`);
+    });
+  expect(take(2, 31)).toEqual(['2: 10', '3: 22', '30: 4']);
+  expect(take(0, 2 * BLOCK_POSITIONS)).toEqual(['1: 1', '31: 45', `${BLOCK_POSITIONS}: 6`]);
+  expect(take(0, 2 * BLOCK_POSITIONS)).toEqual([]);
 });
+
+scenario('the updates of seven senders reach the loop as one piece per tensor', 8, TWO_TENSORS, async (loops) => {
+  const [idle, ...busy] = loops;
+  await trainAll(busy, 20);
+  const { pieces, next } = idle!.sidecar.sync.collect(createChunk(), 0, false);
+  expect([pieces.map(({ tensor }) => tensor), next]).toEqual([[0, 1], null]);
+});
+
+scenario(
+  'on an accelerator, a sync begins after each step, before the last has ended',
+  2,
+  ACCELERATED,
+  async (loops) => {
+    await trainAll(loops, 200);
+    const results = await expectOneModel(loops);
+    expect(results[0]!.report.rounds).toBeGreaterThan(190);
+    expect(loops[0]!.error).toBeLessThan(0.05);
+  },
+);
+
+scenario('updates that are on their way to an accelerator do not count as steps', 2, ACCELERATED, async (loops) => {
+  const [idle, busy] = loops;
+  await Promise.all([idle!.train(30, () => {}), busy!.train(30)]);
+  expect(idle!.error).toBeLessThan(0.2);
+  const [ofIdle, ofBusy] = (await expectOneModel(loops)).map(({ report }) => report.bytesSent);
+  expect(ofIdle).toBeLessThan(0.5 * ofBusy!);
+});
+
+scenario(
+  'a bad batch on an accelerator is also discarded from the sync that has begun',
+  2,
+  ACCELERATED,
+  async (loops) => {
+    const [, faulty] = loops;
+    await trainAll(loops, 200);
+    await faulty!.train(1, () => faulty!.weights.fill(1000));
+    await trainAll(loops, 60);
+    await expectOneModel(loops);
+    expect(faulty!.warnings).toContain('UPDATE_DISCARDED');
+    expect(loops[0]!.error).toBeLessThan(0.05);
+  },
+);
 
 test('a checkpoint that is stuck on a slow disk does not hold up a streamed sync', () => {
   const world = new LoopWorld();

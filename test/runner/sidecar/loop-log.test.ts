@@ -7,18 +7,18 @@ test('progress lines give the rates of their own interval, and say if the peer i
   const clock = new VirtualClock(0);
   const lines: string[] = [];
   const log = new LoopLog(clock, (level, line) => lines.push(`${level} ${line}`));
-  let activity = { step: 40, localSteps: 0, blockedMs: 0, bytesSent: 1_000, peersInReach: 3 };
+  let activity = { step: 40, localSteps: 0, blockedMs: 0, busyMs: 0, bytesSent: 1_000, peersInReach: 3 };
   const run = async () => {
     log.joined({ name: 'gpt', state: undefined, shard: 2, peers: 4, source: { kind: 'swarm' } }, () => activity);
     activity = { ...activity, bytesSent: 3_000 };
     await sleep(clock, 11_000);
-    activity = { step: 1_040, localSteps: 1_000, blockedMs: 3_000, bytesSent: 90_003_000, peersInReach: 1 };
+    activity = { step: 1_040, localSteps: 1_000, blockedMs: 3_000, busyMs: 18_000, bytesSent: 90_003_000, peersInReach: 1 };
     await sleep(clock, 60_000);
   };
   await clock.run(run(), 100_000);
   expect(lines).toEqual([
     'info joined "gpt" as shard 2 of 4, 3 of 4 peers in reach; continuing at step 40 with the weights of the swarm',
     expect.stringMatching(/^info step 40: 3 of 4 peers in reach, uploading 200 B\/s, .*; no step has been counted/),
-    'info step 1,040: training alone, uploading 1.5 MB/s, blocked 5% of the time',
+    'info step 1,040: training alone, uploading 1.5 MB/s, blocked 5% of the time, sidecar busy 30%',
   ]);
 });

@@ -14,11 +14,11 @@ const TENSORS = {
   'equal magnitudes': tensorOf(() => Math.sign(random.normal())),
 };
 
-function encode(tensors: readonly Float32Array[], rate: number, peers = 1) {
+async function encode(tensors: readonly Float32Array[], rate: number, peers = 1) {
   const layout = layoutOf(tensors.map(({ length }, index) => ({ name: `t${index}`, shape: [length] })));
   const residual = Float32Array.from(tensors.flatMap((tensor) => [...tensor]));
   const context = { layout, range: { low: 0, high: layout.size }, unit: 2 ** -24 };
-  const { encoded, delta, captures } = encodeWithDeadZone(residual, { rate, peers }, context);
+  const { encoded, delta, captures } = await encodeWithDeadZone(residual, { rate, peers }, context);
   expect(deadZoneCodec.decode(encoded, context)).toEqual(delta);
   for (const [k, position] of delta.positions!.entries()) residual[position]! -= context.unit * delta.values[k]!;
   return { bits: (8 * encoded.payload.length) / layout.size, captures, residual, positions: delta.positions! };
@@ -26,9 +26,9 @@ function encode(tensors: readonly Float32Array[], rate: number, peers = 1) {
 
 const energyOf = (values: Float32Array) => values.reduce((sum, value) => sum + value ** 2, 0);
 
-test.each(Object.entries(TENSORS))('an update of %s has its rate, and reports what it leaves', (_, tensor) => {
+test.each(Object.entries(TENSORS))('an update of %s has its rate, and reports what it leaves', async (_, tensor) => {
   for (const rate of [0.02, 0.1, 1.25]) {
-    const { bits, captures, residual } = encode([tensor], rate);
+    const { bits, captures, residual } = await encode([tensor], rate);
     // Heavy tails need fewer bits than the highest rate.
     expect(bits / rate).toBeGreaterThan(captures[0]!.left < 0.05 ? 0 : 0.85);
     expect(bits / rate).toBeLessThan(1.05);
@@ -36,8 +36,8 @@ test.each(Object.entries(TENSORS))('an update of %s has its rate, and reports wh
   }
 });
 
-test('the more entries an update of four peers holds, the less of each it publishes', () => {
-  const [sparse, dense] = [0.02, 1.25].map((rate) => encode([TENSORS.noise], rate, 4));
+test('the more entries an update of four peers holds, the less of each it publishes', async () => {
+  const [sparse, dense] = await Promise.all([0.02, 1.25].map((rate) => encode([TENSORS.noise], rate, 4)));
   expect(sparse!.captures[0]!.scale).toBeGreaterThan(0.99);
   expect(dense!.positions.length / SIZE).toBeGreaterThan(0.25);
   const { scale, left } = dense!.captures[0]!;
@@ -46,21 +46,29 @@ test('the more entries an update of four peers holds, the less of each it publis
   expect(1 - stays / energyOf(TENSORS.noise)).toBeCloseTo(scale * (1 - left), 2);
 });
 
-test('the bits of a frozen tensor go to the head beside it', () => {
-  const { captures, bits } = encode([new Float32Array(SIZE), TENSORS.noise.subarray(0, 500)], 0.1);
+test('the bits of a frozen tensor go to the head beside it', async () => {
+  const { captures, bits } = await encode([new Float32Array(SIZE), TENSORS.noise.subarray(0, 500)], 0.1);
   expect(captures).toEqual([{ tensor: 1, left: expect.closeTo(0, 1), scale: 1 }]);
   expect(bits).toBeLessThan(0.1);
 });
 
-test('rare rows of very different sizes are all captured', () => {
+test('rare rows of very different sizes are all captured', async () => {
   const rows = tensorOf((index) => (index % 5_000 < 16 ? random.normal() * 2 ** (index / 5_000) : 0));
-  expect(encode([rows], 0.05).captures[0]!.left).toBeLessThan(0.01);
+  expect((await encode([rows], 0.05)).captures[0]!.left).toBeLessThan(0.01);
 });
 
-test('a scalar is sent beside a large tensor at any rate', () => {
-  expect(encode([TENSORS.noise, Float32Array.of(1e-6)], 0.001).positions.at(-1)).toBe(SIZE);
+test('a scalar is sent beside a large tensor at any rate', async () => {
+  expect((await encode([TENSORS.noise, Float32Array.of(1e-6)], 0.001)).positions.at(-1)).toBe(SIZE);
 });
 
-test('a value that is not finite is reported as divergence', () => {
-  expect(() => encode([Float32Array.of(1, Number.NaN)], 0.1)).toThrow(/learningRate/);
+test('a value that is not finite is reported as divergence', async () => {
+  await expect(encode([Float32Array.of(1, Number.NaN)], 0.1)).rejects.toThrow(/learningRate/);
+});
+
+test('a large tensor gets the bits of a frozen one, although its sample was taken for fewer', async () => {
+  const { bits, positions } = await encode([new Float32Array(3 * SIZE), TENSORS.noise], 0.1);
+  expect(bits).toBeCloseTo(0.1, 2);
+  const magnitudes = TENSORS.noise.map(Math.abs);
+  const least = Math.min(...Array.from(positions, (position) => magnitudes[position - 3 * SIZE]!));
+  expect(magnitudes.filter((value) => value > 1.04 * least).length).toBeLessThan(positions.length);
 });

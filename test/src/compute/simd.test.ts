@@ -33,8 +33,8 @@ test.each([
 });
 
 test('the inlined module was built from the current source', () => {
-  const source = readFileSync(new URL('../../../src/compute/simd/kernels.c', import.meta.url));
-  expect(createHash('sha256').update(source).digest('hex')).toBe(SOURCE_HASH);
+  const read = (name: string) => readFileSync(new URL(`../../../src/compute/simd/${name}`, import.meta.url));
+  expect(createHash('sha256').update(read('kernels.c')).update(read('dead-zone.c')).digest('hex')).toBe(SOURCE_HASH);
 });
 
 const LENGTHS = [1, 63, TILE, 2 * TILE + 5];

@@ -1,5 +1,5 @@
 import { parentPort } from 'node:worker_threads';
-import { serve, TransferResult } from '../../../../peer/trainer/threads/thread-calls.ts';
+import { serve, TransferResult } from '../../../../peer/machine/thread-calls.ts';
 import { MurmurError } from '../../../../src/support/errors.ts';
 
 // The body of the worker thread in thread-calls.test.ts.

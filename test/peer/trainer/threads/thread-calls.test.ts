@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads';
 import { afterEach, expect, test } from 'vitest';
-import { ThreadCalls } from '../../../../peer/trainer/threads/thread-calls.ts';
+import { ThreadCalls } from '../../../../peer/machine/thread-calls.ts';
 import { MurmurError } from '../../../../src/support/errors.ts';
 
 // The thread starts in plain JavaScript and then enables the TypeScript loader.

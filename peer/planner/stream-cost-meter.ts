@@ -1,0 +1,42 @@
+import { MovingAverage } from '../../src/support/moving-average.ts';
+import { relativeCodingCost, type StreamCosts } from './round-plan.ts';
+
+/** Weight of the latest round. Partitions differ in their costs, so the average has to span most of a pass. */
+const SMOOTHING = 0.15;
+/** One slow round, as during a garbage collection, counts as at most this many times the average. */
+const MAX_OUTLIER = 2;
+
+/** Measures `StreamCosts`. A `share` is the fraction of the model that a round has covered. */
+export class StreamCostMeter {
+  readonly #copyMs = new MovingAverage(SMOOTHING);
+  readonly #encodingMs = new MovingAverage(SMOOTHING);
+  readonly #receivingShare = new MovingAverage(SMOOTHING);
+  #receivedAtMs: number | null = null;
+
+  get value(): StreamCosts {
+    return {
+      copyMs: this.#copyMs.value ?? 0,
+      encodingMs: this.#encodingMs.value ?? 0,
+      receivingShare: this.#receivingShare.value ?? 0,
+    };
+  }
+
+  copied(ms: number, share: number): void {
+    addBounded(this.#copyMs, ms / share);
+  }
+
+  encoded(ms: number, rate: number, share: number): void {
+    addBounded(this.#encodingMs, ms / share / relativeCodingCost(rate));
+  }
+
+  /** Records the time that the updates of other peers have taken since the last call. */
+  received(ms: number, nowMs: number): void {
+    const elapsedMs = nowMs - (this.#receivedAtMs ?? nowMs);
+    this.#receivedAtMs = nowMs;
+    if (elapsedMs > 0) this.#receivingShare.add(ms / elapsedMs);
+  }
+}
+
+function addBounded(average: MovingAverage, value: number): void {
+  average.add(Math.min(value, MAX_OUTLIER * (average.value || value)));
+}

@@ -1,0 +1,52 @@
+import {
+  type CandidateEncoder,
+  type Capture,
+  type DeadZoneUpdate,
+  encodeWithDeadZone,
+} from '../../../src/codecs/dead-zone-encoder.ts';
+import { MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+import type { Range } from '../../../src/sum/delta.ts';
+import type { PartEncoder } from './partition-publisher.ts';
+import type { PublisherComponents } from './publisher.ts';
+import { atPlannedRate } from './rate-codec.ts';
+
+/** Threads that select and encode. */
+export interface EncodingThreads {
+  readonly count: number;
+  readonly encode: CandidateEncoder;
+}
+
+/**
+ * Like `atPlannedRate`, with the dead-zone code for streamed partitions. A peer that is alone sends every entry. With
+ * threads, the next updates of a partition are encoded while the current one is published.
+ */
+export function inStream(
+  components: PublisherComponents,
+  threads: EncodingThreads | null,
+  onCaptured: (captures: readonly Capture[]) => void,
+): PartEncoder {
+  const { config, replica } = components;
+  const whole = atPlannedRate(components);
+  /** The updates that are being encoded, by partition and then by their first position. */
+  const started = new WeakMap<object, Map<number, Promise<DeadZoneUpdate>>>();
+  return async (part) => {
+    const { range, rate = MAX_SPARSE_RATE, stream } = part;
+    if (stream === undefined || rate >= MIN_DENSE_RATE) return whole(part);
+    const encode = (range: Range) => {
+      const context = { layout: config.layout, range, unit: replica.unit };
+      const update = encodeWithDeadZone(replica.residual, { rate, peers: stream.peers }, context, threads?.encode);
+      // It is never awaited if the rest of the partition is skipped.
+      update.catch(() => {});
+      return update;
+    };
+    const updates = started.get(stream) ?? new Map<number, Promise<DeadZoneUpdate>>();
+    started.set(stream, updates);
+    const index = stream.ranges.findIndex(({ low }) => low === range.low);
+    for (const next of stream.ranges.slice(index, index + 1 + (threads?.count ?? 0)))
+      if (!updates.has(next.low)) updates.set(next.low, encode(next));
+    const { captures, ...coded } = await updates.get(range.low)!;
+    updates.delete(range.low);
+    onCaptured(captures);
+    return coded;
+  };
+}

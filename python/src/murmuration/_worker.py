@@ -1,0 +1,37 @@
+"""The thread that talks to the peer process while the loop trains on."""
+
+from __future__ import annotations
+
+import queue
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+
+class Worker:
+    """Runs tasks in order. Unlike an executor's thread, it does not keep the interpreter from exiting."""
+
+    def __init__(self) -> None:
+        self._tasks: queue.SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = queue.SimpleQueue()
+        self._thread = threading.Thread(target=self._run, name="murmuration-sync", daemon=True)
+        self._thread.start()
+
+    def submit(self, task: Callable[[], T]) -> Future[T]:
+        future: Future[T] = Future()
+        self._tasks.put((future, task))
+        return future
+
+    def close(self, timeout: float) -> None:
+        """Gives the remaining tasks this many seconds."""
+        self._tasks.put(None)
+        self._thread.join(timeout)
+
+    def _run(self) -> None:
+        for future, task in iter(self._tasks.get, None):
+            try:
+                future.set_result(task())
+            except BaseException as error:
+                future.set_exception(error)

@@ -1,0 +1,240 @@
+"""The client's code for GPUs, on a simulated one and on fake CUDA tensors."""
+
+import collections
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import time
+
+import pytest
+import simulated_gpu
+import torch
+import torch.distributed as dist
+from torch._subclasses.fake_tensor import FakeTensorMode
+from torch.utils._python_dispatch import TorchDispatchMode
+
+import murmuration
+from murmuration import _device, _doctor, _group, _staging
+from murmuration._model import ModelTensor
+from support import ROOT, in_process, places
+
+# Each has a kernel for CUDA and MPS in native_functions.yaml of PyTorch 2.1, or is composed of such. Check a new one there.
+PORTABLE_OPERATORS = {
+    *("add_", "cat", "clamp_min_", "copy_", "count_nonzero", "div", "index_add_", "index_select", "linalg_vector_norm"),
+    *("max", "maximum", "nan_to_num", "nan_to_num_", "remainder", "stack", "sub", "zero_", "zeros_like"),
+}
+
+
+def on_gpu(function, *arguments):
+    """Returns `function(gpu, *arguments)` from a process of its own, because a device cannot be uninstalled."""
+    with in_process(_install_and_run, function, arguments) as (_, receive):
+        return receive()
+
+
+def _install_and_run(send, function, arguments):
+    send(function(simulated_gpu.install(), *arguments))
+
+
+class Pull(torch.optim.Optimizer):
+    """Moves some rows toward zero, after a step's worth of queued kernels."""
+
+    def __init__(self, model, first_row, seconds=0.04):
+        super().__init__(model.parameters(), {})
+        self.first_row, self.seconds = first_row, seconds
+
+    def step(self):
+        torch.sim.compute(self.seconds, self.param_groups[0]["params"][0].device)
+        for each in self.param_groups[0]["params"]:
+            rows = each.data[self.first_row :: 16]
+            rows.add_(rows, alpha=-0.2)
+
+
+def train(gpu, options, devices):
+    model = _doctor.Model(devices[0])
+    model.half_matrix = torch.nn.Parameter(model.half_matrix.data.cpu().to(devices[-1]))
+    model.matrix.grad = torch.ones(2500, 2500).to(devices[0])
+    optimizer = Pull(model, options.get("shard", 0))
+    with murmuration.join(model, optimizer, **options) as swarm:
+        gpu.counts.clear()
+        for _ in range(100):
+            optimizer.step()
+        counts, operators = dict(gpu.counts), {name.partition(".")[0] for name in gpu.operators}
+        others_rows = model.matrix.data.cpu()[1 - swarm.shard :: 16].std().item()
+    seen = {"races": gpu.races, "threads": gpu.threads, "contexts": gpu.contexts, "operators": operators}
+    return {**counts, **seen, "others_rows": others_rows, **_doctor._errors_of(model), **swarm.finish()}
+
+
+@pytest.fixture(scope="module")
+def peers():
+    """One peer has its model on the second GPU, and the other on both. Neither loop ever reads a value."""
+    first, second = places(2)
+    with (
+        in_process(_install_and_run, train, (first, ["sim:1"])) as (_, receive_first),
+        in_process(_install_and_run, train, (second, ["sim:0", "sim:1"])) as (_, receive_second),
+    ):
+        return receive_first(), receive_second()
+
+
+def test_two_peers_on_gpus_learn_each_others_rows_and_change_nothing_else(peers):
+    for peer in peers:
+        assert (peer["complete"], peer["changed"], peer["races"]) == (True, 0, [])
+        assert peer["error"] < _doctor.TOLERANCE
+        # Their first gradients are equal, and have reached the host.
+        assert peer["warnings"] == ["SAME_BATCHES"]
+        assert peer["others_rows"] < 0.9 * 0.02
+
+
+def test_no_step_reads_a_value_or_waits_for_a_copy(peers):
+    assert [(peer.get("reads", 0), peer.get("blocking_copies", 0)) for peer in peers] == [(0, 0)] * 2
+
+
+def test_only_the_loops_thread_calls_the_driver_and_other_gpus_stay_unused(peers):
+    assert (peers[0]["threads"], peers[0]["contexts"]) == ({"MainThread"}, {1})
+
+
+def test_all_operators_exist_on_the_oldest_supported_pytorch(peers):
+    assert peers[0]["operators"] <= PORTABLE_OPERATORS
+
+
+def copy_with_fault(gpu, fault):
+    link = _device.SideStream
+    if fault == "download does not wait":
+        link.download = link._copy
+    elif fault == "upload is not waited for":
+        link.upload = link._copy
+    elif fault == "memory is not pinned":
+        _staging.host_buffer = lambda size, dtype, _: torch.zeros(size, dtype=dtype)
+    elif fault == "device is not set":
+        gpu.device = lambda _: contextlib.nullcontext()
+    weights = [ModelTensor("weight", "trainable", torch.ones(1000).to("sim:1"))]
+    stage, partition = _staging.Stage(weights), {"low": 100, "high": 200}
+    stage.reserve(100, 0)
+    gpu.counts.clear()
+    stage.snapshot(weights, partition, None)
+    stage.wait()
+    stage.apply(weights, {"partition": partition, "pieces": []}, True, lambda _: None)
+    found = {"race": gpu.races, "blocking copy": gpu.counts["blocking_copies"], "context": 0 in gpu.contexts}
+    return [name for name, is_found in found.items() if is_found]
+
+
+@pytest.mark.parametrize(
+    ("fault", "findings"),
+    [
+        (None, []),
+        ("download does not wait", ["race"]),
+        ("upload is not waited for", ["race"]),
+        ("memory is not pinned", ["blocking copy"]),
+        ("device is not set", ["context"]),
+    ],
+)
+def test_the_simulated_gpu_catches_planted_faults(fault, findings):
+    assert on_gpu(copy_with_fault, fault) == findings
+
+
+def pause_behind_queue(gpu):
+    stopwatch, device = _device.Stopwatch(torch.device("sim:0")), torch.device("sim:0")
+    gpu.compute(1, device)
+    with stopwatch.running():
+        time.sleep(0.01)
+        gpu.compute(0.25, device)
+    stopwatch.catch_up()
+    return stopwatch.take()
+
+
+def test_a_pause_is_the_devices_time_and_not_the_wait_for_earlier_kernels():
+    assert on_gpu(pause_behind_queue) == pytest.approx(0.25)
+
+
+class Launches(TorchDispatchMode):
+    def __init__(self):
+        super().__init__()
+        self.counts = collections.Counter()
+
+    def __torch_dispatch__(self, function, types, args=(), kwargs=None):
+        result = function(*args, **(kwargs or {}))
+        tensors = torch.utils._pytree.tree_leaves((args, result))
+        kinds = {each.device.type for each in tensors if isinstance(each, torch.Tensor)}
+        if "cuda" in kinds and function.namespace == "aten" and not function.is_view:
+            self.counts["blocking" if "cpu" in kinds and args[2:] != (True,) else "launches"] += 1
+        return result
+
+
+class FakeStream:
+    def __init__(self, device=None):
+        pass
+
+    def wait_stream(self, other):
+        pass
+
+
+@pytest.mark.parametrize(("dtype", "gpus"), [(torch.float32, 1), (torch.bfloat16, 2)])
+def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send(dtype, gpus, monkeypatch):
+    for name, fake in {"Stream": FakeStream, "current_stream": FakeStream}.items():
+        monkeypatch.setattr(torch.cuda, name, fake)
+    for name in ("device", "stream"):
+        monkeypatch.setattr(torch.cuda, name, contextlib.nullcontext)
+    for module in (_device, _staging):
+        monkeypatch.setattr(module, "host_buffer", lambda size, dtype, _: torch.empty(size, dtype=dtype))
+    with FakeTensorMode():
+        tensors = [torch.empty(1626, 2048, dtype=dtype, device=f"cuda:{k * gpus // 300}") for k in range(300)]
+        weights = [ModelTensor(str(k), "trainable", tensor) for k, tensor in enumerate(tensors)]
+        size = sum(each.size for each in weights)
+        stage, partition = _staging.Stage(weights), {"low": size * 11 // 24, "high": size * 13 // 24}
+        stage.reserve(size // 12, 300 * 50_000)
+        with Launches() as launches:
+            stage.snapshot(weights, partition, None)
+            # The peer merges all updates into one piece per tensor, and skips the next partition.
+            change = {"partition": partition, "pieces": [(index, 50_000) for index in range(25, 300)]}
+            stage.apply(weights, change, True, lambda _: None)
+        with pytest.raises(RuntimeError, match="device"):
+            tensors[0].add_(torch.empty(1626, 2048))
+    # The checks of step sizes and of overwritten weights add at most 45 launches to a step.
+    assert launches.counts["launches"] <= 355
+    assert launches.counts["blocking"] == 0
+
+
+def lead_beside_nccl(send, rank, store):
+    dist.init_process_group("gloo", init_method=store.as_uri(), rank=rank, world_size=2)
+    groups, broadcast = [], dist.broadcast_object_list
+    dist.get_backend = lambda: "nccl"
+    dist.broadcast_object_list = lambda objects, src, group: (groups.append(group), broadcast(objects, src, group))
+    send((_group.Group().lead(lambda: "result"), [each is dist.group.WORLD for each in groups]))
+
+
+def test_objects_do_not_go_through_a_group_of_gpus(tmp_path):
+    with (
+        in_process(lead_beside_nccl, 0, tmp_path / "store") as (_, first),
+        in_process(lead_beside_nccl, 1, tmp_path / "store") as (_, second),
+    ):
+        assert first() == second() == ("result", [False])
+
+
+def doctor(device, folder, planted=""):
+    (folder / "sitecustomize.py").write_text(planted)
+    paths = os.pathsep.join(map(str, [folder, ROOT / "python/src"]))
+    command = [sys.executable, "-m", "murmuration", "doctor", "--device", device, "--json"]
+    result = subprocess.run(command, env={**os.environ, "PYTHONPATH": paths}, capture_output=True, text=True)
+    return result.returncode, {each["check"]: each["state"] for each in json.loads(result.stdout)["findings"]}
+
+
+def test_the_doctor_passes_on_the_cpu(tmp_path):
+    checks = ["software", "device", "copies", "training", "slowdown"]
+    assert doctor("cpu", tmp_path) == (0, dict.fromkeys(checks, "good"))
+
+
+def test_the_doctor_names_a_missing_device(tmp_path):
+    assert doctor("cuda", tmp_path) == (1, {"software": "good", "device": "bad"})
+
+
+def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal(tmp_path):
+    planted = """
+import sys
+if "--multiprocessing-fork" in sys.orig_argv:
+    from murmuration._transfer import Transfer
+    download = Transfer.download_change
+    Transfer.download_change = lambda self, values, offset: (download(self, values, offset), values.add_(1e-5))
+"""
+    status, states = doctor("cpu", tmp_path, planted)
+    assert (status, states["training"]) == (1, "bad")

@@ -1,0 +1,57 @@
+import { join } from 'node:path';
+import { estimateLoop } from '../../runner/sidecar/estimate-loop.ts';
+import type { Benchmark } from './benchmark.ts';
+import { markdownTable, NOT_MEASURED } from './blocks.ts';
+import { cacheOutput, execCommand, readCachedOutput } from './commands.ts';
+
+const SCRIPT = 'python/benchmarks/gpu_loop.py';
+const CASES = [
+  { parameters: 124e6, dtype: 'float32', stepMs: 150, mbits: 100, steps: 120 },
+  { parameters: 350e6, dtype: 'bfloat16', stepMs: 500, mbits: 20, steps: 48 },
+  { parameters: 25e6, dtype: 'float32', stepMs: 50, mbits: 1000, steps: 240 },
+];
+
+/** The line that the script prints for each peer. */
+interface PeerResult {
+  readonly slowdown: number;
+  readonly measured_blocked: number;
+  readonly logged_blocked: number;
+  readonly pass_steps: number;
+  readonly bytes_per_parameter: number;
+}
+
+/** Measures how much two real peers slow down loops on a simulated GPU. */
+export const gpu: Benchmark = {
+  name: 'gpu',
+  minutes: 8,
+  async run({ out, python, cachedOnly }) {
+    const rows: string[][] = [];
+    for (const { parameters, dtype, stepMs, mbits, steps } of CASES) {
+      const flags = [`--dtype=${dtype}`, `--step-seconds=${stepMs / 1000}`, `--mbits=${mbits}`, `--steps=${steps}`];
+      const { plan } = estimateLoop({ parameters, stepMs, uplinkBytesPerSecond: (1e6 * mbits) / 8, peers: 2 });
+      for (const isCharged of [true, false]) {
+        const file = join(out, `${parameters}-${isCharged ? 'charged' : 'uncharged'}.jsonl`);
+        const script = [python, SCRIPT, String(parameters), ...flags, ...(isCharged ? [] : ['--uncharged'])];
+        if (!cachedOnly) await cacheOutput(file, [...execCommand(2, out), ...script]);
+        const peers = await readCachedOutput<PeerResult>(file);
+        if (peers.length === 0) continue;
+        const setup = `${parameters / 1e6} M, ${dtype}, ${stepMs} ms, ${mbits} Mbit/s`;
+        rows.push([setup, isCharged ? 'a GPU' : 'this processor', ...figuresOf(peers, plan.steps * plan.passRounds)]);
+      }
+    }
+    const titles = ['slowdown', 'blocked: measured, logged', 'steps per pass (link alone)', 'bytes per parameter'];
+    return rows.length === 0 ? NOT_MEASURED : markdownTable([['two peers', 'device as fast as', ...titles], ...rows]);
+  },
+};
+
+function figuresOf(peers: readonly PeerResult[], linkSteps: number): string[] {
+  const worst = (field: keyof PeerResult) => Math.max(...peers.map((peer) => peer[field]));
+  const percent = (share: number) => `${(100 * share).toFixed(1)}%`;
+  const slowest = peers.find(({ slowdown }) => slowdown === worst('slowdown'))!;
+  return [
+    percent(slowest.slowdown),
+    `${percent(slowest.measured_blocked)}, ${percent(slowest.logged_blocked)}`,
+    `${worst('pass_steps').toFixed(1)} (${linkSteps})`,
+    worst('bytes_per_parameter').toFixed(1),
+  ];
+}

@@ -1,0 +1,62 @@
+import { existsSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import { startCodingThreads } from '../../runner/sidecar/coding-threads.ts';
+import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
+import { markdownTable, NOT_MEASURED } from './blocks.ts';
+import { readCachedOutput } from './commands.ts';
+import { ReplayedSidecar } from './sidecar-replay.ts';
+
+const PARAMETERS = 48e6;
+/** The first pass is not timed. */
+const PASSES = 3;
+/** The lowest rate to which slow coding reduces a pass of twelve steps, and the highest of all. */
+const CASES = [
+  { rate: 0.17, senders: 1, threads: 0 },
+  { rate: 0.17, senders: 7, threads: 0 },
+  { rate: 1.25, senders: 1, threads: 0 },
+  { rate: 1.25, senders: 1, threads: 1 },
+];
+
+type Result = (typeof CASES)[number] & { readonly perSecond: number };
+
+/** Measures how many parameters a sidecar streams per second, with recorded updates of other peers. */
+export const sidecarSpeed: Benchmark = {
+  name: 'sidecar-speed',
+  page: DETAILS_PAGE,
+  minutes: 2,
+  async run({ out, cachedOnly }) {
+    const file = join(out, 'replays.jsonl');
+    if (!cachedOnly && !existsSync(file)) {
+      const lines: string[] = [];
+      for (const each of CASES) lines.push(JSON.stringify(await replay(each)));
+      await writeFile(file, lines.join('\n'));
+    }
+    const results = await readCachedOutput<Result>(file);
+    if (results.length === 0) return NOT_MEASURED;
+    return markdownTable([
+      ['bits per entry', 'senders', 'worker threads', 'parameters per second', 'relative to the first row'],
+      ...results.map(({ rate, senders, threads, perSecond }) => [
+        ...[rate, senders, threads].map(String),
+        `${Math.round(perSecond / 1e6)} M`,
+        (perSecond / results[0]!.perSecond).toFixed(2),
+      ]),
+    ]);
+  },
+};
+
+export async function replay(setup: (typeof CASES)[number]): Promise<Result> {
+  const { rate, senders, threads } = setup;
+  const recorded: ArrivedFrame[][][][] = Array.from({ length: PASSES }, () => []);
+  for (let index = 0; index < senders; index++) {
+    const sender = new ReplayedSidecar(`sender${index}`, PARAMETERS);
+    for (const pass of recorded) pass.push(await sender.pass(rate));
+  }
+  const pool = threads === 0 ? null : startCodingThreads(threads, ReplayedSidecar.modelOf(PARAMETERS).config);
+  const sidecar = new ReplayedSidecar('receiver', PARAMETERS, pool);
+  await sidecar.pass(rate, recorded[0]);
+  const startMs = performance.now();
+  for (const pass of recorded.slice(1)) await sidecar.pass(rate, pass);
+  return { ...setup, perSecond: (1000 * (PASSES - 1) * PARAMETERS) / (performance.now() - startMs) };
+}
