@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { describeEstimate, TOO_SLOW_MESSAGE } from '../peer/planner/estimate.ts';
+import { describeEstimate, SIDECAR_TOO_SLOW_MESSAGE, TOO_SLOW_MESSAGE } from '../peer/planner/estimate.ts';
 import { estimateLoop } from '../runner/sidecar/estimate-loop.ts';
 import { formatBytes } from '../src/support/format.ts';
 import { parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
@@ -23,6 +23,7 @@ export const estimateCommand = new Command('estimate')
     const { bits, plan, speedUp } = describeEstimate(estimate);
     process.stdout.write(`upload       ${bits}, for all receivers together
 plan         ${plan}
+sidecar      busy for ${Math.round(100 * estimate.busyShare)}% of the time on one slow core, beside a loop on a GPU
 host memory  ${formatBytes(estimate.memoryBytes)} per peer, beside the loop
 speed-up     ${speedUp}
 
@@ -30,4 +31,5 @@ The speed-up is how many times fewer steps each peer needs than one machine with
 with four peers, seven small models and mixed data. Yours may differ, and is far lower if each peer has its own classes.
 `);
     if (estimate.isTooSlow) printNotice(TOO_SLOW_MESSAGE);
+    if (estimate.plan.isSidecarBound) printNotice(`on such a core, ${SIDECAR_TOO_SLOW_MESSAGE}`);
   });

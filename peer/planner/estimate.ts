@@ -1,6 +1,6 @@
 import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
 import { formatPercent, formatQuantity } from '../../src/support/format.ts';
-import type { PlanningConditions, RoundPlan } from './round-plan.ts';
+import { LINK_SHARE, type PlanningConditions, type RoundPlan } from './round-plan.ts';
 
 /** How many times fewer steps a swarm needs than one machine with all the data, on the worst and the best workload. */
 export interface SpeedUpRange {
@@ -35,7 +35,10 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
   const bits = (8 * bytesPerMs * stepMs) / parameters;
   // What counts is the size of each copy of an update.
   const comparable = (bits * (MEASURED_PEERS - 1)) / copies;
-  return { bits, plan, speedUp: speedUpAt(comparable, receivers + 1), isTooSlow: comparable < LEAST_BITS };
+  // A busy sidecar may send less than the link allows.
+  const planned = ((MEASURED_PEERS - 1) * plan.rate) / plan.steps / LINK_SHARE;
+  const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, receivers + 1);
+  return { bits, plan, speedUp, isTooSlow: comparable < LEAST_BITS };
 }
 
 export const TOO_SLOW_MESSAGE =

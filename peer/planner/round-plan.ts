@@ -85,6 +85,8 @@ export interface RoundPlan {
   readonly passRounds: number;
   /** The steps after which a streaming loop adds the updates that have arrived, even in the middle of a round. */
   readonly collectSteps?: number | undefined;
+  /** Whether the cost of coding has lowered the rate of a stream. */
+  readonly isRateReduced?: boolean | undefined;
   /** Whether the sidecar's speed, and not the link's, has set the length of a pass. */
   readonly isSidecarBound?: boolean | undefined;
 }

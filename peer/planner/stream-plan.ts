@@ -79,9 +79,7 @@ function planStream(conditions: PlanningConditions, minPassRounds: number, minPa
     const wanted = Math.round(Math.max(minPassSteps, passSteps(linkRate(steps, conditions) / steps)) / steps);
     return Math.min(MAX_PASS_ROUNDS, Math.max(minPassRounds, wanted));
   };
-  // The other peers are assumed to choose the same rate, and receiving an entry to take as long as sending one.
-  const codingMs = (rate: number) =>
-    encodingMs * (relativeCodingCost(rate) + receivers * (relativeCodingCost(rate) - relativeCodingCost(0)));
+  const codingMs = (rate: number) => passCodingMs(streamCosts, rate, receivers);
   const rateAt = (rounds: number, steps: number) => {
     // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
     if (receivers === 0) return MAX_RATE;
@@ -89,9 +87,9 @@ function planStream(conditions: PlanningConditions, minPassRounds: number, minPa
     const isTooCostly = (rate: number) =>
       copyMs + codingMs(rate) > BUSY_SHARES.rate * pass * stepMs ||
       (!isAccelerated && codingMs(rate) > PAUSE_SHARE * pass * stepMs);
-    let rate = Math.min(MAX_SPARSE_RATE, linkRate(steps, conditions) * rounds);
+    let rate = MAX_SPARSE_RATE;
     while (rate > LEAST_PASS_RATE * Math.sqrt(pass) && isTooCostly(rate)) rate *= 0.9;
-    return rate;
+    return Math.min(rate, linkRate(steps, conditions) * rounds);
   };
   // A peer cannot slow down what it receives, so that takes at most half of its time from the pass.
   const ownShare = Math.max(BUSY_SHARES.pass / 2, BUSY_SHARES.pass - receivingShare);
@@ -110,7 +108,17 @@ function planStream(conditions: PlanningConditions, minPassRounds: number, minPa
   const isSidecarBound =
     passRounds * steps > LATE_PASS * roundsAt(1) && (passRounds > roundsAt(steps) || steps === collectSteps);
   const rate = Math.min(rateAt(passRounds, steps) / passRounds, (8 * link.maxRoundBytes) / parameters);
-  return { steps, rate, waits: false, passRounds, collectSteps, isSidecarBound };
+  const isRateReduced = rateAt(passRounds, steps) < Math.min(MAX_SPARSE_RATE, linkRate(steps, conditions) * passRounds);
+  return { steps, rate, waits: false, passRounds, collectSteps, isRateReduced, isSidecarBound };
+}
+
+/**
+ * Returns the time to encode a pass, and to receive those of the other peers. They are assumed to choose the same rate, and
+ * receiving an entry to take as long as sending one.
+ */
+export function passCodingMs({ encodingMs }: StreamCosts, rate: number, senders: number): number {
+  const cost = relativeCodingCost(rate);
+  return encodingMs * (cost + (rate > MAX_SPARSE_RATE ? senders : senders * (cost - relativeCodingCost(0))));
 }
 
 /**

@@ -73,7 +73,8 @@ export class ShardConflict {
 
   #add({ positions, offset, values }: Delta, into: Float32Array): void {
     const bits = this.#periodBits;
-    const [first, last] = positions === null ? [offset, offset + values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
+    const [first, last] =
+      positions === null ? [offset, offset + values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
     for (let run = first >>> bits; run <= last >> bits; run++) {
       const [start, end] = [run << bits, (run << bits) + (1 << RUN_BITS)];
       const indexOf = (position: number) =>

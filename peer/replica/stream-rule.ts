@@ -61,6 +61,12 @@ export class StreamRule {
     this.#withResidual = this.#squares = 0;
   }
 
+  /** Returns the fraction of a tensor's residual that its last update has published. */
+  publishedShare(tensor: number): number {
+    const { left, scale } = this.#captures[tensor]!;
+    return scale * (1 - left);
+  }
+
   /**
    * Returns the factors of the tensor with this index.
    *
@@ -73,8 +79,8 @@ export class StreamRule {
       const contribution = synchronousAmong(members);
       return { decay: 1, contribution, lookahead: 1 / contribution };
     }
-    const { left, scale } = this.#captures[tensor]!;
-    const published = scale * (1 - left);
+    const { left } = this.#captures[tensor]!;
+    const published = this.publishedShare(tensor);
     // Only what other peers learn too may be forgotten.
     const forgettable = overlap * left;
     // The second factor restores what a lasting direction loses to the decay.

@@ -239,7 +239,7 @@ export class Sidecar {
     );
     const { conflict, factors } = this.sync;
     const tail = new TailAverage(
-      { engine, core: replica.core, conflict, overlap: factors.overlap, createSpool },
+      { engine, core: replica.core, conflict, factors, createSpool },
       config.layout,
     );
     this.#ending = new LoopEnding(

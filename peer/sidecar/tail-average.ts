@@ -8,18 +8,20 @@ import type { Engine } from '../engine/engine.ts';
 import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { ShardConflict } from '../replica/shard-conflict.ts';
-import type { UpdateOverlap } from './update-overlap.ts';
+import type { SyncFactors } from './sync-factors.ts';
 
 /** The shared weights are averaged over this many passes. */
 const AVERAGED_PASSES = 3;
 /** A peer that trains on for more passes than this after another has finished keeps those steps. */
 const MAX_LATE_PASSES = 12;
+/** Updates that publish less of the residual than this are a backlog of older steps. From twice as much, they count in full. */
+const LEAST_PUBLISHED = 0.2;
 
 export interface TailAverageComponents {
   readonly engine: Engine;
   readonly core: ReplicaCore;
   readonly conflict: ShardConflict;
-  readonly overlap: UpdateOverlap;
+  readonly factors: SyncFactors;
   readonly createSpool: CreateSpool;
 }
 
@@ -78,14 +80,14 @@ export class TailAverage {
 
   /** Call after the last upload. It changes the residual so that publishing it leads to the mean. */
   *apply(): SlicedTask {
-    const { engine, core, overlap } = this.#components;
+    const { engine, core } = this.#components;
     const { residual, unit } = core.replica;
     const journals = this.#journals?.filter(({ frames }) => frames.length > 0) ?? [];
     if (journals.length === 0 || core.adoptions !== this.#adoptions) return;
     const { first, last, strength } = this.#window ?? this.#windowUpToNow();
-    // What only this peer changes does not swing, and a jump has been averaged already.
+    // A jump has been averaged already.
     const shares = this.#layout.tensors.map(({ offset, size }, tensor) =>
-      engine.rounds.hasJump({ low: offset, high: offset + size }) ? 0 : strength * overlap.of(tensor),
+      engine.rounds.hasJump({ low: offset, high: offset + size }) ? 0 : strength * this.#swingOf(tensor),
     );
     for (const [tensor, { offset, size }] of this.#layout.tensors.entries()) {
       const kept = 1 - shares[tensor]!;
@@ -101,6 +103,12 @@ export class TailAverage {
         yield;
       }
     }
+  }
+
+  /** Returns how much a tensor follows the latest steps of different peers. */
+  #swingOf(tensor: number): number {
+    const { overlap, stream } = this.#components.factors;
+    return overlap.of(tensor) * Math.max(0, Math.min(1, stream.publishedShare(tensor) / LEAST_PUBLISHED - 1));
   }
 
   get #passSteps(): number {

@@ -86,7 +86,13 @@ def pull_and_measure(model, wrapped, options, rate):
 def run_idle_rank(send, rank, store, options):
     dist.init_process_group("gloo", init_method=store.as_uri(), rank=rank, world_size=2)
     model = Large()
-    send(pull_and_measure(model, DistributedDataParallel(model), options, rate=0))
+    sizes, broadcast = [], dist.broadcast
+    wrapped = DistributedDataParallel(model)
+    dist.broadcast = lambda tensor, **options: (sizes.append(tensor.numel()), broadcast(tensor, **options))
+    norms = pull_and_measure(model, wrapped, options, rate=0)
+    # The whole model crosses at the start and at the end, and perhaps once for the guard's first step.
+    assert sum(sizes) < (3 + STEPS / 6) * sum(each.numel() for each in model.parameters())
+    send(norms)
 
 
 def test_all_ranks_of_a_ddp_group_receive_the_stream(tmp_path):

@@ -39,7 +39,11 @@ export function startCodingThreads(count: number, { layout, exchange }: SwarmCon
     count,
     encode(views, setting, { range }) {
       // A view would be sent with its whole buffer.
-      const candidates = views.map((each) => ({ ...each, positions: each.positions.slice(), values: each.values.slice() }));
+      const candidates = views.map((each) => ({
+        ...each,
+        positions: each.positions.slice(),
+        values: each.values.slice(),
+      }));
       return call('encode', { candidates, setting, range });
     },
     decode: (frame) => call('decode', frame),

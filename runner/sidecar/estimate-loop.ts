@@ -1,11 +1,14 @@
 import { type ExchangeEstimate, estimateOf } from '../../peer/planner/estimate.ts';
-import { StreamChoice } from '../../peer/planner/stream-plan.ts';
+import { passCodingMs, StreamChoice } from '../../peer/planner/stream-plan.ts';
 import { sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 
 /** The shared sum, the residual and the weights as handed out. */
 const BYTES_PER_PARAMETER = 12;
 /** Node and the network stack. */
 const BASE_BYTES = 140e6;
+/** A sidecar's milliseconds per parameter on one core of 2 GHz, from the profile of the `sidecar-speed` benchmark. */
+const COPY_MS = 8e-6;
+const ENCODING_MS = 5e-6;
 
 export interface LoopSetup {
   readonly parameters: number;
@@ -18,16 +21,31 @@ export interface LoopSetup {
 export interface LoopEstimate extends ExchangeEstimate {
   /** The host memory of the peer process. */
   readonly memoryBytes: number;
+  /** The fraction of one core that it takes. */
+  readonly busyShare: number;
 }
 
-/** Returns what the planner would choose in the middle of a run, if syncs and coding took no time. */
+/** Returns what the planner would choose in the middle of a run on a GPU, if the sidecar has one slow core. */
 export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }: LoopSetup): LoopEstimate {
   const { logBytes, streaming } = sidecarLimits(parameters);
   const receivers = peers - 1;
   const bytesPerMs = uplinkBytesPerSecond / 1000 / receivers;
   const link = { latencyMs: 0, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY };
-  const costs = { fixedMs: 0, denseCodingMs: 0, isCodingBlocking: false, mayWait: false };
+  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters, receivingShare: 0 };
+  const costs = {
+    fixedMs: 0,
+    denseCodingMs: 0,
+    streamCosts,
+    isAccelerated: true,
+    isCodingBlocking: false,
+    mayWait: false,
+  };
   const conditions = { parameters, receivers, link, budget: null, logBytes, stepMs, ...costs };
   const plan = new StreamChoice(streaming).plan(conditions, Number.POSITIVE_INFINITY);
-  return { ...estimateOf(conditions, plan), memoryBytes: BASE_BYTES + BYTES_PER_PARAMETER * parameters + logBytes };
+  const passMs = streamCosts.copyMs + passCodingMs(streamCosts, plan.rate * plan.passRounds, receivers);
+  return {
+    ...estimateOf(conditions, plan),
+    memoryBytes: BASE_BYTES + BYTES_PER_PARAMETER * parameters + logBytes,
+    busyShare: Math.min(1, passMs / (plan.passRounds * plan.steps * stepMs)),
+  };
 }

@@ -34,7 +34,10 @@ export function findCandidates(
     const start = found.length;
     const energy = scan(residual.subarray(range.low, range.high), edgeOf(firstBin), range.low, found);
     requireFinite(energy);
-    const [positions, values] = [found.positions.subarray(start, found.length), found.values.subarray(start, found.length)];
+    const [positions, values] = [
+      found.positions.subarray(start, found.length),
+      found.values.subarray(start, found.length),
+    ];
     return { range, firstBin, energy, positions, values };
   });
 }

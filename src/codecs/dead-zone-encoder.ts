@@ -58,7 +58,9 @@ export async function encodeWithDeadZone(
     const candidates = findCandidates(residual, wanted);
     const result = await encode(candidates, setting, context);
     if (!Array.isArray(result)) return result;
-    wanted = candidates.map((each, index) => (result.includes(index) ? { ...each, firstBin: floorBinOf(each, unit) } : each));
+    wanted = candidates.map((each, index) =>
+      result.includes(index) ? { ...each, firstBin: floorBinOf(each, unit) } : each,
+    );
   }
 }
 

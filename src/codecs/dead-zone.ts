@@ -64,7 +64,11 @@ function quantize(entries: Float32Array, levels: Int32Array, unit: number): numb
   requireFinite(most);
   const finest = Math.min(most, MAX_MAGNITUDE * unit) / 2 ** (MAX_LEVEL_BITS - 2);
   const step = Math.max(1, fixedPointValue(Math.max(finest, least / DEAD_ZONE), unit));
-  const { ones, sum } = toLevels(entries, levels, { largest: MAX_MAGNITUDE * unit, step: step * unit, offset: 1 - DEAD_ZONE });
+  const { ones, sum } = toLevels(entries, levels, {
+    largest: MAX_MAGNITUDE * unit,
+    step: step * unit,
+    offset: 1 - DEAD_ZONE,
+  });
   const first = ones === 0 ? step : Math.max(1, fixedPointValue(sum / ones, unit));
   return ones === entries.length ? [first] : [first, step];
 }

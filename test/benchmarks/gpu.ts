@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { estimateLoop } from '../../runner/sidecar/estimate-loop.ts';
 import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, readCachedOutput } from './commands.ts';
@@ -28,7 +27,6 @@ export const gpu: Benchmark = {
     const rows: string[][] = [];
     for (const { parameters, dtype, stepMs, mbits, steps } of CASES) {
       const flags = [`--dtype=${dtype}`, `--step-seconds=${stepMs / 1000}`, `--mbits=${mbits}`, `--steps=${steps}`];
-      const { plan } = estimateLoop({ parameters, stepMs, uplinkBytesPerSecond: (1e6 * mbits) / 8, peers: 2 });
       for (const isCharged of [true, false]) {
         const file = join(out, `${parameters}-${isCharged ? 'charged' : 'uncharged'}.jsonl`);
         const script = [python, SCRIPT, String(parameters), ...flags, ...(isCharged ? [] : ['--uncharged'])];
@@ -36,22 +34,22 @@ export const gpu: Benchmark = {
         const peers = await readCachedOutput<PeerResult>(file);
         if (peers.length === 0) continue;
         const setup = `${parameters / 1e6} M, ${dtype}, ${stepMs} ms, ${mbits} Mbit/s`;
-        rows.push([setup, isCharged ? 'a GPU' : 'this processor', ...figuresOf(peers, plan.steps * plan.passRounds)]);
+        rows.push([setup, isCharged ? 'a GPU' : 'this processor', ...figuresOf(peers)]);
       }
     }
-    const titles = ['slowdown', 'blocked: measured, logged', 'steps per pass (link alone)', 'bytes per parameter'];
+    const titles = ['slowdown', 'blocked: measured, logged', 'steps per pass', 'bytes per parameter'];
     return rows.length === 0 ? NOT_MEASURED : markdownTable([['two peers', 'device as fast as', ...titles], ...rows]);
   },
 };
 
-function figuresOf(peers: readonly PeerResult[], linkSteps: number): string[] {
+function figuresOf(peers: readonly PeerResult[]): string[] {
   const worst = (field: keyof PeerResult) => Math.max(...peers.map((peer) => peer[field]));
   const percent = (share: number) => `${(100 * share).toFixed(1)}%`;
   const slowest = peers.find(({ slowdown }) => slowdown === worst('slowdown'))!;
   return [
     percent(slowest.slowdown),
     `${percent(slowest.measured_blocked)}, ${percent(slowest.logged_blocked)}`,
-    `${worst('pass_steps').toFixed(1)} (${linkSteps})`,
+    worst('pass_steps').toFixed(0),
     worst('bytes_per_parameter').toFixed(1),
   ];
 }

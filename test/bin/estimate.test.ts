@@ -13,6 +13,12 @@ test('GPT-2 on a home uplink is streamed', async () => {
   );
 });
 
+test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
+  const { stdout, stderr } = await estimate('1B', '300ms', '10gbit');
+  expect(stdout).toMatch(/one of \d\d partitions.*busy for \d+%.*speed-up +0\.\d to/s);
+  expect(stderr).toContain('syncs cannot keep up');
+});
+
 test('a link that is far too slow gets a warning and no figure', async () => {
   const { stdout, stderr } = await estimate('2B', '0.5s', '1mbit');
   expect(stdout).toContain('below the measured range');

@@ -57,6 +57,8 @@ export interface LoopInit {
   readonly maxSteps?: number;
   readonly batchSize?: number;
   readonly stepMs?: number;
+  /** The time for which each streamed sync blocks the loop. */
+  readonly pauseMs?: number;
   readonly logBytes?: number;
   readonly streaming?: Streaming;
   /** A folder under `/data` on the world's disk. */
@@ -143,6 +145,7 @@ export class SimulatedLoop {
   /** The weights whose steps are measured. As in the PyTorch client, an embedding table is left out. */
   readonly #measured: Float32Array;
   readonly #stepMs: number;
+  readonly #pauseMs: number | undefined;
   readonly #overlapsSync: boolean;
   readonly #isAccelerated: boolean;
   readonly #pending: PendingChange[] = [];
@@ -161,6 +164,7 @@ export class SimulatedLoop {
     this.#optimizer = init.optimizer ?? 'linear';
     this.measuresSteps = init.measuresSteps ?? true;
     this.#stepMs = init.stepMs ?? STEP_MS;
+    this.#pauseMs = init.pauseMs;
     this.#isAccelerated = init.isAccelerated ?? false;
     this.#overlapsSync = init.overlapsSync ?? this.#isAccelerated;
     const trainable = (name: string, shape: number[]): ModelTensor[] =>
@@ -313,6 +317,7 @@ export class SimulatedLoop {
     while (partition === null && this.#pending.length > 0) this.#applyPending();
     if (partition !== null && !this.#isAccelerated) this.#collect();
     if (waits || partition !== null) {
+      if (this.#pauseMs !== undefined) await this.#world.pass(this.#pauseMs);
       const uploaded = this.#overlapsSync && partition && this.weights.slice(partition.low, partition.high);
       this.#upload(partition);
       await this.#commit();
@@ -386,7 +391,7 @@ export class SimulatedLoop {
   }
 
   async #commit(): Promise<void> {
-    const synced = { steps: this.#unsyncedSteps, optimizer: this.#optimizer, gradient: [] };
+    const synced = { steps: this.#unsyncedSteps, optimizer: this.#optimizer, gradient: [], blockedMs: this.#pauseMs };
     this.sidecar.check();
     this.#unsyncedSteps = 0;
     if (await this.sidecar.commit(synced, this.#next.waits)) this.onDiscarded();

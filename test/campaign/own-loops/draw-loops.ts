@@ -40,7 +40,7 @@ export interface DrawnLoops {
   readonly peers: number;
   readonly link: LinkSettings;
   readonly model: ModelShape;
-  readonly loop: Required<Pick<LoopInit, 'optimizer' | 'logBytes' | 'measuresSteps' | 'streaming'>> &
+  readonly loop: Required<Pick<LoopInit, 'optimizer' | 'logBytes' | 'measuresSteps' | 'streaming' | 'isAccelerated'>> &
     Pick<LoopInit, 'budget'>;
   /** Which shards have a state folder. */
   readonly hasState: readonly boolean[];
@@ -94,6 +94,7 @@ export function drawLoops(seed: number): DrawnLoops {
       optimizer: pick(random, ['linear', 'adaptive'] as const),
       logBytes: pick(random, LOG_BYTES),
       measuresSteps: random.below(3) > 0,
+      isAccelerated: seededRandom(`accelerator ${seed}`).below(3) === 0,
       // Only large models are streamed by default, but they would take too long.
       streaming,
       ...(streaming === 'auto' && { budget: budgetAt(pick(random, AUTO_RATES)) }),

@@ -13,7 +13,9 @@ function planAt(parameters: number, bits: number, more: Partial<PlanningConditio
   );
 }
 
-const costs = (encodingMs: number, copyMs = 0, receivingShare = 0) => ({ streamCosts: { encodingMs, copyMs, receivingShare } });
+const costs = (encodingMs: number, copyMs = 0, receivingShare = 0) => ({
+  streamCosts: { encodingMs, copyMs, receivingShare },
+});
 
 test.each([4, 0.05, 0.002])('at %f bits, a large model streams after every step and within its budget', (bits) => {
   const { steps, rate, passRounds } = planAt(1e9, bits);

@@ -98,6 +98,19 @@ scenario(
   },
 );
 
+scenario(
+  'a peer whose syncs are slow sends less often, counts their time, and says so',
+  2,
+  { ...SMALL, pauseMs: 300 },
+  async (loops) => {
+    await trainAll(loops, 300);
+    const { report } = (await expectOneModel(loops))[0]!;
+    expect(report.rounds).toBeLessThan(60);
+    expect(report.blockedSeconds).toBeCloseTo(0.3 * report.rounds, 0);
+    expect([report.limit, loops[0]!.warnings]).toEqual(['sidecar', expect.arrayContaining(['SIDECAR_TOO_SLOW'])]);
+  },
+);
+
 test('the queue drops a synced range, and adds up the entries of different updates', () => {
   const queue = new UpdateQueue(2 * BLOCK_POSITIONS);
   const add = (positions: number[], values: number[]) =>
@@ -136,10 +149,18 @@ scenario(
 
 scenario('updates that are on their way to an accelerator do not count as steps', 2, ACCELERATED, async (loops) => {
   const [idle, busy] = loops;
+  const { weights } = idle!.sidecar;
+  const accumulate = weights.accumulate.bind(weights);
+  let largestStep = 0;
+  weights.accumulate = (values, offset, ...factors) => {
+    const before = weights.handedOut(offset, values.length);
+    largestStep = Math.max(largestStep, ...values.map((value, k) => Math.abs(value - before[k]!)));
+    accumulate(values, offset, ...factors);
+  };
   await Promise.all([idle!.train(30, () => {}), busy!.train(30)]);
   expect(idle!.error).toBeLessThan(0.2);
-  const [ofIdle, ofBusy] = (await expectOneModel(loops)).map(({ report }) => report.bytesSent);
-  expect(ofIdle).toBeLessThan(0.5 * ofBusy!);
+  await expectOneModel(loops);
+  expect(largestStep).toBeLessThan(1e-6);
 });
 
 scenario(

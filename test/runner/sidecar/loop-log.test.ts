@@ -12,7 +12,14 @@ test('progress lines give the rates of their own interval, and say if the peer i
     log.joined({ name: 'gpt', state: undefined, shard: 2, peers: 4, source: { kind: 'swarm' } }, () => activity);
     activity = { ...activity, bytesSent: 3_000 };
     await sleep(clock, 11_000);
-    activity = { step: 1_040, localSteps: 1_000, blockedMs: 3_000, busyMs: 18_000, bytesSent: 90_003_000, peersInReach: 1 };
+    activity = {
+      step: 1_040,
+      localSteps: 1_000,
+      blockedMs: 3_000,
+      busyMs: 18_000,
+      bytesSent: 90_003_000,
+      peersInReach: 1,
+    };
     await sleep(clock, 60_000);
   };
   await clock.run(run(), 100_000);
