@@ -3,6 +3,7 @@ import { WorkMeter } from '../progress/work-meter.ts';
 import { fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
 import { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
+import type { LoopStatusBoard } from './loop-status.ts';
 
 /** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */
 const WINDOW_STEPS = 10;
@@ -19,19 +20,28 @@ export interface Ending {
 
 /** Measures the speeds of the peers and the conflict between their shards, and weights a loop's steps by them. */
 export class LoopFairness {
-  readonly conflict: ShardConflict;
+  readonly detector: ShardConflict;
   readonly #node: SwarmNode;
-  readonly #batchSize: number | null;
+  readonly #status: LoopStatusBoard;
   readonly #work: WorkMeter;
   /** The swarm's step count at which the open window may end. */
   #windowEnd = 0;
   #windowSteps = FIRST_WINDOW_STEPS;
+  #isStreamed = false;
 
-  constructor(node: SwarmNode, parameters: number, batchSize: number | null) {
-    this.conflict = new ShardConflict(parameters);
+  constructor(node: SwarmNode, parameters: number, status: LoopStatusBoard) {
+    this.detector = new ShardConflict(parameters);
     this.#node = node;
-    this.#batchSize = batchSize;
+    this.#status = status;
     this.#work = new WorkMeter(node.metrics);
+  }
+
+  /**
+   * See `ShardConflict.level`. Streams agree on it, because a peer that reacted first would send far more than the others,
+   * and drown them.
+   */
+  get conflict(): number {
+    return this.#isStreamed ? this.#status.meanConflict : this.detector.level;
   }
 
   /** Call when the loop has synced the whole model. */
@@ -41,7 +51,9 @@ export class LoopFairness {
     this.#windowEnd = swarm.samples() + this.#windowSteps * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
-    this.conflict.endWindow(isStreamed);
+    this.detector.endWindow(isStreamed);
+    this.#isStreamed = isStreamed;
+    this.#status.announceConflict(isStreamed ? this.detector.level : 0);
   }
 
   /**
@@ -49,7 +61,7 @@ export class LoopFairness {
    * its recent steps, and at least as much as this one if it will train on.
    */
   weightOfOthers({ lastSteps, roundSteps, isRunOver }: Ending): number {
-    const conflict = this.conflict.level;
+    const { conflict } = this;
     return this.#work.recentWork(lastSteps, roundSteps).reduce((sum, { member, work }) => {
       const bySample = isRunOver || member.status?.loop?.final ? work : Math.max(1, work);
       const byShard = Math.min(1, MAX_WEIGHT * bySample);
@@ -63,8 +75,8 @@ export class LoopFairness {
       .speeds()
       .map(({ member, speed }) => ({ steps: speed, batchSize: member.status?.loop?.batchSize ?? null }));
     if (others.length === 0) return 1;
-    const conflict = this.conflict.level;
-    const own = { steps: 1, batchSize: this.#batchSize };
+    const { conflict } = this;
+    const own = { steps: 1, batchSize: this.#status.batchSize };
     return fairWeight({ own, others, scaling, conflict });
   }
 }

@@ -1,7 +1,8 @@
-import type { LoopStatus } from '../../protocols/status/messages.ts';
+import { CONFLICT_LEVELS, type LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
+import { contributes } from '../membership/member.ts';
 import { BatchSketch } from './batch-sketch.ts';
 import type { LoopSchedule } from './loop-schedule.ts';
 import type { StepMonitor } from './step-monitor.ts';
@@ -24,6 +25,7 @@ export class LoopStatusBoard {
   readonly #monitor: StepMonitor;
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();
+  #conflict = 0;
   #hasWarned = false;
   /** The steps since all other peers began to wait for this one. Null after the warning about it. */
   #loneSteps: number | null = 0;
@@ -38,7 +40,15 @@ export class LoopStatusBoard {
   get status(): LoopStatus {
     const { isDone, sketch, final, batchSize, schedule } = this;
     const { stepSize } = this.#monitor;
-    return { isDone, sketch: sketch.values, final, stepSize, batchSize, schedule: schedule?.terms ?? null };
+    return {
+      isDone,
+      sketch: sketch.values,
+      final,
+      stepSize,
+      batchSize,
+      schedule: schedule?.terms ?? null,
+      conflict: this.#conflict,
+    };
   }
 
   /** Whether some live peer was already running when this one met it, and so had not waited for it. */
@@ -49,6 +59,22 @@ export class LoopStatusBoard {
   /** Whether some peer had a step count before it began to train, which it can only have from a checkpoint. */
   get hasMetResumingPeer(): boolean {
     return [...this.#seenWaiting.values()].some((steps) => steps > 0);
+  }
+
+  /** The mean of the conflicts that all contributing peers have announced. */
+  get meanConflict(): number {
+    const others = this.#node.members.live().filter(({ status }) => contributes(status));
+    return (
+      others.reduce((sum, { status }) => sum + (status?.loop?.conflict ?? 0), this.#conflict) / (1 + others.length)
+    );
+  }
+
+  /** See `ShardConflict.level`. */
+  announceConflict(level: number): void {
+    const rounded = Math.round(level * CONFLICT_LEVELS) / CONFLICT_LEVELS;
+    if (rounded === this.#conflict) return;
+    this.#conflict = rounded;
+    this.#node.announce();
   }
 
   /** Asks all peers to end their loops. Each of them repeats the request, so that it outlives this peer. */

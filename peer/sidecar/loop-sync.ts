@@ -4,7 +4,6 @@ import type { Clock } from '../../src/support/clock.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { RoundConditions } from '../replica/replica-host.ts';
-import type { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { FinalAverage } from './final-average.ts';
 import { FinalShare } from './final-share.ts';
@@ -76,12 +75,12 @@ export interface SyncPlan {
 export class LoopSync {
   readonly finalShare: FinalShare;
   readonly factors: SyncFactors;
+  readonly fairness: LoopFairness;
   readonly timer: SyncTimer;
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
   readonly #jumps: JumpDetector;
   readonly #cursor: PartitionCursor;
-  readonly #fairness: LoopFairness;
   readonly #syncs: SyncQueue;
   /** The partition of the current or last sync. Null stands for the whole model. */
   #partition: Partition | null = null;
@@ -100,24 +99,20 @@ export class LoopSync {
     this.#parameters = layout.size;
     const { counters } = components.engine.node.metrics;
     this.timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
-    this.#fairness = new LoopFairness(components.engine.node, layout.size, components.status.batchSize);
+    this.fairness = new LoopFairness(components.engine.node, layout.size, components.status);
     this.#jumps = new JumpDetector(layout);
-    this.factors = new SyncFactors(components.engine, components.core, this.#fairness, layout);
+    this.factors = new SyncFactors(components.engine, components.core, this.fairness, layout);
     this.finalShare = new FinalShare(layout, this.factors.overlap);
     this.#cursor = new PartitionCursor(layout.size);
     this.#syncs = new SyncQueue(this.#cursor);
-    components.core.onPublished = (delta) => this.#fairness.conflict.published(delta);
+    components.core.onPublished = (delta) => this.fairness.detector.published(delta);
     components.core.onReceived = (delta) => {
-      this.#fairness.conflict.received(delta);
+      this.fairness.detector.received(delta);
       if (components.engine.rounds.plan.passRounds === 1) return;
       components.weights.queue.add(delta);
       this.factors.overlap.received(delta);
       this.factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
     };
-  }
-
-  get conflict(): ShardConflict {
-    return this.#fairness.conflict;
   }
 
   get plan(): SyncPlan {
@@ -237,7 +232,7 @@ export class LoopSync {
       roundSteps: engine.rounds.plan.localSteps,
       isRunOver: status.isDone || status.schedule !== null,
     };
-    this.finalShare.others = this.#fairness.weightOfOthers(ending);
+    this.finalShare.others = this.fairness.weightOfOthers(ending);
     this.#syncs.clear();
   }
 
@@ -279,7 +274,7 @@ export class LoopSync {
       const lookahead = `${Number(first!.lookahead.residual.toFixed(1))} x residual`;
       const times = { ...this.timer.times, codecMs: 0 };
       const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
-      supervise(engine.sync({ ...round, ...times, skew: this.#fairness.conflict.level }));
+      supervise(engine.sync({ ...round, ...times, skew: this.fairness.conflict }));
     } else if (discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
     return isDiscarded;
   }
@@ -323,7 +318,7 @@ export class LoopSync {
 
   #endPass(): void {
     this.factors.stream.endPass();
-    this.#fairness.endPass(this.#components.engine.rounds.plan.passRounds > 1);
+    this.fairness.endPass(this.#components.engine.rounds.plan.passRounds > 1);
     this.factors.overlap.endPass();
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }

@@ -237,11 +237,8 @@ export class Sidecar {
       },
       config.layout,
     );
-    const { conflict, factors } = this.sync;
-    const tail = new TailAverage(
-      { engine, core: replica.core, conflict, factors, createSpool },
-      config.layout,
-    );
+    const { fairness, factors } = this.sync;
+    const tail = new TailAverage({ engine, core: replica.core, fairness, factors, createSpool }, config.layout);
     this.#ending = new LoopEnding(
       {
         ...components,

@@ -106,7 +106,7 @@ export class SyncFactors {
       contribution,
       unpublishedRounds: rounds.unpublishedRounds,
       delayRounds: 1,
-      labelSkew: this.#fairness.conflict.level,
+      labelSkew: this.#fairness.conflict,
     };
     const { residual, inFlight, step } = lookaheadOf('in-flight', conditions, this.history);
     // The latest steps are part of the residual already. Those of a long round say less about the next one.

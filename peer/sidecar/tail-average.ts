@@ -7,7 +7,7 @@ import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { Engine } from '../engine/engine.ts';
 import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
-import type { ShardConflict } from '../replica/shard-conflict.ts';
+import type { LoopFairness } from './loop-fairness.ts';
 import type { SyncFactors } from './sync-factors.ts';
 
 /** The shared weights are averaged over this many passes. */
@@ -20,7 +20,7 @@ const LEAST_PUBLISHED = 0.2;
 export interface TailAverageComponents {
   readonly engine: Engine;
   readonly core: ReplicaCore;
-  readonly conflict: ShardConflict;
+  readonly fairness: LoopFairness;
   readonly factors: SyncFactors;
   readonly createSpool: CreateSpool;
 }
@@ -117,9 +117,9 @@ export class TailAverage {
   }
 
   #windowUpToNow(): Window {
-    const { engine, conflict } = this.#components;
+    const { engine, fairness } = this.#components;
     const last = engine.node.metrics.swarm.own;
-    const strength = Math.min(1, conflict.level / SKEWED_LABELS);
+    const strength = Math.min(1, fairness.conflict / SKEWED_LABELS);
     return { first: last - AVERAGED_PASSES * this.#passSteps, last, strength };
   }
 }

@@ -57,6 +57,8 @@ export interface LoopStatus {
   readonly batchSize: number | null;
   /** Null for a loop that counts only its own steps. */
   readonly schedule: ScheduleTerms | null;
+  /** How much the peer finds the shards in conflict, from 0 to 1 in `CONFLICT_LEVELS` steps. Omitted if it is 0. */
+  readonly conflict?: number | undefined;
 }
 
 /** The status message that each peer broadcasts about itself. */
@@ -96,6 +98,9 @@ export interface Status {
 }
 
 const VERSION = 5;
+export const CONFLICT_LEVELS = 4;
+/** The conflict takes the bits above the flags. */
+const CONFLICT_SHIFT = 2;
 const FLOAT_BYTES = 4;
 const batchSizeField = z.number().min(1).max(MAX_COUNT).nullable();
 const scheduleField = z
@@ -110,7 +115,7 @@ const loopField = z
     z
       .int()
       .min(0)
-      .max(AVERAGES | COMPRESSED),
+      .max(AVERAGES | COMPRESSED | (CONFLICT_LEVELS << CONFLICT_SHIFT)),
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
@@ -134,6 +139,7 @@ const loopField = z
       stepSize,
       batchSize,
       schedule,
+      ...(flags >> CONFLICT_SHIFT > 0 && { conflict: (flags >> CONFLICT_SHIFT) / CONFLICT_LEVELS }),
     };
   });
 const schema = z.tuple([
@@ -193,10 +199,11 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule }: LoopStatus): unknown[] {
+function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, conflict = 0 }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { start = null, changed = null, averages = false, isCompressed = false } = final ?? {};
-  const flags = (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0);
+  const flags =
+    (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0) | ((conflict * CONFLICT_LEVELS) << CONFLICT_SHIFT);
   const best = final?.bestLoss === undefined ? [] : [final.bestLoss];
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
   return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), flags, stepSize, batchSize, terms, ...best];

@@ -89,7 +89,9 @@ def main(options: argparse.Namespace) -> None:
     copies_per_second = copy_rate()
     torch.manual_seed(0)
     first = (0.02 * torch.randn(SHAPE)).to(getattr(torch, options.dtype))
-    model = nn.ParameterList(first.to(options.device, copy=True) for _ in range(int(options.parameters / first.numel())))
+    model = nn.ParameterList(
+        first.to(options.device, copy=True) for _ in range(int(options.parameters / first.numel()))
+    )
     loop = Loop(model, options.step_seconds)
     loop.run(2)
     alone = loop.run(16)
@@ -114,7 +116,7 @@ def main(options: argparse.Namespace) -> None:
     # The other peer may still be measuring.
     loop.run(options.steps // 8)
     print(json.dumps(result), flush=True)
-    swarm.leave()
+    swarm.finish()
 
 
 if __name__ == "__main__":

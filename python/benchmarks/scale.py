@@ -1,7 +1,6 @@
 """Measures the memory and the sync time of peers with synthetic steps.
 
     python python/benchmarks/scale.py 100e6                    # two peers with 20 Mbit/s each
-    python python/benchmarks/scale.py 100e6 --device cuda      # the same on a GPU; the fingerprints must be equal
     python python/benchmarks/scale.py 500e6 --late --state     # the second peer joins late; the first checkpoints
     python python/benchmarks/scale.py 100e6 --compress         # the first peer is 80% sparse with 4 bits
 
@@ -36,7 +35,7 @@ class SyntheticOptimizer(torch.optim.Optimizer):
 
     def __init__(self, parameters: nn.ParameterList, seconds: float) -> None:
         super().__init__(parameters, {})
-        self.noise = torch.randn(TENSOR_SIZE + 1000, device=parameters[0].device)
+        self.noise = torch.randn(TENSOR_SIZE + 1000)
         self.seconds = seconds
         self.ended = 0.0
 
@@ -71,7 +70,7 @@ def run_peer(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     parameters = int(options.parameters[0])
     torch.manual_seed(0)
-    first = 0.02 * torch.randn(SHAPE).to(options.device)
+    first = 0.02 * torch.randn(SHAPE)
     model = nn.ParameterList(first.clone() for _ in range(parameters // TENSOR_SIZE))
     copy = copy_seconds(model)
     torch.manual_seed(1 + int(os.environ["MURMUR_SHARD"]))
@@ -88,8 +87,6 @@ def run_peer(options: argparse.Namespace) -> None:
     first_step = swarm.steps
     while len(syncs) < options.steps or (options.late and not Path(options.worker).exists() and swarm.shard == 0):
         optimizer.step()
-        if options.device != "cpu":
-            torch.accelerator.synchronize()
         syncs.append(time.perf_counter() - optimizer.ended)
         print("stepped", flush=True)
     if swarm.shard == 1:
@@ -129,7 +126,7 @@ def run_swarm(parameters: float, options: argparse.Namespace, folder: Path) -> N
             "MURMUR_STATE": str(folder / "state") if options.state and shard == 0 else "",
             "MURMUR_EVENTS": str(folder / f"{shard}.jsonl"),
         }
-        names = ("steps", "step_seconds", "mbits", "device")
+        names = ("steps", "step_seconds", "mbits")
         flags = [f"--{name.replace('_', '-')}={getattr(options, name)}" for name in names]
         flags.append(f"--worker={folder / 'done'}")
         flags += [f"--{name}" for name in ("late", "compress") if getattr(options, name)]
@@ -152,7 +149,6 @@ if __name__ == "__main__":
     parser.add_argument("--peers", type=int, default=2)
     parser.add_argument("--steps", type=int, default=30)
     parser.add_argument("--mbits", type=float, default=20, help="each peer's budget")
-    parser.add_argument("--device", default="cpu")
     parser.add_argument(
         "--step-seconds", type=float, default=0, help="by default 1 at 100 million parameters, and 3 at 500"
     )

@@ -262,7 +262,9 @@ def _copy(into: Any, source: Any, non_blocking: bool = False) -> Tensor:
         return into
     # The host must not see values before a device would have produced them.
     earliest = stream.seconds if reads and gpu.speeds else 0
-    gpu.launch("copy_", lambda: (_sleep_until(earliest), target.copy_(values)), target.nbytes / speeds.bus, reads, writes)
+    gpu.launch(
+        "copy_", lambda: (_sleep_until(earliest), target.copy_(values)), target.nbytes / speeds.bus, reads, writes
+    )
     if is_blocking:
         stream.synchronize()
     return into

@@ -4,7 +4,6 @@ import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
 import { rivals } from './rivals.ts';
-import { scale } from './scale.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
 import { sixteenPeers } from './sixteen-peers.ts';
 import { speedUp } from './speed-up/speed-up.ts';
@@ -23,7 +22,6 @@ export const benchmarks: readonly Benchmark[] = [
   rivals,
   gpu,
   sidecarSpeed,
-  scale,
   fineTuning,
   homes,
 ];

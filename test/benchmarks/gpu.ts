@@ -5,8 +5,8 @@ import { cacheOutput, execCommand, readCachedOutput } from './commands.ts';
 
 const SCRIPT = 'python/benchmarks/gpu_loop.py';
 const CASES = [
-  { parameters: 124e6, dtype: 'float32', stepMs: 150, mbits: 100, steps: 120 },
-  { parameters: 350e6, dtype: 'bfloat16', stepMs: 500, mbits: 20, steps: 48 },
+  { parameters: 124e6, dtype: 'float32', stepMs: 150, mbits: 100, steps: 100 },
+  { parameters: 350e6, dtype: 'bfloat16', stepMs: 500, mbits: 20, steps: 40 },
   { parameters: 25e6, dtype: 'float32', stepMs: 50, mbits: 1000, steps: 240 },
 ];
 
