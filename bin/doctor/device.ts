@@ -7,7 +7,7 @@ import { bad, type Finding } from './finding.ts';
 /** Trains two PyTorch peers on a device. The Python package does that, and its `murmur` names its own interpreter. */
 export async function* deviceFindings(device: string): AsyncIterable<Finding> {
   const python = process.env['MURMUR_PYTHON'] || 'python3';
-  const child = spawn(python, ['-m', 'murmuration._doctor', device], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(python, ['-m', 'murmuration._torch.doctor', device], { stdio: ['ignore', 'pipe', 'pipe'] });
   const ended = once(child, 'close').then(
     ([status]) => (status === 0 ? null : `${python} exited with status ${status}`),
     (error: Error) => error.message,

@@ -80,6 +80,11 @@ def recorded_requests(sidecar_class: type) -> list[dict]:
     sidecar_class.send = send
 
 
+def sidecar_of(swarm: murmuration.Swarm) -> object:
+    """Earlier releases hold the peer directly."""
+    return (swarm._syncs.peer if hasattr(swarm, "_syncs") else swarm._peer).sidecar
+
+
 def main(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     if options.device == "sim":
@@ -99,7 +104,7 @@ def main(options: argparse.Namespace) -> None:
     swarm = murmuration.join(model, loop, budget=options.mbits * 1e6 / 8)
     (process,) = psutil.Process().children()
     loop.run(WARM_UP_STEPS)
-    with recorded_requests(type(swarm._peer.sidecar)) as requests:
+    with recorded_requests(type(sidecar_of(swarm))) as requests:
         cpu_seconds = sum(process.cpu_times()[:2])
         in_swarm = loop.run(options.steps)
         cpu_seconds = sum(process.cpu_times()[:2]) - cpu_seconds

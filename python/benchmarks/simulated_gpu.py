@@ -14,7 +14,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 import torch
@@ -114,12 +114,26 @@ class Stream:
             self.executed += 1
 
 
-@dataclass
 class _Accesses:
-    """The last write to some memory, and the reads since, each as a position in a stream."""
+    """The accesses to one allocation that another stream may not have waited for yet."""
 
-    write: Clock = field(default_factory=dict)
-    reads: Clock = field(default_factory=dict)
+    def __init__(self) -> None:
+        self.last_writes: Clock = {}
+        self._by_stream: dict[Stream, dict[tuple[int, int, bool], int]] = collections.defaultdict(dict)
+
+    def add(self, stream: Stream, memory: Tensor, is_write: bool) -> bool:
+        """Records an access to a view, and returns whether it races with an earlier one."""
+        low = memory.storage_offset()
+        high = low + 1 + sum((side - 1) * stride for side, stride in zip(memory.shape, memory.stride()))
+        has_race = False
+        for other in self._by_stream.keys() - {stream}:
+            unordered = {key: at for key, at in self._by_stream[other].items() if at > stream.clock.get(other, 0)}
+            has_race |= any(start < high and low < end and (is_write or wrote) for start, end, wrote in unordered)
+            self._by_stream[other] = unordered
+        self._by_stream[stream][low, high, is_write] = stream.clock[stream]
+        if is_write:
+            self.last_writes[stream] = stream.clock[stream]
+        return has_race
 
 
 class Gpu(_DummyBackendModule):
@@ -188,14 +202,8 @@ class Gpu(_DummyBackendModule):
         self.counts["launches"] += 1
         self.contexts.add(stream.device.index)
         for tensor, is_write in [*((each, False) for each in reads), *((each, True) for each in writes)]:
-            accesses = tensor.accesses
-            earlier = [*accesses.write.items(), *(accesses.reads.items() if is_write else ())]
-            if any(stream.clock.get(other, 0) < position for other, position in earlier):
+            if tensor.accesses.add(stream, tensor.memory, is_write):
                 self.races.append(f"{name} does not wait for another stream that uses its memory")
-            if is_write:
-                accesses.write, accesses.reads = {stream: stream.clock[stream]}, {}
-            else:
-                accesses.reads[stream] = stream.clock[stream]
         return stream
 
 
@@ -255,7 +263,7 @@ def _copy(into: Any, source: Any, non_blocking: bool = False) -> Tensor:
     stream = gpu.current_stream([*reads, *writes][0].device)
     is_blocking = not non_blocking or (into if reads else source).untyped_storage().data_ptr() not in gpu.pinned
     gpu.counts["reads" if reads and source.numel() == 1 else "blocking_copies"] += is_blocking
-    if is_blocking and reads and all(each.executed >= at for each, at in source.accesses.write.items()):
+    if is_blocking and reads and all(each.executed >= at for each, at in source.accesses.last_writes.items()):
         # This processor may lag behind the device in work that these values do not depend on.
         target.copy_(values)
         stream.synchronize(needs_results=False)

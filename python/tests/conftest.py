@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import torch
 
-from murmuration import _live_swarms
+from murmuration._core import live_swarms
 
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
@@ -24,7 +24,7 @@ for name in list(os.environ):
 def _close_sidecars():
     """Ends the peers that a failed test has left behind."""
     yield
-    for swarm in list(_live_swarms._live):
+    for swarm in list(live_swarms._live):
         swarm.leave()
 
 

@@ -2,13 +2,12 @@
 
 import shutil
 import time
-from pathlib import Path
 
 import torch
 from torch import nn
 
 import murmuration
-from murmuration import _sidecar
+from murmuration._core import node
 from support import (
     ANY_PORT,
     assert_same_bits,
@@ -40,8 +39,8 @@ def add_noise(model, optimizer, steps):
 
 def test_a_relay_keeps_its_budget(tmp_path, monkeypatch):
     # A copy of the sidecar finds no WebRTC addon, and nothing listens at the announced addresses, as behind a NAT.
-    shutil.copy(Path(_sidecar.__file__).with_name("sidecar.mjs"), tmp_path)
-    monkeypatch.setattr(_sidecar, "__file__", str(tmp_path / "_sidecar.py"))
+    shutil.copy(node.SCRIPTS / "sidecar.mjs", tmp_path)
+    monkeypatch.setattr(node, "SCRIPTS", tmp_path)
     host = f"127.0.0.1:{free_port()}"
     hidden = {"listen": ANY_PORT, "announce": f"127.0.0.1:{free_port()}", "join": host, "relay": host}
     shared = {"peers": 3, "key": write_key(tmp_path / "swarm.key", "1")}

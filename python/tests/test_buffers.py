@@ -7,7 +7,7 @@ import torch
 from torch import nn
 
 from murmuration import Swarm
-from murmuration._transfer import Transfer
+from murmuration._torch.weights import TorchWeights
 from support import assert_same_bits, finish_all, in_threads, join_all, mlp, places, sgd, state_of, train
 
 PACKED = 2**20
@@ -36,13 +36,8 @@ def test_buffers_can_stay_local():
 
 def test_a_quantized_base_is_not_copied(monkeypatch):
     uploaded = []
-    upload = Transfer.upload
-
-    def record(self, region, tensors, **fields):
-        uploaded.extend(each.name for each in tensors)
-        upload(self, region, tensors, **fields)
-
-    monkeypatch.setattr(Transfer, "upload", record)
+    region = TorchWeights.region
+    monkeypatch.setattr(TorchWeights, "region", lambda self, names: uploaded.extend(names) or region(self, names))
     models = [quantized(), quantized()]
     swarms = join_all(models, [None, None])
     models[0].count += 7

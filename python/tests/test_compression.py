@@ -71,7 +71,7 @@ def test_peers_with_different_replicas_share_one_sum(ballast, tmp_path):
         models, optimizers, [place | form | {"max_steps": STEPS} for place, form in zip(places(3), forms)]
     )
     in_threads(train, models, optimizers, swarms)
-    assert [swarm._next_sync["partition"] is not None for swarm in swarms] == [ballast > 0] * 3
+    assert [swarm._syncs.plan["partition"] is not None for swarm in swarms] == [ballast > 0] * 3
     summaries = finish_all(swarms)
     sparse, paired, dense = models
 

@@ -8,8 +8,9 @@ import weakref
 import pytest
 
 import murmuration
-from murmuration import MurmurationError, _node
-from murmuration._sidecar import Sidecar
+from murmuration import MurmurationError
+from murmuration._core import node
+from murmuration._core.sidecar import Sidecar
 from support import STREAMED, events_in, mlp, sgd, train, wait_until
 
 
@@ -83,16 +84,16 @@ def test_only_the_model_of_a_peer_that_has_left_is_watched_and_not_kept_alive(ca
 @pytest.mark.parametrize("has_state", [True, False])
 @pytest.mark.parametrize("fault", ["throw new Error('planted')", "Promise.reject(new Error('planted'))"])
 def test_an_uncaught_error_in_the_peer_process_leaves_a_checkpoint_and_advice(fault, has_state, tmp_path, monkeypatch):
-    node, script = _node.command_of("sidecar.mjs")
+    program, script = node.command_of("sidecar.mjs")
     plant = f"data:text/javascript,process.on('SIGURG', () => {{ {fault}; }})"
     options = {"state": tmp_path} if has_state else {}
     model = mlp()
     optimizer = sgd(model)
     with monkeypatch.context() as patch:
-        patch.setattr(_node, "command_of", lambda _: [node, "--import", plant, script])
+        patch.setattr(node, "command_of", lambda _: [program, "--import", plant, script])
         swarm = murmuration.join(model, optimizer, **options)
     train(model, optimizer, 70)
-    os.kill(swarm._peer.sidecar.pid, signal.SIGURG)
+    os.kill(swarm._syncs.peer.sidecar.pid, signal.SIGURG)
     advice = (
         f"a checkpoint is in {tmp_path}, so start the script again" if has_state else "save the model of the script"
     )

@@ -8,7 +8,7 @@ import tempfile
 import pytest
 
 import murmuration
-from murmuration import _sidecar
+from murmuration._core import sidecar as _sidecar
 from support import ANY_PORT, finish_all, in_threads, mlp, places, sgd, train, wait_until
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs prlimit and /dev/full")

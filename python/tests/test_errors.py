@@ -7,11 +7,10 @@ import socket
 
 import pytest
 import torch
-import torch.distributed as dist
 
 import murmuration
 from murmuration import MurmurationError
-from support import ANY_PORT, in_process, mlp, sgd, train, write_key
+from support import ANY_PORT, mlp, sgd, train, write_key
 
 
 def error_of_join(model, **options):
@@ -28,7 +27,7 @@ def test_a_dead_child():
         pytest.raises(MurmurationError, match="the peer process was killed by SIGKILL") as raised,
         murmuration.join(model, optimizer) as swarm,
     ):
-        os.kill(swarm._peer.sidecar.pid, signal.SIGKILL)
+        os.kill(swarm._syncs.peer.sidecar.pid, signal.SIGKILL)
         train(model, optimizer, 100)
     assert raised.value.__context__ is None
     assert pickle.loads(pickle.dumps(raised.value)).code == "PEER_FAILED"
@@ -80,16 +79,3 @@ def test_a_layer_that_is_unfrozen_after_joining():
     with pytest.raises(MurmurationError, match=r"0\.weight was frozen"), murmuration.join(model, optimizer):
         model.requires_grad_(True)
         train(model, optimizer, 1)
-
-
-def join_with_fsdp(send, store):
-    from torch.distributed.device_mesh import init_device_mesh
-    from torch.distributed.fsdp import fully_shard
-
-    dist.init_process_group("gloo", init_method=store.as_uri(), rank=0, world_size=1)
-    send(error_of_join(fully_shard(mlp(), mesh=init_device_mesh("cpu", (1,)))))
-
-
-def test_fsdp(tmp_path):
-    with in_process(join_with_fsdp, tmp_path / "store") as (_, receive):
-        assert "FSDP is not supported" in str(receive())

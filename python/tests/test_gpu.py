@@ -16,11 +16,15 @@ from torch._subclasses.fake_tensor import FakeTensorMode
 from torch.utils._python_dispatch import TorchDispatchMode
 
 import murmuration
-from murmuration import _device, _doctor, _group, _staging
-from murmuration._model import ModelTensor
+from murmuration._torch import device as _device
+from murmuration._torch import doctor as _doctor
+from murmuration._torch import group as _group
+from murmuration._torch import samples, staging
+from murmuration._torch.tracked_model import TrackedModel
+from murmuration._torch.weights import TorchWeights
 from support import ROOT, in_process, places
 
-# Each has a kernel for CUDA and MPS in native_functions.yaml of PyTorch 2.1, or is composed of such. Check a new one there.
+# Each has a kernel for CUDA and MPS in native_functions.yaml of PyTorch 2.1, or is composed of such.
 PORTABLE_OPERATORS = {
     *("add_", "cat", "clamp_min_", "copy_", "count_nonzero", "div", "index_add_", "index_select", "linalg_vector_norm"),
     *("max", "maximum", "nan_to_num", "nan_to_num_", "remainder", "stack", "sub", "zero_", "zeros_like"),
@@ -98,6 +102,13 @@ def test_all_operators_exist_on_the_oldest_supported_pytorch(peers):
     assert peers[0]["operators"] <= PORTABLE_OPERATORS
 
 
+def weights_of(tensors):
+    model = TrackedModel(torch.nn.ParameterList(tensors), [], has_buffers=False)
+    weights = TorchWeights(model, _group.Group(), [], str)
+    weights.start(list(model.tensors))
+    return weights
+
+
 def copy_with_fault(gpu, fault):
     link = _device.SideStream
     if fault == "download does not wait":
@@ -105,16 +116,15 @@ def copy_with_fault(gpu, fault):
     elif fault == "upload is not waited for":
         link.upload = link._copy
     elif fault == "memory is not pinned":
-        _staging.host_buffer = lambda size, dtype, _: torch.zeros(size, dtype=dtype)
+        staging.host_buffer = lambda size, dtype, _: torch.zeros(size, dtype=dtype)
     elif fault == "device is not set":
         gpu.device = lambda _: contextlib.nullcontext()
-    weights = [ModelTensor("weight", "trainable", torch.ones(1000).to("sim:1"))]
-    stage, partition = _staging.Stage(weights), {"low": 100, "high": 200}
-    stage.reserve(100, 0)
+    weights, partition = weights_of([torch.ones(1000).to("sim:1")]), {"low": 100, "high": 200}
+    weights.stages[0].reserve(100, 0)
     gpu.counts.clear()
-    stage.snapshot(weights, partition, None)
-    stage.wait()
-    stage.apply(weights, {"partition": partition, "pieces": []}, True, lambda _: None)
+    weights.snapshot(0, partition)
+    weights.stages[0].wait()
+    weights.apply(0, {"partition": partition, "pieces": []})
     found = {"race": gpu.races, "blocking copy": gpu.counts["blocking_copies"], "context": 0 in gpu.contexts}
     return [name for name, is_found in found.items() if is_found]
 
@@ -170,24 +180,25 @@ class FakeStream:
 
 
 @pytest.mark.parametrize(("dtype", "gpus"), [(torch.float32, 1), (torch.bfloat16, 2)])
-def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send(dtype, gpus, monkeypatch):
+def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send(dtype, gpus, monkeypatch, request):
     for name, fake in {"Stream": FakeStream, "current_stream": FakeStream}.items():
         monkeypatch.setattr(torch.cuda, name, fake)
     for name in ("device", "stream"):
         monkeypatch.setattr(torch.cuda, name, contextlib.nullcontext)
-    for module in (_device, _staging):
+    for module in (_device, staging):
         monkeypatch.setattr(module, "host_buffer", lambda size, dtype, _: torch.empty(size, dtype=dtype))
+    # The client caches tensors and streams by device.
+    caches = [_device.link_to, samples.positions, samples._distinct_positions]
+    request.addfinalizer(lambda: [each.cache_clear() for each in caches])
     with FakeTensorMode():
         tensors = [torch.empty(1626, 2048, dtype=dtype, device=f"cuda:{k * gpus // 300}") for k in range(300)]
-        weights = [ModelTensor(str(k), "trainable", tensor) for k, tensor in enumerate(tensors)]
-        size = sum(each.size for each in weights)
-        stage, partition = _staging.Stage(weights), {"low": size * 11 // 24, "high": size * 13 // 24}
-        stage.reserve(size // 12, 300 * 50_000)
+        weights, size = weights_of(tensors), sum(each.numel() for each in tensors)
+        partition = {"low": size * 11 // 24, "high": size * 13 // 24}
+        weights.stages[0].reserve(size // 12, 300 * 50_000)
         with Launches() as launches:
-            stage.snapshot(weights, partition, None)
+            weights.snapshot(0, partition)
             # The peer merges all updates into one piece per tensor, and skips the next partition.
-            change = {"partition": partition, "pieces": [(index, 50_000) for index in range(25, 300)]}
-            stage.apply(weights, change, True, lambda _: None)
+            weights.apply(0, {"partition": partition, "pieces": [(index, 50_000) for index in range(25, 300)]})
         with pytest.raises(RuntimeError, match="device"):
             tensors[0].add_(torch.empty(1626, 2048))
     # The checks of step sizes and of overwritten weights add at most 45 launches to a step.
@@ -232,9 +243,9 @@ def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal(tmp_path
     planted = """
 import sys
 if "--multiprocessing-fork" in sys.orig_argv:
-    from murmuration._transfer import Transfer
-    download = Transfer.download_change
-    Transfer.download_change = lambda self, values, offset: (download(self, values, offset), values.add_(1e-5))
+    from murmuration._torch.regions import CorrectionRegion
+    write = CorrectionRegion.write
+    CorrectionRegion.write = lambda self, offset, words: (write(self, offset, words), self._vector[offset].add_(1e-3))
 """
     status, states = doctor("cpu", tmp_path, planted)
     assert (status, states["training"]) == (1, "bad")

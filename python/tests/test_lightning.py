@@ -126,7 +126,7 @@ def test_an_exception_makes_the_peer_leave():
         lightning.Trainer(max_epochs=2, callbacks=[callback, fail], enable_checkpointing=False, **QUIET).fit(
             module, loader()
         )
-    assert not psutil.pid_exists(callback.swarm._peer.sidecar.pid)
+    assert not psutil.pid_exists(callback.swarm._syncs.peer.sidecar.pid)
     assert_same_bits(module.state_dict(), fail.state)
 
 

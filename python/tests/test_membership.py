@@ -68,8 +68,8 @@ def train_and_crash(send, options, ballast=0):
     optimizer = sgd(model)
     swarm = murmuration.join(model, optimizer, **options)
     train(model, optimizer, 20, shard=1)
-    os.kill(swarm._peer.sidecar.pid, signal.SIGKILL)
-    os.waitpid(swarm._peer.sidecar.pid, 0)
+    os.kill(swarm._syncs.peer.sidecar.pid, signal.SIGKILL)
+    os.waitpid(swarm._syncs.peer.sidecar.pid, 0)
     send("crashed")
     os.kill(os.getpid(), signal.SIGKILL)
 

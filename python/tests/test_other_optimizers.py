@@ -39,7 +39,7 @@ def test_a_low_bit_optimizer_loses_its_momentum_after_a_discarded_step(name):
     with murmuration.join(model, optimizer) as swarm:
         usual = [step(1e-3) for _ in range(70)][-1]
         step(2.0)
-        while swarm._unsynced_steps > 0:
+        while swarm._syncs.unsynced_steps > 0:
             step(1e-3)
         # Without a gradient, only momentum could move the weights.
         assert step(1e-3, scale=0) < 0.1 * usual

@@ -59,7 +59,7 @@ def test_a_second_join_replaces_the_first(is_same_model):
     listen = ANY_PORT if is_same_model else f"127.0.0.1:{free_port()}"
     first = murmuration.join(model, listen=listen)
     second = murmuration.join(model if is_same_model else mlp(), listen=listen)
-    assert not psutil.pid_exists(first._peer.sidecar.pid)
+    assert not psutil.pid_exists(first._syncs.peer.sidecar.pid)
     assert second.finish()["complete"]
 
 

@@ -28,7 +28,7 @@ def train_forever(send, options):
             for batch in DataLoader(range(10**9), num_workers=2, multiprocessing_context="fork"):
                 train(model, optimizer, 1)
                 if batch.item() == 5:
-                    send(swarm._peer.sidecar.pid)
+                    send(swarm._syncs.peer.sidecar.pid)
     except KeyboardInterrupt:
         send("interrupted")
 

@@ -44,7 +44,7 @@ def test_a_peer_alone_trains_as_it_would_without_a_swarm():
     expected = [each * 0.95**STEPS for each in model.moved()]
     with murmuration.join(model) as swarm:
         pull(model, swarm)
-        assert swarm._next_sync["partition"] is not None
+        assert swarm._syncs.plan["partition"] is not None
         swarm.log(loss=1.0)
     torch.testing.assert_close(model.moved(), expected, rtol=0, atol=0.01)
 
@@ -127,14 +127,14 @@ def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
     model = Large()
     with murmuration.join(model) as swarm:
         pull(model, swarm, steps=10)
-        while swarm._unsynced_steps > 0 or swarm._next_sync["partition"] is None:
+        while swarm._syncs.unsynced_steps > 0 or swarm._syncs.plan["partition"] is None:
             pull(model, swarm, steps=1)
-        sidecar = psutil.Process(swarm._peer.sidecar.pid)
+        sidecar = psutil.Process(swarm._syncs.peer.sidecar.pid)
         sidecar.suspend()
         try:
             # The sync that has just begun cannot end, and the next step returns all the same.
             in_threads(murmuration.Swarm.step, [swarm])
-            assert swarm._has_jobs
+            assert swarm._syncs.has_jobs
         finally:
             sidecar.resume()
         pull(model, swarm, steps=10)

@@ -5,7 +5,8 @@ import torch
 from torch.optim import lr_scheduler
 
 import murmuration
-from murmuration._schedule import Schedule
+from murmuration._core.schedule import Schedule
+from murmuration._torch.schedulers import follow
 from support import assert_same_bits, finish_all, in_threads, join_all, loss_of, mlp, sgd, train
 
 OPTIMIZERS = {
@@ -84,7 +85,7 @@ def test_training_continues_alone_after_the_with_block():
 def advance(scheduler, steps):
     schedule = Schedule(None)
     schedule.advance(steps, 0)
-    schedule.add(scheduler)
+    follow(schedule, scheduler)
 
 
 @pytest.mark.parametrize("name", SCHEDULERS)
@@ -108,7 +109,7 @@ def test_a_scheduler_that_follows_a_metric_is_not_advanced():
 def test_a_scheduler_follows_the_swarm_whether_or_not_the_loop_steps_it(name):
     plain, following = (SCHEDULERS[name](sgd(mlp())) for _ in range(2))
     schedule = Schedule(9)
-    schedule.add(following)
+    follow(schedule, following)
     for progress in (0, 0, 4, 5, 5, 12):
         schedule.synced({"steps": progress, "pace": 1})
         schedule.advance(0, 0)

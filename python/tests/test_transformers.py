@@ -249,7 +249,7 @@ def test_an_interrupted_trainer_leaves(tmp_path, event):
     trainer.add_callback(type("Interrupt", (TrainerCallback,), {event: interrupt})())
     with pytest.raises(KeyboardInterrupt):
         trainer.train()
-    assert not psutil.pid_exists(callback.swarm._peer.sidecar.pid)
+    assert not psutil.pid_exists(callback.swarm._syncs.peer.sidecar.pid)
     assert callback.swarm._departure.reason == "of KeyboardInterrupt"
     assert not {"_run_epoch", "_finalize_training"} & vars(trainer).keys()
 

@@ -5,8 +5,8 @@ import torch
 from schedulefree import AdamWScheduleFree, ScheduleFreeWrapper
 
 import murmuration
-from murmuration._tracked_model import TrackedModel
-from murmuration._weight_copies import WeightCopies
+from murmuration._torch.tracked_model import TrackedModel
+from murmuration._torch.weight_copies import WeightCopies
 from support import ANY_PORT, assert_same_bits, finish_all, in_threads, join_all, loss_of, mlp, sgd, state_of, train
 
 

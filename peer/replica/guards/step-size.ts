@@ -1,4 +1,4 @@
-/** Weights that start at zero count as having this root mean square. python/src/murmuration/_step_size.py agrees. */
+/** Weights that start at zero count as having this root mean square. The Python client's step_size.py agrees. */
 const MIN_WEIGHT_SCALE = 0.01;
 const SAMPLES = 256;
 const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;

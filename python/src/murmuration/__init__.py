@@ -12,16 +12,17 @@ import importlib
 import importlib.util
 from typing import TYPE_CHECKING
 
-from ._errors import MurmurationError
+from ._core.errors import MurmurationError
+from ._core.membership import Summary
 
 __all__ = ["MurmurationError", "Summary", "Swarm", "join", "load"]
 
 if TYPE_CHECKING:
-    from ._join import join
-    from ._model_file import load
-    from ._swarm import Summary, Swarm
+    from ._torch.join import join
+    from ._torch.model_file import load
+    from ._torch.swarm import Swarm
 else:
-    _MODULES = {"join": "._join", "load": "._model_file", "Summary": "._swarm", "Swarm": "._swarm"}
+    _MODULES = {"join": "._torch.join", "load": "._torch.model_file", "Swarm": "._torch.swarm"}
 
     def __getattr__(name: str) -> object:
         """Imports PyTorch on first use, because the `murmur` command runs without it."""

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 
-from ._node import command_of
+from ._core.node import command_of
 
 
 def main() -> None:

@@ -12,10 +12,11 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from ._callback import JoiningCallback
-from ._model import unsupported
-from ._output_folder import OutputFolder
-from ._swarm import Swarm
+from ._torch.callback import JoiningCallback
+from ._torch.model import unsupported
+from ._torch.output_folder import OutputFolder
+from ._torch.schedulers import follow
+from ._torch.swarm import Swarm
 
 __all__ = ["SwarmCallback"]
 
@@ -189,7 +190,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
 
 def _require_supported(trainer: Any) -> None:
     strategy = type(trainer.strategy).__name__
-    for name, system in {"FSDP": "FSDP", "DeepSpeed": "DeepSpeed", "ModelParallel": "tensor parallelism"}.items():
+    for name, system in {"FSDP": "FSDP1", "DeepSpeed": "DeepSpeed"}.items():
         if name in strategy:
             raise unsupported(system)
 
@@ -213,7 +214,8 @@ def _unfrozen_for_finetuning(trainer: Any, module: Any) -> Iterator[None]:
 def _add_schedulers(trainer: Any, swarm: Swarm) -> None:
     steps_per_epoch = max(1, trainer.num_training_batches / trainer.accumulate_grad_batches)
     for config in trainer.lr_scheduler_configs:
-        swarm._schedule.add(config.scheduler, config.frequency * (1 if config.interval == "step" else steps_per_epoch))
+        steps_per_interval = config.frequency * (1 if config.interval == "step" else steps_per_epoch)
+        follow(swarm._schedule, config.scheduler, steps_per_interval)
 
 
 class _Limits:

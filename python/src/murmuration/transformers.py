@@ -9,15 +9,15 @@ from typing import Any
 
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 
-from . import _trainer_hooks as hooks
-from ._callback import JoiningCallback
-from ._errors import MurmurationError
-from ._logging import warn
-from ._model import unsupported
-from ._output_folder import OutputFolder
-from ._peer import BestModel
-from ._schedule import count_of, is_counting
-from ._swarm import Swarm
+from ._core.errors import MurmurationError
+from ._core.logging import warn
+from ._core.peer import BestModel
+from ._torch import trainer_hooks as hooks
+from ._torch.callback import JoiningCallback
+from ._torch.model import unsupported
+from ._torch.output_folder import OutputFolder
+from ._torch.schedulers import count_of, follow, is_counting
+from ._torch.swarm import Swarm
 
 __all__ = ["SwarmCallback"]
 
@@ -107,7 +107,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         args.output_dir = self._folder.path
         self._was_stopping = False
         missed_steps = max(0, swarm.steps - state.global_step)
-        swarm._schedule.add(scheduler)
+        follow(swarm._schedule, scheduler)
         if self._max_steps is None:
             # Raising `global_step` instead would make the Trainer average its first loss over steps that it never took.
             state.max_steps = max(state.global_step + 1, state.max_steps - missed_steps)
@@ -173,7 +173,8 @@ def _is_score(name: str, value: object) -> bool:
 
 def _require_supported(args: TrainingArguments) -> None:
     if args.fsdp:
-        raise unsupported("FSDP")
+        problem = "is not supported in the Trainer yet; call murmuration.join in your own loop, or use DDP"
+        raise MurmurationError("CONFIG_INVALID", f"model: FSDP {problem}")
     # `accelerate launch` sets the plugin without the argument.
     if args.deepspeed or getattr(args, "deepspeed_plugin", None):
         raise unsupported("DeepSpeed")

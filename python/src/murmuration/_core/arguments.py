@@ -1,0 +1,112 @@
+"""Converts the user's arguments to JSON values. The peer process checks their ranges."""
+
+from __future__ import annotations
+
+import datetime
+import math
+import numbers
+import operator
+import os
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+# The limits of one `log` request.
+MAX_SCORES = 64
+MAX_SCORE_NAME_BYTES = 128
+_WIRE_NAMES = {"max_steps": "maxSteps", "batch_size": "batchSize", "group_size": "groupSize"}
+
+
+def options_of(**given: object) -> dict[str, Any]:
+    """Returns the options of `join` that are set. Raises `TypeError` if one has the wrong type."""
+    options = {_WIRE_NAMES.get(name, name): checked(name, value) for name, value in given.items() if value is not None}
+    # An empty list of addresses must not hide those in the environment.
+    return {name: value for name, value in options.items() if value != []}
+
+
+def checked(name: str, value: object) -> Any:
+    """Converts one argument. Raises `TypeError` if it has the wrong type."""
+    convert, expected = _OPTIONS[name]
+    try:
+        return convert(value)
+    except TypeError:
+        # An invitation is a secret.
+        got = type(value).__name__ if name == "invite" else repr(value)
+        raise TypeError(f"{name} must be {expected}, but got {got}") from None
+
+
+def with_python_names(message: str) -> str:
+    """Renames the option that an error of the peer process begins with."""
+    for name, wire_name in _WIRE_NAMES.items():
+        message = message.replace(f"{wire_name}:", f"{name}:")
+    return message
+
+
+def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
+    """Splits scores into requests. A score that cannot be logged is skipped, because it should not end a long run."""
+    scores = []
+    for name, value in values.items():
+        number = _as_float(value)
+        if number is None:
+            problem = f"it must be a single number, but got {type(value).__name__}"
+        elif len(name.encode()) > MAX_SCORE_NAME_BYTES:
+            problem = f"its name is longer than {MAX_SCORE_NAME_BYTES} bytes"
+        else:
+            if math.isfinite(number):
+                scores.append((name, number))
+            continue
+        warnings.warn(f"swarm.log skipped {name!r}: {problem}", stacklevel=3)
+    for start in range(0, len(scores), MAX_SCORES):
+        yield dict(scores[start : start + MAX_SCORES])
+
+
+def _as_float(value: Any) -> float | None:
+    if isinstance(value, (str, bytes)):
+        return None
+    try:
+        return float(value.detach() if hasattr(value, "detach") else value)
+    except (TypeError, ValueError, OverflowError, RuntimeError):
+        return None
+
+
+def _strings(value: Any) -> list[str]:
+    strings = [value] if isinstance(value, str) else list(value)
+    if not all(isinstance(each, str) for each in strings):
+        raise TypeError
+    return [each for each in strings if each]
+
+
+def _positive(value: Any) -> int:
+    if operator.index(value) < 1:
+        raise TypeError
+    return operator.index(value)
+
+
+def _finite(value: Any) -> float:
+    if not isinstance(value, numbers.Real) or not math.isfinite(value):
+        raise TypeError
+    return float(value)
+
+
+def _seconds(value: Any) -> float | None:
+    if isinstance(value, datetime.timedelta):
+        value = value.total_seconds()
+    if not isinstance(value, numbers.Real) or not float(value) >= 0:
+        raise TypeError
+    return float(value) if math.isfinite(value) else None
+
+
+_OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
+    **dict.fromkeys(["peers", "shard", "metrics", "seed", "step", "bits"], (operator.index, "an integer")),
+    **dict.fromkeys(_WIRE_NAMES, (_positive, "a positive integer")),
+    **dict.fromkeys(
+        ["listen", "announce", "join", "relay"], (_strings, "a string such as 'node0:4001', or a list of them")
+    ),
+    **dict.fromkeys(["key", "allow", "state", "events"], (os.fsdecode, "a path")),
+    **dict.fromkeys(["name", "pruner", "quantizer"], (str.__str__, "a string")),
+    **dict.fromkeys(["include", "exclude"], (_strings, "a pattern such as 'head.*', or a list of them")),
+    "sparsity": (lambda value: value if isinstance(value, str) else _finite(value), "a fraction or '2:4'"),
+    "timeout": (_seconds, "a number of seconds that is not negative"),
+    "invite": (os.fsdecode, "a string or a path"),
+    "budget": (_finite, "a finite number of bytes per second"),
+}

@@ -1,0 +1,230 @@
+"""A training loop's membership in a swarm, whatever its framework."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import threading
+import warnings
+from collections.abc import Iterable, Iterator
+from types import TracebackType
+from typing import Any, SupportsFloat, TypedDict, TypeVar
+
+from . import live_swarms
+from .arguments import checked, score_batches
+from .departure import Departure
+from .errors import MurmurationError
+from .interrupts import deferred_interrupt
+from .logging import warn
+from .peer import BestModel
+from .schedule import Schedule
+from .syncs import Syncs
+from .weights import Probe, Site, Weights
+
+Self = TypeVar("Self", bound="Membership")
+
+# A loop that checks `done` only once per epoch is still reminded, but one that checks it every few steps is not.
+STEPS_AFTER_DONE = 100
+
+
+class Summary(TypedDict):
+    """What a peer reports when it has finished."""
+
+    fingerprint: str
+    """A hash of the shared weights, equal on all peers that have applied the same updates."""
+    replica_fingerprint: str
+    """A hash of the weights that this peer holds. It equals `fingerprint` unless the peer has compressed them."""
+    complete: bool
+    """Whether all running peers were in reach and share one model. If not, a warning gives the reason."""
+    steps: int
+    """The number of optimizer steps that this process has taken."""
+    syncs: int
+    bytes_sent: int
+    bytes_received: int
+    blocked_seconds: float
+    """The total time for which syncs held up the loop. On a GPU, it is measured in the device's queue."""
+    unpublished: float
+    """The fraction of this replica's change since the start that the final model lacks. Above 0.15, it warns."""
+    warnings: list[str]
+    """The codes of the warnings that the peer has given, such as `SAME_BATCHES`."""
+
+
+class Membership:
+    """A framework's `Swarm` derives from this, and calls `_join` once and `_count` after each step."""
+
+    shard: int
+    """The data shard that this peer should train on, counted from 0."""
+    peers: int
+    """The number of data shards."""
+    steps: int
+    """The number of optimizer steps so far. A peer that joins late or restarts begins at the swarm's count."""
+    addresses: list[str]
+    """The multiaddrs that other peers can pass as `join`."""
+    done: bool
+    """Whether the swarm has taken its `max_steps`, or any peer has called `stop`. End the loop once it is true."""
+    is_main: bool
+    """True in the one process that should save: on shard 0, or after `finish` on the lowest shard that finished."""
+
+    def __init__(self, weights: Weights, site: Site, probe: Probe | None, max_steps: int | None) -> None:
+        self.peers = 1
+        self._site = site
+        self._syncs = Syncs(weights, site, probe, self._on_response)
+        self._schedule = Schedule(max_steps)
+        self._summary: Summary | None = None
+        self._grids: dict[str, Any] = {}
+        self._steps_after_done = 0
+        self._is_busy = self._is_stop_pending = False
+        self._departure: Departure | None = None
+        # The score of the best checkpoint of all peers, if they have offered any.
+        self._best_loss: float | None = None
+        self._ended = threading.Event()
+        # Runs when the peer has left. The callbacks release their output folders with it.
+        self._cleanup = contextlib.ExitStack()
+
+    @property
+    def progress(self) -> int:
+        """With `max_steps`, the steps per peer that the swarm has taken, which schedules follow. Otherwise `steps`."""
+        return self._schedule.progress
+
+    def log(self, /, **values: SupportsFloat) -> None:
+        """Records scores for the events, the metrics and the report. Anything but a finite number is skipped."""
+        if self._has_left:
+            warnings.warn("swarm.log has no effect after the peer has finished or left", stacklevel=2)
+            return
+        if self._syncs.peer is None:
+            return
+        batches = list(score_batches(values))
+        with deferred_interrupt(), self._requesting():
+            for scores in batches:
+                self._syncs.peer.stream.post("log", steps=self._syncs.unsynced_steps, values=scores)
+
+    def stop(self) -> None:
+        """Ends the run for all peers: `done` becomes true here at once, and on the others at their next sync."""
+        self.done = self._is_stop_pending = True
+        # A signal handler may call this in the middle of a sync, which then sends the request when it ends.
+        if not self._is_busy and not self._ended.is_set():
+            with self._requesting():
+                pass
+
+    def finish(self, timeout: float | datetime.timedelta | None = None) -> Summary:
+        """Waits until all peers have finished, and overwrites the model with the final one, which is equal on all.
+
+        A peer with `sparsity` or `bits` gets its compressed replica of that model, and keeps its own buffers.
+
+        Args:
+            timeout: Seconds to wait. After that, the peer leaves, the model stays as it is, and `complete` is false.
+        """
+        summary = self._finish(None if timeout is None else checked("timeout", timeout))
+        self._leave("the run has finished")
+        return summary
+
+    def leave(self) -> None:
+        """Leaves the swarm without waiting for the others, which keep training. The model stays as it is."""
+        self._leave("the script called leave")
+        assert self._departure is not None
+        self._departure.is_acknowledged = True
+
+    def __enter__(self: Self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        if kind is None and not self._has_left:
+            self.finish()
+        elif error is not None:
+            self._leave_after(error, is_acknowledged=True)
+
+    @property
+    def _has_left(self) -> bool:
+        return self._departure is not None
+
+    def _leave(self, reason: str, is_acknowledged: bool = True) -> None:
+        if self._departure is not None:
+            return
+        self._departure = Departure(reason, is_acknowledged)
+        try:
+            self._end_training()
+            if self._syncs.peer is not None:
+                self._syncs.peer.close(reason)
+        finally:
+            self._cleanup.close()
+            live_swarms.unregister(self)
+
+    def _leave_after(self, error: BaseException, is_acknowledged: bool) -> None:
+        message = str(error).partition("\n")[0]
+        self._leave(f"of {type(error).__name__}" + (f" ({message})" if message else ""), is_acknowledged)
+
+    def _join(self, parameters: Iterable[object], options: dict[str, Any], broadcast_buffers: bool) -> None:
+        live_swarms.replace(self, parameters, options)
+        with self._requesting():
+            joined = self._syncs.join(options, broadcast_buffers)
+        self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
+        self.addresses, self.done = joined["addresses"], joined["done"]
+        self.is_main = self.shard == 0 and self._site.is_leader
+        self._schedule.synced(joined["progress"])
+        self._schedule.advance(self.steps, 0)
+
+    @deferred_interrupt()
+    def _count(self, steps: int) -> None:
+        self.steps += steps
+        with self._requesting():
+            self._syncs.advance(steps)
+        self._schedule.advance(self.steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
+        self.done = self.done or self._schedule.is_complete
+        self._steps_after_done += self.done
+        if self._steps_after_done == STEPS_AFTER_DONE:
+            warn("the run is over, and the other peers are waiting for this one; end the loop once swarm.done is true")
+
+    def _on_response(self, response: dict[str, Any]) -> None:
+        self._schedule.synced(response["progress"])
+        self.done = self.done or response["done"]
+
+    def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
+        """Like `finish`, but the peer still accepts scores until it leaves."""
+        if self._summary is not None:
+            return self._summary
+        with self._requesting():
+            self._end_training()
+            result = self._syncs.finish(timeout, best)
+        self.is_main = result["isMain"] and self._site.is_leader
+        summary, self._grids = result["summary"], result["grids"]
+        self._best_loss = result["bestLoss"]
+        self._summary = Summary(
+            fingerprint=summary["fingerprint"],
+            replica_fingerprint=summary["replicaFingerprint"],
+            complete=summary["complete"],
+            steps=summary["steps"],
+            syncs=summary["syncs"],
+            bytes_sent=summary["bytesSent"],
+            bytes_received=summary["bytesReceived"],
+            blocked_seconds=summary["blockedSeconds"],
+            unpublished=summary["unpublished"],
+            warnings=summary["warnings"],
+        )
+        return self._summary
+
+    def _end_training(self) -> None:
+        self._schedule.release()
+        self._ended.set()
+
+    def _require_member(self) -> None:
+        if self._departure is not None:
+            raise self._departure.error()
+
+    @contextlib.contextmanager
+    def _requesting(self) -> Iterator[None]:
+        """Encloses every use of the peer process. Any exception makes the peer leave."""
+        self._require_member()
+        self._is_busy = True
+        try:
+            yield
+            if self._is_stop_pending and self._syncs.peer is not None:
+                self._is_stop_pending = False
+                self._syncs.peer.stream.post("stop")
+        except BaseException as error:
+            # A script that catches an exception of its own, such as Ctrl-C, does not expect the peer to have left.
+            self._leave_after(error, is_acknowledged=isinstance(error, MurmurationError))
+            raise
+        finally:
+            self._is_busy = False

@@ -1,0 +1,140 @@
+"""The steps of a peer's life, as requests to its child process. Only the leader of a site has one."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from .sidecar import PROTOCOL_VERSION, Sidecar
+from .stream import Stream
+from .transfer import Transfer
+from .weights import Partition, Probe, Region, Weights
+
+# Time for a sync that is running in the background to end, when the peer leaves.
+SYNC_TIMEOUT_SECONDS = 3
+
+
+@dataclass(frozen=True)
+class BestModel:
+    """A peer's best checkpoint. All peers end with the best of these, or with the final model if that is the latest."""
+
+    loss: float
+    """Its score, of which less is better."""
+    load: Callable[[], None] | None
+    """Loads it into the model. None if the model has not changed since."""
+
+
+class Peer:
+    def __init__(self, weights: Weights, probe: Probe | None) -> None:
+        self.sidecar = Sidecar()
+        self._weights = weights
+        self._probe = probe
+        self._order: list[str] = []
+        self._has_synced = False
+        self._stream: Stream | None = None
+
+    @property
+    def stream(self) -> Stream:
+        assert self._stream is not None
+        return self._stream
+
+    def join(self, options: Mapping[str, Any], broadcasts_buffers: bool, in_group: bool) -> dict[str, Any]:
+        """Joins the swarm and overwrites the model with its weights."""
+        opening = self.sidecar.request(
+            "open",
+            version=PROTOCOL_VERSION,
+            framework=self._weights.framework,
+            script=Path(sys.argv[0]).stem.strip("-") or "python",
+            broadcastsBuffers=broadcasts_buffers,
+            inGroup=in_group,
+            isAccelerated=self._weights.is_accelerated,
+            options=options,
+            tensors=self._weights.describe(is_end=False),
+        )
+        self._order = opening["regions"]["weights"]
+        constants = self._weights.region(opening["regions"]["constants"])
+        self._transfer = Transfer(self.sidecar, opening)
+        self._stream = Stream(self.sidecar, self._transfer, self._weights.stages)
+        self._transfer.upload("start", self._trainable())
+        self._transfer.upload("constants", constants)
+        joined = self.sidecar.request("join")
+        if joined["hasNewConstants"]:
+            self._transfer.download("constants", constants)
+        self._transfer.download("weights", self._trainable())
+        if joined["next"]["partition"] is not None:
+            self._stream.reserve(joined["next"]["partition"])
+        return {**joined, "order": self._order}
+
+    def sync(self, steps: int, waits: bool, optimizer: str, step_size: float | None) -> dict[str, Any]:
+        """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
+        weights = self._trainable()
+        self.stream.drain()
+        gradient = self.first_gradient()()
+        if waits:
+            self._transfer.upload("weights", weights, stepSize=step_size)
+        else:
+            self._transfer.exchange(weights, stepSize=step_size)
+        response = self.sidecar.request("sync", steps=steps, waits=waits, optimizer=optimizer, gradient=gradient)
+        if waits:
+            self._transfer.download("weights", weights)
+        if response["probes"] and self._probe is not None:
+            self._test_updates(self._probe)
+        return response
+
+    def first_gradient(self) -> Callable[[], list[float]]:
+        """See `Weights.first_gradient`. Later syncs get nothing."""
+        has_synced, self._has_synced = self._has_synced, True
+        return list if has_synced else self._weights.first_gradient()
+
+    def start_sync(
+        self, stage: int, partition: Partition, is_measured: bool, gradient: Callable[[], list[float]], **fields: Any
+    ) -> None:
+        """Like `sync` for the partition of a snapshot, but a later turn of the stream has the response."""
+
+        def commit() -> dict[str, Any]:
+            return self.sidecar.request("sync", **fields, waits=False, gradient=gradient())
+
+        self.stream.start_sync(stage, partition, fields["steps"], is_measured, commit)
+
+    def close(self, reason: str) -> None:
+        """Makes the peer leave the swarm, and waits for it to exit."""
+        try:
+            if self._stream is not None:
+                self._stream.close(SYNC_TIMEOUT_SECONDS)
+        finally:
+            self.sidecar.close(reason)
+
+    def finish(
+        self, steps: int, timeout: float | None, step_size: float | None, blocked_seconds: float, best: BestModel | None
+    ) -> dict[str, Any]:
+        """Waits for the other peers and overwrites the model with the final weights and buffers."""
+        weights = self._weights
+        changed, tensors = weights.changed(), weights.describe(is_end=True)
+        candidate = None if best is None else {"loss": best.loss, "hasWeights": best.load is not None}
+        ending = {"steps": steps, "blockedMs": 1000 * blocked_seconds, "best": candidate}
+        offered = self.sidecar.request("end", **ending, tensors=tensors, changed=changed)["buffers"]
+        self._transfer.upload("weights", self._trainable(), stepSize=step_size)
+        if best is not None and best.load is not None:
+            best.load()
+        self._transfer.upload("buffers", weights.region(offered))
+        result = self.sidecar.request("finish", timeout=timeout)
+        if result["hasShared"]:
+            self._transfer.download("shared", self._trainable())
+        self._transfer.download("buffers", weights.region(result["buffers"]))
+        return {**result, "buffers": sorted({*offered, *result["buffers"]})}
+
+    def _trainable(self) -> Region:
+        return self._weights.region(self._order)
+
+    def _test_updates(self, probe: Probe) -> None:
+        """Evaluates the weights that the poisoning detector asks for, and then restores the loop's own."""
+        response = self.sidecar.request("probe", losses=[])
+        while response["next"] is not None:
+            if response["next"]["draws"]:
+                probe.draw(response["batches"])
+            self._transfer.download("probe", self._trainable())
+            response = self.sidecar.request("probe", losses=probe.losses())
+        self._transfer.download("current", self._trainable())

@@ -1,0 +1,190 @@
+"""Syncs one partition of the weights at a time, on a thread that works while the loop takes its next steps."""
+
+from __future__ import annotations
+
+import collections
+import concurrent.futures
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, TypedDict, TypeVar
+
+from .errors import MurmurationError
+from .sidecar import Sidecar
+from .transfer import Transfer
+from .weights import Change, Partition, Stage
+from .worker import Worker
+
+T = TypeVar("T")
+
+POLL_SECONDS = 0.001
+HEARTBEAT_SECONDS = 1
+
+
+class Turn(TypedDict):
+    """What all ranks do after a step."""
+
+    responses: list[dict[str, Any]]
+    """Those of the syncs that have ended."""
+    changes: list[tuple[int, Change]]
+    """What to add to the weights, each with the index of its stage."""
+    stage: int | None
+    """The stage of the job to start now, if any."""
+    partition: Partition | None
+    """The partition of that job, or None if it only collects the received updates."""
+    streaming_steps: int
+    """The steps in the syncs that have not ended, including that one."""
+    is_busy: bool
+    """Whether any job has not ended."""
+
+
+@dataclass
+class _Job:
+    stage: int
+    steps: int
+    """The steps that it syncs. Zero if it only collects."""
+    outcome: concurrent.futures.Future[tuple[dict[str, Any] | None, Change]]
+    age: int = 0
+
+
+class Stream:
+    """Follows the peer's plan. With a stage for each of two jobs, it also collects the received updates in advance."""
+
+    def __init__(self, sidecar: Sidecar, transfer: Transfer, stages: Sequence[Stage]) -> None:
+        self._sidecar = sidecar
+        self._transfer = transfer
+        self._stages = stages
+        self._is_early = len(stages) > 1
+        self._worker = Worker()
+        self._closed = threading.Event()
+        self._jobs: collections.deque[_Job] = collections.deque()
+        self._posts: collections.deque[concurrent.futures.Future[Any]] = collections.deque()
+        # Room for this many entries in a stage. It doubles whenever some had to wait for the next batch.
+        self._entries = 2 * transfer.chunk_entries
+
+    def reserve(self, partition: Partition) -> None:
+        size = _size_of(partition)
+        self._entries = max(self._entries, size // 8)
+        for stage in self._stages:
+            stage.reserve(size, self._entries)
+
+    @property
+    def is_full(self) -> bool:
+        return len(self._jobs) == len(self._stages)
+
+    def turn(self, plan: Mapping[str, Any], steps: int, unsynced_steps: int) -> Turn:
+        """Concludes the jobs that have ended, and chooses the next one. `steps` have been taken since the last turn."""
+        for job in self._jobs:
+            job.age += steps
+        while self._posts and self._posts[0].done():
+            self._posts.popleft().result()
+        responses, changes = [], []
+        while self._jobs and (self._jobs[0].outcome.done() or self._is_overdue(self._jobs[0], plan)):
+            stage, response, change = self._conclude()
+            changes.append((stage, change))
+            if response is not None:
+                responses.append(response)
+                plan = response["next"]
+        partitions = [plan["partition"], *plan["later"]][sum(job.steps > 0 for job in self._jobs) :]
+        partition = partitions[0] if partitions and unsynced_steps >= plan["steps"] else None
+        collects = plan["partition"] is not None and unsynced_steps % plan["collectSteps"] == 0
+        free = next(iter({*range(len(self._stages))} - {job.stage for job in self._jobs}), None)
+        if free is not None and not self._is_early and (partition is not None or collects):
+            self._stages[free].reserve(0, self._entries)
+            self.drain()
+            changes.append((free, {"partition": None, "pieces": self._collect(free)}))
+        starts = free is not None and (partition is not None or (collects and self._is_early and not self._jobs))
+        partition = partition if starts else None
+        return {
+            "responses": responses,
+            "changes": changes,
+            "stage": free if starts else None,
+            "partition": partition,
+            "streaming_steps": sum(job.steps for job in self._jobs) + (0 if partition is None else unsynced_steps),
+            "is_busy": starts or bool(self._jobs),
+        }
+
+    def prepare(self, stage: int, partition: Partition | None) -> None:
+        """Makes room in a stage for a job."""
+        self._stages[stage].reserve(0 if partition is None else _size_of(partition), self._entries)
+
+    def start_sync(
+        self, stage: int, partition: Partition, steps: int, is_measured: bool, commit: Callable[[], dict[str, Any]]
+    ) -> None:
+        """Uploads a stage's snapshot, calls `commit`, and downloads the next weights, all in the background."""
+
+        def sync() -> tuple[dict[str, Any], Change]:
+            step_size = self._await_snapshot(stage)
+            values = self._stages[stage].dense(_size_of(partition))
+            fields = {"stepSize": step_size if is_measured else None, "steps": steps}
+            self._transfer.upload("weights", values, partition["low"], **fields)
+            response = commit()
+            self._transfer.download("weights", values, partition["low"])
+            return response, {"partition": partition, "pieces": self._collect(stage) if self._is_early else []}
+
+        self._jobs.append(_Job(stage, steps, self._worker.submit(sync)))
+
+    def start_collecting(self, stage: int) -> None:
+        def collect() -> tuple[None, Change]:
+            self._await_snapshot(stage)
+            return None, {"partition": None, "pieces": self._collect(stage)}
+
+        self._jobs.append(_Job(stage, 0, self._worker.submit(collect)))
+
+    def post(self, op: str, **fields: Any) -> None:
+        """Sends a request whose response is not needed, without waiting for a sync that is running."""
+        if self._jobs or self._posts:
+            self._posts.append(self._worker.submit(lambda: self._sidecar.request(op, **fields)))
+        else:
+            self._sidecar.request(op, **fields)
+
+    def drain(self) -> None:
+        """Waits for the posted requests, so that the loop's thread may use the peer process. No job may be running."""
+        while self._posts:
+            self._result(self._posts.popleft())
+
+    def decline(self) -> list[dict[str, Any]]:
+        """Waits for all jobs, and returns their responses. Their changes go back to the peer unused."""
+        outcomes = [self._conclude() for _ in range(len(self._jobs))]
+        self.drain()
+        for index, _, change in outcomes:
+            stage = self._stages[index]
+            if (partition := change["partition"]) is not None:
+                self._transfer.upload("declined", stage.dense(_size_of(partition)), partition["low"])
+            self._transfer.decline(stage, change["pieces"])
+        return [response for _, response, _ in outcomes if response is not None]
+
+    def close(self, timeout: float) -> None:
+        self._worker.close(timeout)
+        self._closed.set()
+
+    def _is_overdue(self, job: _Job, plan: Mapping[str, Any]) -> bool:
+        return plan["partition"] is None or job.age >= int(plan["patience"])
+
+    def _conclude(self) -> tuple[int, dict[str, Any] | None, Change]:
+        job = self._jobs.popleft()
+        # This raises the error of a device that has failed, for which the thread would wait forever.
+        self._stages[job.stage].wait()
+        return job.stage, *self._result(job.outcome)
+
+    def _result(self, outcome: concurrent.futures.Future[T]) -> T:
+        while concurrent.futures.wait([outcome], HEARTBEAT_SECONDS).not_done:
+            self._sidecar.heartbeat()
+        return outcome.result()
+
+    def _await_snapshot(self, stage: int) -> float:
+        while not self._stages[stage].has_arrived:
+            if self._closed.wait(POLL_SECONDS):
+                raise MurmurationError("PEER_FAILED", "the device did not deliver the weights")
+        return self._stages[stage].wait()
+
+    def _collect(self, index: int) -> list[tuple[int, int]]:
+        stage = self._stages[index]
+        pieces, is_complete = self._transfer.collect(stage, self._is_early)
+        if not is_complete:
+            self._entries = max(self._entries, 2 * stage.values.size)
+        return pieces
+
+
+def _size_of(partition: Partition) -> int:
+    return partition["high"] - partition["low"]

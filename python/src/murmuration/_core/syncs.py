@@ -1,0 +1,123 @@
+"""Syncs a site's weights after each step, as the peer plans it. All ranks call the same methods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+from .peer import BestModel, Peer
+from .stream import Turn
+from .weights import Probe, Site, Weights
+
+T = TypeVar("T")
+
+
+class Syncs:
+    def __init__(
+        self, weights: Weights, site: Site, probe: Probe | None, on_response: Callable[[dict[str, Any]], None]
+    ) -> None:
+        self.peer: Peer | None = None
+        self.plan: dict[str, Any] = {}
+        self.unsynced_steps = 0
+        self.streaming_steps = 0
+        """The steps of the streamed syncs whose responses have not been read."""
+        self.has_jobs = False
+        self._weights = weights
+        self._site = site
+        self._probe = probe
+        self._on_response = on_response
+
+    def join(self, options: Mapping[str, Any], broadcasts_buffers: bool) -> dict[str, Any]:
+        with self._weights.changing(is_last=False):
+            joined = self._lead(lambda peer: peer.join(options, broadcasts_buffers, self._site.is_distributed))
+            self._weights.start(joined["order"])
+        self.plan = joined["next"]
+        return joined
+
+    def advance(self, steps: int) -> None:
+        self.unsynced_steps += steps
+        is_streamed = self.plan["partition"] is not None
+        is_due = self.unsynced_steps >= self.plan["steps"]
+        collects = is_streamed and self.unsynced_steps % self.plan["collectSteps"] == 0
+        if is_due or collects or self.has_jobs or self.unsynced_steps == steps:
+            self._weights.check(is_last=False, waits=is_due and not is_streamed)
+        if self.has_jobs or (is_streamed and (is_due or collects)):
+            self._stream(steps)
+        if self.plan["partition"] is None and self.unsynced_steps >= self.plan["steps"]:
+            self._sync()
+
+    def finish(self, timeout: float | None, best: BestModel | None) -> dict[str, Any]:
+        weights = self._weights
+        # The loop may have loaded its final weights, which the stream must not change.
+        for response in self._lead(lambda peer: peer.stream.decline()):
+            self._conclude(response)
+        weights.check(is_last=True, waits=True)
+        weights.stopwatch.catch_up()
+        steps, step_size, blocked = self.unsynced_steps, weights.take_step_size(), weights.stopwatch.take()
+        with weights.changing(is_last=True):
+            result = self._lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best))
+            weights.spread(result["buffers"])
+        self.unsynced_steps = 0
+        return result
+
+    def _sync(self) -> None:
+        weights = self._weights
+        steps, kind, step_size = self.unsynced_steps, weights.take_optimizer_kind(), weights.take_step_size()
+        with weights.changing(is_last=False):
+            response = self._lead(lambda peer: peer.sync(steps, self.plan["waits"], kind, step_size))
+            weights.spread([])
+        self._conclude(response)
+        self.unsynced_steps = 0
+
+    def _stream(self, steps: int) -> None:
+        """Adds what the stream has brought to the weights, and gives it the next partition if it is ready for one."""
+        weights, peer = self._weights, self.peer
+        with weights.stopwatch.running():
+            turn = self._lead(lambda peer: self._take_turn(peer, steps))
+            self._apply(turn)
+            self.streaming_steps, self.has_jobs = turn["streaming_steps"], turn["is_busy"]
+            if (stage := turn["stage"]) is None:
+                return
+            partition = turn["partition"]
+            gradient = list if peer is None or partition is None else peer.first_gradient()
+            if peer is not None:
+                peer.stream.prepare(stage, partition)
+            is_measured = weights.snapshot(stage, partition)
+        if partition is None:
+            if peer is not None:
+                peer.stream.start_collecting(stage)
+            return
+        steps, self.unsynced_steps = self.unsynced_steps, 0
+        kind, blocked = weights.take_optimizer_kind(), 1000 * weights.stopwatch.take()
+        if peer is not None:
+            peer.start_sync(stage, partition, is_measured, gradient, steps=steps, optimizer=kind, blockedMs=blocked)
+
+    def _take_turn(self, peer: Peer, steps: int) -> Turn:
+        # A host that runs far ahead of its device would skip most syncs. The device still has a step queued afterward.
+        if peer.stream.is_full:
+            self._weights.stopwatch.catch_up()
+        return peer.stream.turn(self.plan, steps, self.unsynced_steps)
+
+    def _apply(self, turn: Turn) -> None:
+        for response in turn["responses"]:
+            self._conclude(response)
+        if turn["changes"]:
+            with self._weights.changing(is_last=False):
+                for stage, change in turn["changes"]:
+                    self._weights.apply(stage, change)
+
+    def _conclude(self, response: dict[str, Any]) -> None:
+        if response["discarded"]:
+            self._weights.clear_momentum()
+        self.plan = response["next"]
+        self._on_response(response)
+
+    def _lead(self, action: Callable[[Peer], T]) -> T:
+        """Runs an action on the site's peer, and returns its result on every rank."""
+
+        def on_leader() -> T:
+            peer = self.peer = self.peer or Peer(self._weights, self._probe)
+            with peer.sidecar.beating(self._site.keep_waiting):
+                return action(peer)
+
+        return self._site.lead(on_leader)

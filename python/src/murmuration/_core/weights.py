@@ -1,0 +1,137 @@
+"""The seam between the client and a framework. Only these objects know where the weights live."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from typing import Any, Protocol, TypedDict, TypeVar
+
+T = TypeVar("T")
+
+Partition = Mapping[str, int]
+"""The range from `low` to `high` of the concatenated trainable tensors."""
+
+
+class Change(TypedDict):
+    """What a stage holds for the weights."""
+
+    partition: Partition | None
+    """The range that gets a dense correction."""
+    pieces: list[tuple[int, int]]
+    """For each tensor that gets received entries, its index and their number."""
+
+
+class Region(Protocol):
+    """A sequence of 32-bit words: floats as float32, and integers as int64 in two words. Offsets count words."""
+
+    @property
+    def size(self) -> int: ...
+
+    def read(self, offset: int, into: memoryview) -> None: ...
+
+    def write(self, offset: int, words: memoryview) -> None: ...
+
+
+class Stage(Protocol):
+    """Host memory for one job of the stream. Once its snapshot has arrived, the stream's thread may use it."""
+
+    @property
+    def indices(self) -> Region:
+        """The indices of received entries within their tensors, as int32."""
+
+    @property
+    def values(self) -> Region: ...
+
+    @property
+    def has_arrived(self) -> bool: ...
+
+    def reserve(self, weights: int, entries: int) -> None: ...
+
+    def wait(self) -> float:
+        """Waits for the snapshot, and returns the step size that came with it."""
+
+    def dense(self, size: int) -> Region:
+        """Returns the snapshot. Writing the next weights to it leaves their difference from it: the correction."""
+
+
+class Stopwatch(Protocol):
+    """Measures for how long the loop is held up."""
+
+    def running(self) -> AbstractContextManager[None]: ...
+
+    def catch_up(self) -> None:
+        """Waits until the device has reached the end of the last interval."""
+
+    def take(self) -> float:
+        """Returns the seconds of the intervals that have ended since the last call."""
+
+
+class Probe(Protocol):
+    """Evaluates the model for the poisoning detector."""
+
+    def draw(self, count: int) -> None: ...
+
+    def losses(self) -> list[float]: ...
+
+
+class Site(Protocol):
+    """The processes that are one peer. Only the leader has a sidecar."""
+
+    is_distributed: bool
+    is_leader: bool
+
+    def lead(self, action: Callable[[], T]) -> T:
+        """Runs an action on the leader, and gives every rank its result, which must not be None, or its error."""
+
+    def keep_waiting(self) -> None:
+        """Keeps the other ranks from timing out during a long action."""
+
+
+class Weights(Protocol):
+    """A model's tensors by name. Only the leader calls the methods before `start`, and all ranks call the rest."""
+
+    framework: str
+    is_accelerated: bool
+
+    @property
+    def stages(self) -> Sequence[Stage]:
+        """One stage, or two on an accelerator."""
+
+    @property
+    def stopwatch(self) -> Stopwatch: ...
+
+    def describe(self, is_end: bool) -> list[dict[str, Any]]:
+        """Describes all tensors for `open`, or those that are not trainable for `end`."""
+
+    def changed(self) -> list[str]:
+        """Returns the tensors that are not trainable, and are new or have changed since the start."""
+
+    def region(self, names: Sequence[str]) -> Region: ...
+
+    def first_gradient(self) -> Callable[[], list[float]]:
+        """Begins to read a sample of the gradient. The stream's thread may call the result after the next snapshot."""
+
+    def start(self, order: Sequence[str]) -> None:
+        """Concludes the join, and takes the order of the trainable tensors."""
+
+    def check(self, is_last: bool, waits: bool) -> None:
+        """Raises an error if the loop has done what a sync cannot carry. Unless it `waits`, that may come later."""
+
+    def changing(self, is_last: bool) -> AbstractContextManager[None]:
+        """Encloses every change of the weights by the swarm."""
+
+    def spread(self, names: Sequence[str]) -> None:
+        """Gives the other ranks the trainable tensors and these others, after the leader has written their regions."""
+
+    def snapshot(self, stage: int, partition: Partition | None) -> bool:
+        """Begins to copy a partition to a stage, with the step size. Returns whether that has been measured."""
+
+    def apply(self, stage: int, change: Change) -> None: ...
+
+    def take_step_size(self) -> float | None:
+        """Returns the largest step since the last sync, relative to the weights, or None if it is not known."""
+
+    def take_optimizer_kind(self) -> str:
+        """Returns `linear` if all steps since the last sync were proportional to the gradient, or else `adaptive`."""
+
+    def clear_momentum(self) -> None: ...

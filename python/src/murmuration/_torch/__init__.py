@@ -1,0 +1,1 @@
+"""The PyTorch client: plain models, DDP and DTensor, and what the integrations have in common."""

@@ -1,0 +1,197 @@
+"""`murmur doctor --device`: trains two peers on a device, and prints each finding as a line of JSON."""
+
+from __future__ import annotations
+
+import array
+import concurrent.futures
+import json
+import logging
+import multiprocessing
+import os
+import platform
+import secrets
+import socket
+import sys
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+
+from .device import CPU
+from .group import Group
+from .join import join
+from .model import tensors_of
+from .tracked_model import TrackedModel
+from .weights import TorchWeights
+
+STEP_SECONDS = 0.1
+STEPS, WARM_UP_STEPS, STEPS_ALONE = 80, 20, 20
+LEARNING_RATE = 0.2
+# The error that may remain, as a fraction of the way to the target.
+TOLERANCE = 0.1
+TIMEOUT_SECONDS = 180
+REPORT = "please report this output as a bug, and do not train on this device"
+
+
+class Model(nn.Module):
+    """Is large enough to be streamed, and has two precisions and two memory formats."""
+
+    def __init__(self, device: str) -> None:
+        super().__init__()
+        generator = torch.Generator().manual_seed(0)
+        matrix, filters, half = (
+            0.02 * torch.randn(shape, generator=generator) for shape in [(2500, 2500), (512, 512, 3, 3), (512, 512)]
+        )
+        self.matrix = nn.Parameter(matrix.to(device))
+        self.filters = nn.Parameter(filters.contiguous(memory_format=torch.channels_last).to(device))
+        self.half_matrix = nn.Parameter(half.to(device, torch.float16))
+
+    def on_host(self) -> Tensor:
+        return torch.cat([each.data.to(CPU).float().reshape(-1) for each in tensors_of(self)])
+
+
+class Workload:
+    """Moves this peer's rows of each tensor toward zero, and keeps the device as busy as a real step would."""
+
+    def __init__(self, model: Model, shard: int) -> None:
+        self.optimizer = torch.optim.SGD(model.parameters(), lr=LEARNING_RATE)
+        self._model, self._shard = model, shard
+        self._load = torch.ones(512, 512).to(model.matrix.device)
+        self._products = 1
+        for each in model.parameters():
+            each.grad = torch.zeros_like(each)
+        while self._seconds_of_load() < STEP_SECONDS / 2:
+            self._products *= 2
+            # Few large kernels keep a GPU's queue ahead of the host.
+            if self._products == 64 and len(self._load) < 4096:
+                self._load, self._products = self._load.repeat(2, 2), 8
+
+    def run(self, steps: int) -> float:
+        """Returns the seconds per step."""
+        began = time.perf_counter()
+        for _ in range(steps):
+            loss = self._launch_load()
+            for each in self._model.parameters():
+                assert each.grad is not None
+                each.grad[self._shard :: 16].copy_(each.data[self._shard :: 16])
+            self.optimizer.step()
+            loss.item()
+        return (time.perf_counter() - began) / steps
+
+    def _launch_load(self) -> Tensor:
+        for _ in range(self._products):
+            product = self._load @ self._load
+        return product[0, 0]
+
+    def _seconds_of_load(self) -> float:
+        # The first kernel of a size may have to be compiled.
+        (self._load @ self._load)[0, 0].item()
+        began = time.perf_counter()
+        self._launch_load().item()
+        return time.perf_counter() - began
+
+
+def copies_are_exact(device: str) -> bool:
+    """Sends a partition to the host, and a correction and sparse entries back. Compares with the CPU's result."""
+
+    def round_trip(model: Model) -> list[Tensor]:
+        weights = TorchWeights(TrackedModel(model, [], has_buffers=False), Group(), [], str)
+        tensors, stage = tensors_of(model), weights.stages[0]
+        weights.start([each.name for each in tensors])
+        size = sum(each.size for each in tensors)
+        partition, count = {"low": size // 2, "high": size - 1000}, size - 1000 - size // 2
+        stage.reserve(count, 1000 * len(tensors))
+        for each in tensors:
+            each.data.mul_(2)
+        weights.snapshot(0, partition)
+        stage.wait()
+        stage.dense(count).read(0, memoryview(snapshot := bytearray(4 * count)))
+        stage.dense(count).write(0, memoryview(bytearray(4 * count)))
+        stage.indices.write(0, memoryview(array.array("i", [*range(0, 257_000, 257)] * len(tensors))))
+        stage.values.write(0, memoryview(array.array("f", [0.25] * 1000 * len(tensors))))
+        weights.apply(0, {"partition": partition, "pieces": [(index, 1000) for index in range(len(tensors))]})
+        return [torch.frombuffer(snapshot, dtype=torch.float32), model.on_host()]
+
+    return all(map(torch.equal, round_trip(Model(device)), round_trip(Model("cpu"))))
+
+
+def run_peer(device: str, shard: int, port: int) -> dict[str, Any]:
+    torch.set_num_threads(1)
+    logging.getLogger("murmuration").setLevel(logging.ERROR)
+    is_exact = shard > 0 or copies_are_exact(device)
+    model = Model(device)
+    workload = Workload(model, shard)
+    address = f"127.0.0.1:{port}"
+    listen = address if shard == 0 else "127.0.0.1:0"
+    with join(model, workload.optimizer, peers=2, shard=shard, listen=listen, join=address) as swarm:
+        workload.run(WARM_UP_STEPS)
+        in_swarm = workload.run(STEPS)
+    summary = swarm.finish()
+    errors = _errors_of(model)
+    # Both peers share the device now too.
+    alone = workload.run(STEPS_ALONE)
+    return {"is_exact": is_exact, "in_swarm": in_swarm, "alone": alone, **errors, **summary}
+
+
+def _errors_of(model: Model) -> dict[str, float]:
+    """Compares with the expected weights: zeros in the rows of both peers, and the initial values elsewhere."""
+    start, expected = Model("cpu"), Model("cpu")
+    for each in expected.parameters():
+        each.data[0::16] = each.data[1::16] = 0
+    actual, initial, is_trained = model.on_host(), start.on_host(), expected.on_host() != start.on_host()
+    error = actual[is_trained].norm() / initial[is_trained].norm()
+    return {"error": float(error), "changed": int((actual != initial)[~is_trained].sum())}
+
+
+def findings(device: str) -> Iterator[dict[str, Any]]:
+    versions = f"PyTorch {torch.__version__}, Python {platform.python_version()}, {platform.platform()}"
+    yield _finding("software", True, f"{versions}, {os.cpu_count()} cores")
+    try:
+        torch.ones(1).to(device).item()
+    except (RuntimeError, AssertionError) as error:
+        yield _finding("device", False, str(error).partition("\n")[0], "install a build of PyTorch for this device")
+        return
+    yield _finding("device", True, torch.cuda.get_device_name(device) if device.startswith("cuda") else device)
+    try:
+        peers = _run_peers(device)
+    except Exception as error:
+        yield _finding("training", False, f"{type(error).__name__}: {error}", REPORT)
+        return
+    is_exact = all(each["is_exact"] for each in peers)
+    yield _finding("copies", is_exact, "equal those on the CPU" if is_exact else "differ from those on the CPU", REPORT)
+    distance, changed = max(each["error"] for each in peers), max(each["changed"] for each in peers)
+    is_complete = all(each["complete"] for each in peers)
+    found = f"trained weights end within {distance:.1%} of their target, and {changed} others have changed"
+    is_right = is_complete and distance < TOLERANCE and changed == 0
+    yield _finding("training", is_right, found + ("" if is_complete else "; the peers' models differ"), REPORT)
+    alone, in_swarm = (sum(each[key] for each in peers) / len(peers) for key in ("alone", "in_swarm"))
+    times = f"{1000 * alone:.0f} ms per step alone, {1000 * in_swarm:.0f} ms in the swarm"
+    yield _finding("slowdown", True, f"{in_swarm / alone - 1:.1%}: {times}, {peers[0]['syncs']} syncs")
+
+
+def _run_peers(device: str) -> list[dict[str, Any]]:
+    # The peers must not join the run that this shell is set up for.
+    for name in [name for name in os.environ if name.startswith("MURMUR_")]:
+        del os.environ[name]
+    os.environ["MURMUR_KEY"] = secrets.token_hex(32)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+    pool = concurrent.futures.ProcessPoolExecutor(2, multiprocessing.get_context("spawn"))
+    peers = [pool.submit(run_peer, device, shard, port) for shard in range(2)]
+    try:
+        return [each.result() for each in concurrent.futures.as_completed(peers, TIMEOUT_SECONDS)]
+    finally:
+        # A peer whose partner has failed would wait for it.
+        for process in multiprocessing.active_children():
+            process.kill()
+
+
+def _finding(check: str, is_good: bool, found: str, hint: str | None = None) -> dict[str, Any]:
+    return {"check": check, "state": "good" if is_good else "bad", "found": found, "hint": None if is_good else hint}
+
+
+if __name__ == "__main__":
+    for finding in findings(sys.argv[1]):
+        print(json.dumps(finding), flush=True)

@@ -1,0 +1,107 @@
+"""Lets a torch.distributed group act as one peer."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple, TypeVar
+
+import torch.distributed as dist
+from torch import Tensor
+
+from .._core.errors import MurmurationError
+from .model import ModelTensor
+
+T = TypeVar("T")
+
+
+class _Call(NamedTuple):
+    """Makes the other ranks call an announced function."""
+
+    function: int
+    arguments: tuple[object, ...]
+
+
+class Group:
+    """The processes that share one peer. Rank 0 talks to the swarm. Without a process group, this process is alone."""
+
+    def __init__(self) -> None:
+        self.is_distributed = dist.is_available() and dist.is_initialized() and dist.get_world_size() > 1
+        self.rank = dist.get_rank() if self.is_distributed else 0
+        self.size = dist.get_world_size() if self.is_distributed else 1
+        self.is_leader = self.rank == 0
+        self._announced: list[Callable[..., object]] = []
+
+    def lead(self, action: Callable[[], T]) -> T:
+        """Runs `action` on rank 0, and gives every rank its result, which must not be None, or its error."""
+        if not self.is_distributed:
+            return action()
+        group = _host_group(dist.group.WORLD)
+        outcome: list[Any] = [None]
+        if self.is_leader:
+            try:
+                outcome[0] = action()
+            except MurmurationError as error:
+                outcome[0] = error
+            dist.broadcast_object_list(outcome, src=0, group=group)
+        while outcome[0] is None:
+            dist.broadcast_object_list(outcome, src=0, group=group)
+            if isinstance(call := outcome[0], _Call):
+                outcome[0] = None
+                self._announced[call.function](*call.arguments)
+        if isinstance(outcome[0], MurmurationError):
+            raise outcome[0]
+        result: T = outcome[0]
+        return result
+
+    def keep_waiting(self) -> None:
+        """Call periodically during a long `action`. It completes the other ranks' collective before that times out."""
+        if self.is_distributed:
+            dist.broadcast_object_list([None], src=0, group=_host_group(dist.group.WORLD))
+
+    def announced(self, function: Callable[..., T]) -> Callable[..., T]:
+        """Wraps a collective, so that rank 0 can call it within `lead`. The others get its positional arguments."""
+        index = len(self._announced)
+        self._announced.append(function)
+
+        def call(*arguments: object, **own: object) -> T:
+            if self.is_distributed:
+                dist.broadcast_object_list([_Call(index, arguments)], src=0, group=_host_group(dist.group.WORLD))
+            return function(*arguments, **own)
+
+        return call
+
+    def all_gather(self, value: T) -> list[T]:
+        values = [value] * self.size
+        if self.is_distributed:
+            dist.all_gather_object(values, value, group=_host_group(dist.group.WORLD))
+        return values
+
+    def share(self, values: Tensor) -> None:
+        """Gives every rank a contiguous tensor of rank 0."""
+        if self.is_distributed:
+            dist.broadcast(values, src=0, group=_group_for(values))
+
+    def send(self, values: Tensor, rank: int) -> None:
+        dist.send(values, rank, group=_group_for(values))
+
+    def receive(self, values: Tensor, rank: int) -> None:
+        dist.recv(values, rank, group=_group_for(values))
+
+    def broadcast(self, tensors: Sequence[ModelTensor]) -> None:
+        """Gives every rank the tensors of rank 0."""
+        for each in tensors if self.is_distributed else ():
+            values = each.data.contiguous()
+            self.share(values)
+            each.data.copy_(values)
+
+
+def _group_for(values: Tensor) -> Any:
+    """A site of GPUs may keep its weights on the host."""
+    return _host_group(dist.group.WORLD) if values.is_cpu else None
+
+
+@functools.lru_cache(maxsize=1)
+def _host_group(world: Any) -> Any:
+    """Returns a group for objects. NCCL would send them through the current GPU, and wait for its queue."""
+    return world if "gloo" in dist.get_backend() else dist.new_group(backend="gloo")

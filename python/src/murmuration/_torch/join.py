@@ -1,0 +1,170 @@
+from __future__ import annotations
+
+import os
+import random
+from collections.abc import Sequence
+from typing import Any, Literal
+
+import torch
+from torch import nn
+from torch.optim import Optimizer
+from torch.optim.lr_scheduler import LRScheduler
+from torch.utils.data import DataLoader
+
+from .._core.arguments import checked, options_of
+from .group import Group
+from .loss_probe import LossProbe, Untrusted
+from .model import is_optimizer
+from .sampler import length_of, seed_host_generators
+from .schedulers import follow, warn_if_sized_for
+from .split import split_loader
+from .swarm import Swarm
+
+Addresses = str | Sequence[str]
+PathLike = str | os.PathLike[str]
+
+
+def join(
+    model: nn.Module,
+    optimizer: Optimizer | Sequence[Optimizer] | None = None,
+    peers: int | None = None,
+    listen: Addresses | None = None,
+    join: Addresses = (),
+    key: PathLike | None = None,
+    state: PathLike | None = None,
+    budget: float | None = None,
+    *,
+    name: str | None = None,
+    step: int | None = None,
+    max_steps: int | None = None,
+    batch_size: int | None = None,
+    loader: DataLoader[Any] | None = None,
+    seed: int | None = None,
+    scheduler: LRScheduler | Sequence[LRScheduler] | None = None,
+    broadcast_buffers: bool = True,
+    invite: PathLike | None = None,
+    relay: Addresses | None = None,
+    shard: int | None = None,
+    announce: Addresses | None = None,
+    allow: PathLike | None = None,
+    events: PathLike | None = None,
+    metrics: int | None = None,
+    untrusted: Untrusted | None = None,
+    sparsity: float | Literal["2:4"] | None = None,
+    bits: int | None = None,
+    group_size: int | None = None,
+    pruner: str | None = None,
+    quantizer: str | None = None,
+    include: str | Sequence[str] | None = None,
+    exclude: str | Sequence[str] | None = None,
+) -> Swarm:
+    """Joins a swarm, waits for the other peers, and overwrites the model with the swarm's weights.
+
+    From then on, `optimizer.step()` syncs with the swarm every few steps. An omitted argument comes from the variable
+    `MURMUR_<ARGUMENT>`, which `murmur exec` sets, or else from the ranks of torchrun, Slurm or MPI. Inside a
+    `torch.distributed` group, every rank must call this function, and the group is one peer. An earlier peer of
+    this process with the same model, address or state folder leaves first.
+
+    Args:
+        model: The model. Move it to its device, shard it and freeze layers first.
+        optimizer: The optimizer, or several, of which the last one counts the steps. If it is omitted or replaced, the
+            one that updates the model counts. A loop without `optimizer.step()` calls `Swarm.step` instead.
+        peers: The number of peers to wait for, and of data shards. Defaults to that of the swarm, or to 1.
+        listen: Where to listen, as `host:port` or a multiaddr. The first peer defaults to port 4001.
+        join: The addresses of any other peers in the run.
+        key: A key file, which every peer must have. Defaults to the key in the variable `MURMUR_KEY`.
+        state: The folder for the peer's identity, checkpoints and events, from which it resumes after a crash.
+        budget: The limit on the average rate of all that this peer uploads, in bytes per second.
+        name: The name of the run. Peers with different names refuse each other.
+        step: The step of the checkpoint that the script has loaded. The weights of the peer with the highest one win.
+        max_steps: Gives the swarm the work of this many steps per peer, as under DDP. Fast peers do more of it. Loop
+            until `Swarm.done`, and all peers end together.
+        batch_size: The samples in one optimizer step, over all accumulated batches and ranks. If peers differ in it,
+            pass it on all of them, so that every sample counts alike.
+        loader: A data loader to split in place, as `Swarm.split` would.
+        seed: Reseeds PyTorch, NumPy and `random` differently on each peer, for a loop that draws its batches at random.
+        scheduler: A scheduler that steps once per optimizer step, or several. With `max_steps`, it follows
+            `Swarm.progress`. Otherwise it is advanced to the swarm if this peer joins late.
+        broadcast_buffers: Whether all peers end with the buffers of one of them, such as batch norm statistics.
+        invite: The string that `murmur invite` printed, or a file with it. It supplies the addresses, key and `peers`.
+        relay: The addresses or `wss://` URLs of relays, for peers that cannot reach each other. They require a key.
+        shard: This peer's data shard, counted from 0. By default, the peers agree on one each.
+        announce: The addresses that other peers should dial, if they differ from `listen`.
+        allow: A file that lists the allowed peer IDs, one per line.
+        events: The JSON Lines file to append events to, for `murmur report`. Defaults to `events.jsonl` in `state`.
+        metrics: The port on which to serve Prometheus metrics and `murmur watch`.
+        untrusted: Set this on every peer if some may be malicious: a pair of batches and a function that returns the
+            loss on one. Peers whose updates raise that loss are expelled by majority.
+        sparsity: Prunes this peer's replica gradually to this fraction of zeros, or to "2:4". It needs `max_steps`.
+        bits: Quantizes this peer's replica to 2 to 8 bits per weight. It needs `max_steps`.
+        group_size: The number of weights that share a scale. Defaults to 128, or to all weights of an output if 128
+            does not divide them.
+        pruner: How the sparsity is divided among the tensors. Defaults to "layer-adaptive".
+        quantizer: Defaults to "integer" with a `group_size` or at least 4 bits, and otherwise to "k-means".
+        include: Parameters to compress besides the weights of larger linear layers and convolutions. In a name, `*`
+            matches any text.
+        exclude: Parameters to leave uncompressed.
+
+    Raises:
+        MurmurationError: If the model is not supported, or the peer cannot start or join.
+        TypeError: If an argument has the wrong type.
+    """
+    options = options_of(
+        name=name,
+        step=step,
+        max_steps=max_steps,
+        batch_size=batch_size,
+        peers=peers,
+        shard=shard,
+        listen=listen,
+        announce=announce,
+        join=join,
+        relay=relay,
+        invite=invite,
+        key=key,
+        allow=allow,
+        state=state,
+        budget=budget,
+        events=events,
+        metrics=metrics,
+        sparsity=sparsity,
+        bits=bits,
+        group_size=group_size,
+        pruner=pruner,
+        quantizer=quantizer,
+        include=include,
+        exclude=exclude,
+    )
+    if not isinstance(model, nn.Module):
+        raise TypeError(f"model must be a torch.nn.Module, but got {type(model).__name__}")
+    if loader is not None and not isinstance(loader, DataLoader):
+        raise TypeError(f"loader must be a DataLoader, but got {type(loader).__name__}; use swarm.split for other data")
+    seed = None if seed is None else checked("seed", seed)
+    optimizers = list(optimizer) if isinstance(optimizer, Sequence) else [] if optimizer is None else [optimizer]
+    probe = None if untrusted is None else LossProbe(model, untrusted)
+    options["untrusted"] = probe is not None
+    swarm = Swarm(model, [_unwrap(each) for each in optimizers], options, bool(broadcast_buffers), probe)
+    schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
+    for each in schedulers:
+        follow(swarm._schedule, each)
+    if loader is not None:
+        batches = length_of(loader)
+        split_loader(loader, swarm.shard, swarm.peers, seed or 0)
+        for each in schedulers:
+            warn_if_sized_for(each, batches, length_of(loader))
+    if seed is not None:
+        # A peer that restarts must not draw its first batches again.
+        own_seed = random.Random(f"{seed}/{swarm.shard}/{Group().rank}/{swarm.steps}").getrandbits(32)
+        seed_host_generators(own_seed)
+        torch.manual_seed(own_seed)
+    return swarm
+
+
+def _unwrap(optimizer: Optimizer) -> Optimizer:
+    """Accelerate and Lightning wrap an optimizer in a class that does not run step hooks."""
+    inner = getattr(optimizer, "optimizer", None)
+    if isinstance(inner, Optimizer) and not getattr(optimizer.step, "hooked", False):
+        return _unwrap(inner)
+    if not is_optimizer(optimizer):
+        raise TypeError(f"optimizer must be a torch.optim.Optimizer, but got {type(optimizer).__name__}")
+    return optimizer

@@ -1,0 +1,164 @@
+"""Decides which optimizer steps are steps of the loop, whichever optimizer takes them."""
+
+from __future__ import annotations
+
+import collections
+import functools
+import inspect
+import os
+import traceback
+import types
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import torch
+from torch.optim import Optimizer
+from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook
+
+from .._core.logging import warn
+from . import departures
+from .model import parameters_of
+from .step_size import StepSize
+from .tracked_model import TrackedModel
+
+# Another optimizer is counted instead once it has taken this many steps in a row. One that trains other parameters
+# waits longer, because a GAN's critic may take 100 steps for each of the generator.
+REPLACEMENT_STEPS = 2
+OTHER_PARAMETERS_STEPS = 128
+
+_LINEAR = (torch.optim.SGD, torch.optim.ASGD)
+_listeners: list[StepCounter] = []
+
+
+class StepCounter:
+    """Counts the steps of the last of the given optimizers, or of the one that the loop uses in its place."""
+
+    def __init__(
+        self,
+        model: TrackedModel,
+        optimizers: Sequence[Optimizer],
+        step_size: StepSize,
+        on_optimizer: Callable[[Optimizer], None],
+        on_steps: Callable[[int], None],
+    ) -> None:
+        """Calls `on_optimizer` after each step that updates the model, and then `on_steps` if the step counts."""
+        self.is_manual = False
+        """Whether the loop counts its steps itself."""
+        self.has_started = self.has_counted = False
+        self.step_size = step_size
+        self._model = model
+        self._given = optimizers
+        self._counted = optimizers[-1] if optimizers else None
+        self._on_optimizer = on_optimizer
+        self._on_steps = on_steps
+        # Keyed by the parameters, because a loop may create an optimizer for every step.
+        self._uncounted: collections.Counter[frozenset[int]] = collections.Counter()
+        self._is_linear = all(isinstance(each, _LINEAR) for each in optimizers)
+        self._recent_kinds: set[bool] = set()
+
+    def start(self) -> None:
+        _install_hook()
+        for optimizer in self._given:
+            _add_hook_to_wrapper(optimizer)
+        _listeners.append(self)
+        self.has_started = True
+
+    def stop(self) -> None:
+        if self in _listeners:
+            _listeners.remove(self)
+            for optimizer in self._given:
+                _remove_hook_from_wrapper(optimizer)
+
+    def take_kind(self) -> str:
+        """Returns `linear` if all steps since the last call were proportional to the gradient, or else `adaptive`."""
+        if self._recent_kinds:
+            self._is_linear = all(self._recent_kinds)
+            self._recent_kinds.clear()
+        return "linear" if self._is_linear else "adaptive"
+
+    def after_step(self, optimizer: Optimizer) -> None:
+        steps = 1
+        if optimizer is not self._counted:
+            parameters = self._model.parameter_ids.intersection(map(id, parameters_of(optimizer)))
+            if not parameters and not self._model.owns_any(parameters_of(optimizer)):
+                return
+            steps = self._consider(optimizer, parameters)
+        # The lengths of Newton steps vary too much to tell a bad one by its length.
+        if not isinstance(optimizer, torch.optim.LBFGS):
+            self.step_size.after_step()
+        self._recent_kinds.add(isinstance(optimizer, _LINEAR))
+        self._on_optimizer(optimizer)
+        if steps > 0 and not self.is_manual:
+            self._uncounted.clear()
+            self.has_counted = True
+            self._on_steps(steps)
+
+    def _consider(self, optimizer: Optimizer, parameters: frozenset[int]) -> int:
+        """Returns the number of steps to count for an optimizer that is not the counted one, and may switch to it."""
+        self._uncounted[parameters] += 1
+        if self._counted is not None:
+            is_replacement = not parameters or not parameters.isdisjoint(map(id, parameters_of(self._counted)))
+            if self._uncounted[parameters] < (REPLACEMENT_STEPS if is_replacement else OTHER_PARAMETERS_STEPS):
+                return 0
+        if self._counted is None and len(parameters) < len(parameters_of(optimizer)):
+            warn("the optimizer also updates parameters outside the model; to share those, pass it to join")
+        self._counted = optimizer
+        return self._uncounted.pop(parameters)
+
+
+@functools.cache
+def _install_hook() -> None:
+    """Registers the hooks for good, because PyTorch fails if a hook is removed while another thread is stepping."""
+    register_optimizer_step_post_hook(torch.compiler.disable(_dispatch))  # type: ignore[no-untyped-call]
+    register_optimizer_step_pre_hook(torch.compiler.disable(_dispatch_before))  # type: ignore[no-untyped-call]
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(after_in_child=_listeners.clear)
+
+
+def _add_hook_to_wrapper(optimizer: Any) -> None:
+    """A wrapper that runs no hooks may change the weights after its inner step, so the sync has to wait for it."""
+    if not getattr(optimizer.step, "hooked", False) and "step" not in vars(optimizer):
+        optimizer.step = types.MethodType(_step_with_hook, optimizer)
+
+
+def _remove_hook_from_wrapper(optimizer: Any) -> None:
+    if getattr(vars(optimizer).get("step"), "__func__", None) is _step_with_hook:
+        del optimizer.step
+
+
+def _step_with_hook(optimizer: Any, *args: Any, **kwargs: Any) -> Any:
+    _dispatch_before(optimizer)
+    result = type(optimizer).step(optimizer, *args, **kwargs)
+    _dispatch(optimizer)
+    return result
+
+
+def _dispatch_before(optimizer: Optimizer, *_: object) -> None:
+    departures.before_step(optimizer)
+    if _listeners and not _is_nested() and not _is_capturing():
+        for listener in tuple(_listeners):
+            listener.step_size.before_step()
+
+
+def _dispatch(optimizer: Optimizer, *_: object) -> None:
+    if not _listeners or _is_nested() or _is_capturing():
+        return
+    for listener in tuple(_listeners):
+        listener.after_step(optimizer)
+
+
+def _is_capturing() -> bool:
+    """Returns whether the current step is being recorded into a CUDA graph, and so has not run yet."""
+    return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())  # type: ignore[no-untyped-call]
+
+
+def _is_nested() -> bool:
+    """Returns whether the current step runs inside that of another optimizer, which has yet to write the weights."""
+    codes = (frame.f_code for frame, _ in traceback.walk_stack(inspect.currentframe()))
+    return sum(code is _hook_runner() or code is _step_with_hook.__code__ for code in codes) > 1
+
+
+@functools.cache
+def _hook_runner() -> object:
+    """Returns the code of the wrapper that runs the hooks of every optimizer's `step`."""
+    return Optimizer.profile_hook_step(lambda: None).__code__

@@ -1,0 +1,64 @@
+"""Measures how far each optimizer step moves the weights, so that the peer can tell a bad step from an edit."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import torch
+from torch import Tensor
+
+from .model import ModelTensor
+from .samples import SAMPLED_VALUES, positions, spread
+from .tracked_model import TrackedModel
+from .views import storage_of
+
+# Weights that start at zero count as having this root mean square. peer/replica/guards/step-size.ts agrees.
+MIN_WEIGHT_SCALE = 0.01
+# A bad batch reaches nearly all tensors, and each one costs two small kernels per step.
+MEASURED_TENSORS = 4
+
+
+class StepSize:
+    """Samples a few tensors around each step. It never waits for the device."""
+
+    def __init__(self, model: TrackedModel, is_enabled: bool) -> None:
+        self._is_enabled = is_enabled
+        self._model = model
+        self._trainable: Sequence[ModelTensor] = ()
+        self._chosen: Sequence[ModelTensor] = ()
+        self._before: Tensor | None = None
+        self._largest: Tensor | None = None
+
+    def before_step(self) -> None:
+        self._before = self._sample() if self._is_enabled else None
+
+    def after_step(self) -> None:
+        before, self._before = self._before, None
+        if before is None:
+            return
+        weights = before.norm(dim=1).clamp_min_(MIN_WEIGHT_SCALE * SAMPLED_VALUES**0.5)
+        # The peer finds weights that are not finite by itself, and names their tensor.
+        size = ((self._sample() - before).norm(dim=1) / weights).nan_to_num_(0).max()
+        self._largest = size if self._largest is None else torch.maximum(self._largest, size)
+
+    def start(self) -> None:
+        """Copies the sampled positions to the device now, because that waits for it."""
+        if self._is_enabled:
+            self._sample()
+
+    def take(self) -> Tensor | None:
+        """Returns the largest step since the last call, relative to the weights, or None if no optimizer took one."""
+        largest, self._largest = self._largest, None
+        return largest
+
+    def _sample(self) -> Tensor:
+        if self._trainable is not self._model.trainable:
+            self._trainable = self._model.trainable
+            tensors = [each for each in self._trainable if each.data.numel() > 0]
+            # A bias hardly reacts to the scale of the inputs, and a rare row of an embedding takes rare, large steps.
+            layers = [each for each in tensors if each.output_axis is not None]
+            matrices = [each for each in tensors if each.tensor.dim() > 1]
+            self._chosen = spread(layers or matrices or tensors, MEASURED_TENSORS)
+        vectors = [storage_of(each.data) for each in self._chosen]
+        parts = [vector.index_select(0, positions(len(vector), vector.device)) for vector in vectors]
+        return torch.stack([part.to(parts[0].device) for part in parts]).float()

@@ -1,0 +1,101 @@
+"""The handle that `join` returns."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Sequence
+from typing import Any, TypeVar, overload
+
+from torch import nn
+from torch.optim import Optimizer
+from torch.utils.data import DataLoader, Dataset
+
+from .._core.arguments import checked
+from .._core.errors import MurmurationError
+from .._core.membership import Membership
+from . import departures, model_file
+from .group import Group
+from .loss_probe import LossProbe
+from .private_noise import PrivateNoise, shared_noise_error
+from .split import split
+from .step_counter import StepCounter
+from .tracked_model import TrackedModel
+from .uncounted_steps import watch_for_uncounted_steps
+from .weights import TorchWeights
+
+T = TypeVar("T")
+
+
+class Swarm(Membership):
+    """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
+
+    def __init__(
+        self,
+        model: nn.Module,
+        optimizers: Sequence[Optimizer],
+        options: dict[str, Any],
+        broadcast_buffers: bool,
+        probe: LossProbe | None,
+    ) -> None:
+        self._module = model
+        self._model = TrackedModel(model, optimizers, broadcast_buffers)
+        if probe is not None and self._model.is_sharded:
+            problem = "needs a rank that can run the whole model, so it does not work with a sharded one"
+            raise MurmurationError("CONFIG_INVALID", f"untrusted: {problem}; use DistributedDataParallel instead")
+        group = Group()
+        self._weights = TorchWeights(self._model, group, optimizers, lambda: self._counter.take_kind())
+        self._noise = PrivateNoise(optimizers)
+        self._counter: StepCounter = StepCounter(
+            self._model, optimizers, self._weights.step_size, self._after_optimizer, self._count
+        )
+        super().__init__(self._weights, group, probe, options.get("maxSteps"))
+        parameters = [each.tensor for each in self._model.trainable]
+        self._join(parameters, options, broadcast_buffers)
+        departures.forget(parameters)
+        self._counter.start()
+        if group.is_leader:
+            watch_for_uncounted_steps(self._model, lambda: self.steps, self._ended)
+
+    @overload
+    def split(self, data: DataLoader[T], seed: int = 0) -> DataLoader[T]: ...
+    @overload
+    def split(self, data: Dataset[T] | Iterable[T], seed: int = 0) -> Any: ...
+    def split(self, data: Any, seed: int = 0) -> Any:
+        """Returns this peer's share of data that all peers have. Each iteration over it is an epoch, with a new share.
+
+        Args:
+            data: A `DataLoader`, a map-style or iterable dataset, a sequence, or any other iterable. A loader keeps its
+                settings and shuffles only if it did before. Other data is shuffled if it can be indexed.
+            seed: The seed of the shuffle, which must be the same on all peers.
+        """
+        return split(data, self.shard, self.peers, checked("seed", seed))
+
+    def step(self) -> None:
+        """Counts a step of a loop that changes the weights without `optimizer.step()`, such as a CUDA graph's replay.
+
+        From the first call on, optimizer steps no longer count, so a loop with both counts each step once.
+        """
+        self._require_member()
+        is_counted = self._counter.has_counted and not self._counter.is_manual
+        self._counter.is_manual = True
+        if not is_counted:
+            self._count(1)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Writes the model to a `.mur` file without loss, for `load`. After `finish`, a compressed replica is small.
+
+        In a process group, only rank 0 writes. If the model is sharded, every rank must call this.
+        """
+        model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
+
+    def _after_optimizer(self, optimizer: Optimizer) -> None:
+        self._weights.copies.watch(optimizer)
+        if self.peers > 1 and self._noise.is_shared(optimizer):
+            with self._requesting():
+                raise shared_noise_error()
+
+    def _end_training(self) -> None:
+        self._counter.stop()
+        if self._departure is not None and self._summary is None and self._counter.has_started:
+            departures.watch((each.tensor for each in self._model.trainable), self._departure)
+        super()._end_training()

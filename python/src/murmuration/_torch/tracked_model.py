@@ -1,0 +1,110 @@
+"""Follows a model's tensors while the loop replaces, unfreezes or edits them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import torch
+from torch import Tensor, nn
+from torch.optim import Optimizer
+
+from .._core.errors import MurmurationError
+from .device import CPU
+from .model import ModelTensor, extra_tensors, tensors_of
+from .samples import checksum
+
+
+class TrackedModel:
+    """The tensors of a model by name. A tensor keeps the role that it had when the peer joined."""
+
+    def __init__(self, model: nn.Module, optimizers: Sequence[Optimizer], has_buffers: bool) -> None:
+        self._model = model
+        self._has_buffers = has_buffers
+        listed = self._list()
+        self.tensors = {each.name: each for each in [*listed, *extra_tensors(listed, optimizers)]}
+        self._formats = {each.name: each.format for each in self.tensors.values() if each.role == "trainable"}
+        self._signature = self._current_signature()
+        # Only a gradient that appears later shows that a frozen tensor is being trained.
+        self._had_gradient = {each.name for each in listed if each.role == "frozen" and each.tensor.grad is not None}
+        self._checksums: dict[str, int] = {}
+        self._classify()
+
+    @property
+    def device(self) -> torch.device:
+        """The first accelerator that holds trainable tensors, or else the CPU."""
+        return next((each.tensor.device for each in self.trainable if each.tensor.device != CPU), CPU)
+
+    @property
+    def is_sharded(self) -> bool:
+        return any(each.is_sharded for each in self.tensors.values())
+
+    def named(self, names: Sequence[str]) -> list[ModelTensor]:
+        return [self.tensors[name] for name in names]
+
+    def owns_any(self, parameters: Sequence[Tensor]) -> bool:
+        """Returns whether the model has any of these parameters now, even if they are newer than the last sync."""
+        return not {id(each) for each in parameters}.isdisjoint(map(id, self._model.parameters()))
+
+    def remember(self) -> None:
+        """Records the values of the tensors that are not trainable, so that `changed` can compare with them."""
+        self._checksums = {each.name: checksum(each.data) for each in self.untrained}
+
+    def changed(self) -> list[str]:
+        """Returns the names of the tensors that are not trainable, and are new or have changed. Reads all of them."""
+        return [each.name for each in self.untrained if checksum(each.data) != self._checksums.get(each.name)]
+
+    def require_untrained(self, changed: Sequence[str]) -> None:
+        """Raises an error if one of these tensors has changed because it was unfrozen."""
+        for each in self.named(changed):
+            if each.role != "buffer" and each.tensor.requires_grad:
+                raise _unfrozen(each.name)
+
+    def refresh(self, is_last: bool) -> None:
+        """Follows parameters that were replaced. Raises an error if the loop trains what the swarm cannot share."""
+        if is_last or self._current_signature() != self._signature:
+            listed = self._list()
+            for each in listed:
+                self._require_compatible(each, is_last)
+            self.tensors = {each.name: each for each in [*self.trainable, *listed]}
+            self._signature = self._current_signature()
+            self._classify()
+        for each in self._frozen:
+            if each.tensor.grad is not None:
+                raise _unfrozen(each.name)
+
+    def _list(self) -> list[ModelTensor]:
+        return [each for each in tensors_of(self._model) if self._has_buffers or each.role != "buffer"]
+
+    def _classify(self) -> None:
+        self.trainable = [each for each in self.tensors.values() if each.name in self._formats]
+        self.untrained = [each for each in self.tensors.values() if each.name not in self._formats]
+        self.parameter_ids = frozenset(id(each.tensor) for each in self.tensors.values() if each.role != "buffer")
+        self._frozen = [
+            each for each in self.untrained if each.role != "buffer" and each.name not in self._had_gradient
+        ]
+
+    def _current_signature(self) -> list[tuple[object, ...]]:
+        return [(id(each), each.shape, each.dtype) for each in self._model.parameters()]
+
+    def _require_compatible(self, each: ModelTensor, is_last: bool) -> None:
+        if each.name not in self._formats:
+            if each.name not in self.tensors and each.role == "trainable":
+                raise _changed(f"{each.name} was added after this peer joined", "build the whole model")
+            return
+        shape, dtype = self._formats[each.name]
+        if each.shape != shape:
+            raise _changed(f"{each.name} was resized after this peer joined", "resize it")
+        # Each sync would publish the rounding as if it were a step.
+        if each.data.dtype != dtype and not is_last:
+            raise _changed(f"{each.name} was cast to {each.data.dtype} after this peer joined", "cast the model")
+
+
+def _unfrozen(name: str) -> MurmurationError:
+    problem = f"{name} was frozen when this peer joined, but is being trained now"
+    return MurmurationError(
+        "CONFIG_INVALID", f"model: {problem}; join before freezing it, or finish and join again after unfreezing it"
+    )
+
+
+def _changed(problem: str, fix: str) -> MurmurationError:
+    return MurmurationError("CONFIG_INVALID", f"model: {problem}; {fix} before joining, or finish and join again")
