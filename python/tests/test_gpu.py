@@ -239,6 +239,7 @@ def test_the_doctor_names_a_missing_device(tmp_path):
     assert doctor("cuda", tmp_path) == (1, {"software": "good", "device": "bad"})
 
 
+@pytest.mark.long
 def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal(tmp_path):
     planted = """
 import sys

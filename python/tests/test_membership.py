@@ -68,8 +68,9 @@ def train_and_crash(send, options, ballast=0):
     optimizer = sgd(model)
     swarm = murmuration.join(model, optimizer, **options)
     train(model, optimizer, 20, shard=1)
-    os.kill(swarm._syncs.peer.sidecar.pid, signal.SIGKILL)
-    os.waitpid(swarm._syncs.peer.sidecar.pid, 0)
+    # The thread of a streamed sync may reap the process too.
+    swarm._syncs.peer.sidecar._process.kill()
+    swarm._syncs.peer.sidecar._process.wait()
     send("crashed")
     os.kill(os.getpid(), signal.SIGKILL)
 

@@ -22,6 +22,7 @@ from murmuration._torch.weights import TorchWeights
 from support import STREAMED, assert_agree, assert_same_bits, in_process, places
 
 SYMBOLS, WIDTH = 13, 16
+STEPS = 30
 
 
 @contextlib.contextmanager
@@ -89,14 +90,14 @@ def whole_state(model):
     }
 
 
-def train_peer(kind, ballast, options, file=None):
+def train_peer(kind, ballast, options, file=None, steps=STEPS):
     """Returns the summary, the final loss and the bytes of the final model."""
     model = Tiny(ballast, seed=options.get("shard", 0))
     model = model if kind is None else sharded(model, kind)
     optimizer = torch.optim.AdamW([each for each in model.parameters() if each.requires_grad], lr=0.02)
-    with murmuration.join(model, optimizer, max_steps=40, **options) as swarm:
+    with murmuration.join(model, optimizer, **options) as swarm:
         torch.manual_seed(swarm.shard)
-        while not swarm.done:
+        for _ in range(steps):
             optimizer.zero_grad()
             model(torch.randint(SYMBOLS, (32,))).backward()
             optimizer.step()
@@ -117,12 +118,17 @@ def train_peer(kind, ballast, options, file=None):
 
 
 @pytest.mark.parametrize(
-    ("kind", "ranks", "ballast"), [("fsdp", 3, STREAMED), ("hybrid", 4, 0), ("tensor", 4, STREAMED)]
+    ("kind", "ranks", "ballast"),
+    [
+        ("fsdp", 3, STREAMED),
+        *(pytest.param(*each, marks=pytest.mark.long) for each in [("hybrid", 4, 0), ("tensor", 4, STREAMED)]),
+    ],
 )
 def test_a_sharded_site_and_a_plain_peer_end_with_one_model(kind, ranks, ballast, tmp_path):
     plain, group = places(2)
     with site(ranks, tmp_path, train_peer, kind, ballast, group, tmp_path / "model.mur") as results:
-        summaries, losses, states = zip(train_peer(None, ballast, plain), *results(), strict=True)
+        # The plain peer takes no step, so all that it learns comes from the site.
+        summaries, losses, states = zip(train_peer(None, ballast, plain, steps=0), *results(), strict=True)
     assert_agree(summaries)
     assert all(state == states[0] for state in states)
     assert max(losses) < 0.5
@@ -160,6 +166,7 @@ def fit_with_lightning(options, folder):
     return callback.summary, whole_state(module.model)["scale"].item()
 
 
+@pytest.mark.long
 def test_lightnings_model_parallel_strategy_is_one_peer(tmp_path):
     plain, group = places(2)
     model = nn.ModuleDict({"model": Tiny(STREAMED)})

@@ -21,7 +21,7 @@ def test_the_package_and_its_core_load_no_framework():
     ("module", "owner", "name", "user"),
     [
         ("torch.optim", "Optimizer", "profile_hook_step", "step_counter.py"),
-        ("torch.distributed.tensor", "DTensor", "__create_chunk_list__", "shards.py"),
+        ("torch.distributed.tensor", "DTensor", "__create_chunk_list__", "model_tensor.py"),
         ("torch.distributed.fsdp", "FSDPModule", "reshard", "model.py"),
         ("transformers", "Trainer", "_evaluate", "trainer_hooks.py"),
         ("transformers", "Trainer", "_run_epoch", "trainer_hooks.py"),

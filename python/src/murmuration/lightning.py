@@ -12,8 +12,7 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from ._torch.callback import JoiningCallback
-from ._torch.model import unsupported
+from ._torch.callback import JoiningCallback, unsupported_in_trainer
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import follow
 from ._torch.swarm import Swarm
@@ -190,9 +189,9 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
 
 def _require_supported(trainer: Any) -> None:
     strategy = type(trainer.strategy).__name__
-    for name, system in {"FSDP": "FSDP1", "DeepSpeed": "DeepSpeed"}.items():
+    for name in ("FSDP", "DeepSpeed"):
         if name in strategy:
-            raise unsupported(system)
+            raise unsupported_in_trainer(strategy)
 
 
 @contextlib.contextmanager

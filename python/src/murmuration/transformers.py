@@ -13,8 +13,7 @@ from ._core.errors import MurmurationError
 from ._core.logging import warn
 from ._core.peer import BestModel
 from ._torch import trainer_hooks as hooks
-from ._torch.callback import JoiningCallback
-from ._torch.model import unsupported
+from ._torch.callback import JoiningCallback, unsupported_in_trainer
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import count_of, follow, is_counting
 from ._torch.swarm import Swarm
@@ -172,9 +171,7 @@ def _is_score(name: str, value: object) -> bool:
 
 
 def _require_supported(args: TrainingArguments) -> None:
-    if args.fsdp:
-        problem = "is not supported in the Trainer yet; call murmuration.join in your own loop, or use DDP"
-        raise MurmurationError("CONFIG_INVALID", f"model: FSDP {problem}")
     # `accelerate launch` sets the plugin without the argument.
-    if args.deepspeed or getattr(args, "deepspeed_plugin", None):
-        raise unsupported("DeepSpeed")
+    uses_deepspeed = args.deepspeed or getattr(args, "deepspeed_plugin", None)
+    if args.fsdp or uses_deepspeed:
+        raise unsupported_in_trainer("DeepSpeed" if uses_deepspeed else "FSDP")

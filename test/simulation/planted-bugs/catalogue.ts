@@ -44,8 +44,9 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'src/sum/replicated-sum.ts',
-        sound: 'addDelta(this.values, update.delta);',
-        broken: 'for (let k = update.to % 16 === 0 ? 2 : 1; k > 0; k--) addDelta(this.values, update.delta);',
+        sound: 'addDelta(this.values, update.delta, this.carries);',
+        broken:
+          'for (let k = update.to % 16 === 0 ? 2 : 1; k > 0; k--) addDelta(this.values, update.delta, this.carries);',
       },
     ],
   },
@@ -88,8 +89,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     changes: [
       {
         path: 'protocols/updates/update-feed.ts',
-        sound: '        this.#onMessage(message, signal);',
-        broken: 'if (signal.aborted) return; else this.#onMessage(message, signal);',
+        sound: '        const message = decodeSourceMessage(',
+        broken: 'if (signal.aborted) return; const message = decodeSourceMessage(',
       },
     ],
   },

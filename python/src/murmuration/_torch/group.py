@@ -10,7 +10,7 @@ import torch.distributed as dist
 from torch import Tensor
 
 from .._core.errors import MurmurationError
-from .model import ModelTensor
+from .model_tensor import ModelTensor
 
 T = TypeVar("T")
 

@@ -12,6 +12,7 @@ from torch.optim.lr_scheduler import LRScheduler
 from torch.utils.data import DataLoader
 
 from .._core.arguments import checked, options_of
+from . import zero
 from .group import Group
 from .loss_probe import LossProbe, Untrusted
 from .model import is_optimizer
@@ -66,7 +67,7 @@ def join(
     this process with the same model, address or state folder leaves first.
 
     Args:
-        model: The model. Move it to its device, shard it and freeze layers first.
+        model: The model, or a DeepSpeed engine. Move it to its device, shard it and freeze layers first.
         optimizer: The optimizer, or several, of which the last one counts the steps. If it is omitted or replaced, the
             one that updates the model counts. A loop without `optimizer.step()` calls `Swarm.step` instead.
         peers: The number of peers to wait for, and of data shards. Defaults to that of the swarm, or to 1.
@@ -143,7 +144,9 @@ def join(
     optimizers = list(optimizer) if isinstance(optimizer, Sequence) else [] if optimizer is None else [optimizer]
     probe = None if untrusted is None else LossProbe(model, untrusted)
     options["untrusted"] = probe is not None
-    swarm = Swarm(model, [_unwrap(each) for each in optimizers], options, bool(broadcast_buffers), probe)
+    partitioned = zero.optimizer_of(model)
+    optimizers = [_unwrap(each) for each in optimizers] if partitioned is None else [partitioned]
+    swarm = Swarm(model, optimizers, options, bool(broadcast_buffers), probe)
     schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
     for each in schedulers:
         follow(swarm._schedule, each)

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, Literal, cast
 
 import torch
@@ -13,107 +12,16 @@ from torch import Tensor, nn
 from torch.optim import Optimizer
 
 from .._core.errors import MurmurationError
-from .quantized_base import describe_4bit, is_4bit
-from .samples import checksum
+from .model_tensor import ModelTensor
+from .zero import ZeroTensor, is_engine, is_partitioned, shape_of
 
-PROBE_VALUES = 8
-PRECISIONS = {torch.bfloat16: "bfloat16", torch.float16: "float16"}
-# Classes that shard a model in ways that are not supported, by name, so that their packages need not be imported.
-UNSUPPORTED = {"FullyShardedDataParallel": "FSDP1", "DeepSpeedEngine": "DeepSpeed"}
-
-
-@dataclass(frozen=True, eq=False)
-class ModelTensor:
-    name: str
-    role: Literal["trainable", "frozen", "buffer"]
-    tensor: Tensor
-    # The module and attribute of a buffer. A forward pass may replace a buffer instead of updating it in place.
-    owner: tuple[nn.Module, str] | None = None
-    # For the weight of a linear layer or a convolution, the axis that holds the outputs.
-    output_axis: Literal["first", "last"] | None = None
-    # The other names of a tied weight.
-    aliases: tuple[str, ...] = ()
-
-    @property
-    def is_packed(self) -> bool:
-        """Whether `data` holds 4-bit codes instead of the values."""
-        return is_4bit(self.tensor)
-
-    @property
-    def is_sharded(self) -> bool:
-        """Whether it is a DTensor, of which `data` is only this rank's part."""
-        return is_dtensor(self.tensor)
-
-    @property
-    def is_float(self) -> bool:
-        return self._current.is_floating_point() or self._current.is_complex()
-
-    @property
-    def data(self) -> Tensor:
-        """The current values, with complex numbers as pairs. Writing to them does not invalidate autograd graphs."""
-        data: Tensor = local(self._current).data
-        return torch.view_as_real(data) if data.is_complex() else data
-
-    @property
-    def shape(self) -> tuple[int, ...]:
-        """The shape of the whole tensor, with complex numbers as pairs."""
-        return (*self._current.shape, *[2] * self._current.is_complex())
-
-    @property
-    def size(self) -> int:
-        return math.prod(self.shape)
-
-    @property
-    def format(self) -> tuple[tuple[int, ...], torch.dtype]:
-        return self.shape, self.data.dtype
-
-    @property
-    def probe_positions(self) -> list[int]:
-        count = min(PROBE_VALUES, self.size)
-        return [k * self.size // count for k in range(count)]
-
-    def describe(self, probe: list[float] | None = None) -> dict[str, Any]:
-        """The `probe` of a sharded tensor that is not trainable has to be read from all ranks."""
-        if self.is_packed:
-            return {"name": self.name, "role": self.role, **describe_4bit(self.tensor, PROBE_VALUES)}
-        return {
-            "name": self.name,
-            "role": self.role,
-            "shape": [*self.shape] if self.is_float else [*self.shape, 2],
-            "precision": PRECISIONS.get(self.data.dtype, "float32") if self.is_float else "integer",
-            "probe": self._probe() if probe is None else probe,
-            **({} if self.output_axis is None else {"outputAxis": self.output_axis}),
-        }
-
-    @property
-    def _current(self) -> Tensor:
-        return self.tensor if self.owner is None else getattr(*self.owner)
-
-    def _probe(self) -> list[float]:
-        if self.role == "trainable":
-            return []
-        if not self.is_float:
-            return [checksum(self.data)]
-        indices = torch.tensor(self.probe_positions, dtype=torch.long, device=self.data.device)
-        values: list[float] = self.data.reshape(-1)[indices].float().nan_to_num(0, 0, 0).tolist()
-        return values
-
-
-def is_dtensor(tensor: object) -> bool:
-    return hasattr(type(tensor), "to_local")
-
-
-def local(tensor: Any) -> Tensor:
-    """Returns this rank's part of a DTensor, or any other tensor itself."""
-    if is_dtensor(tensor):
-        with torch.no_grad():
-            tensor = tensor.to_local()
-    return cast(Tensor, tensor)
+# Classes that split a model in ways that are not supported, by name, so that their packages need not be imported.
+UNSUPPORTED = {"FullyShardedDataParallel": "FSDP1", "PipelineEngine": "pipeline parallelism"}
 
 
 def tensors_of(model: nn.Module) -> list[ModelTensor]:
     """Lists the parameters and persistent buffers of a model."""
-    _refuse_sharding([*model.modules(), *model.parameters()])
+    _refuse_unsupported(model)
     # After a forward pass, FSDP2 may have left a gathered copy in place of the parameters that the optimizer updates.
     for module in model.modules():
         if any(base.__name__ == "FSDPModule" for base in type(module).__mro__):
@@ -135,6 +43,9 @@ def tensors_of(model: nn.Module) -> list[ModelTensor]:
 
 def extra_tensors(tensors: Sequence[ModelTensor], optimizers: Sequence[Optimizer]) -> list[ModelTensor]:
     """Lists the parameters that the optimizers update besides those of the model, such as a loss's temperature."""
+    # ZeRO's optimizer updates flat copies of the parameters.
+    if any(isinstance(each, ZeroTensor) for each in tensors):
+        return []
     known = {id(each.tensor) for each in tensors}
     optimized = {id(parameter): parameter for each in optimizers for parameter in parameters_of(each)}
     if optimizers and known.isdisjoint(optimized):
@@ -153,8 +64,8 @@ def parameters_of(optimizer: Optimizer) -> list[Tensor]:
 
 
 def _module_tensors(module: nn.Module, prefix: str) -> Iterator[ModelTensor]:
-    if isinstance(module, (nn.parallel.DistributedDataParallel, nn.DataParallel)):
-        module = module.module
+    if isinstance(module, (nn.parallel.DistributedDataParallel, nn.DataParallel)) or is_engine(module):
+        module = cast(nn.Module, module.module)
     # torch.compile wraps a module too.
     module = module._modules.get("_orig_mod") or module
     parameters = dict(module.named_parameters(recurse=False, remove_duplicate=False))
@@ -167,7 +78,8 @@ def _module_tensors(module: nn.Module, prefix: str) -> Iterator[ModelTensor]:
     for name, parameter in parameters.items():
         plain_name = re.sub(r"parametrizations\.(\w+)\.original$", r"\1", prefix + name)
         role: Literal["trainable", "frozen"] = "trainable" if parameter.requires_grad else "frozen"
-        yield ModelTensor(plain_name, role, parameter, output_axis=_output_axis(module, name, parameter))
+        kind = ZeroTensor if is_partitioned(parameter) else ModelTensor
+        yield kind(plain_name, role, parameter, output_axis=_output_axis(module, name, parameter))
     for name, buffer in buffers.items():
         if name not in module._non_persistent_buffers_set:
             yield ModelTensor(prefix + name, "buffer", buffer, (module, name))
@@ -187,7 +99,7 @@ def _tied(uses: Sequence[ModelTensor]) -> ModelTensor:
 
 
 def _output_axis(module: nn.Module, name: str, parameter: Tensor) -> Literal["first", "last"] | None:
-    if nn.parameter.is_lazy(parameter) or parameter.dim() < 2 or parameter.is_complex():
+    if nn.parameter.is_lazy(parameter) or len(shape_of(parameter)) < 2 or parameter.is_complex():
         return None
     # GPT-2's Conv1D is a linear layer with a transposed weight.
     if type(module).__name__ == "Conv1D":
@@ -205,20 +117,12 @@ def _is_plain(each: ModelTensor) -> bool:
     return each.role == "buffer" or (type(tensor) is nn.Parameter and tensor.element_size() > 1)
 
 
-def _refuse_sharding(parts: Sequence[object]) -> None:
-    names = {base.__name__ for kind in {type(part) for part in parts} for base in kind.__mro__}
-    # DeepSpeed's ZeRO stage 3 marks the parameters that it has partitioned.
-    if any(hasattr(part, "ds_id") for part in parts):
-        names.add("DeepSpeedEngine")
+def _refuse_unsupported(model: nn.Module) -> None:
+    names = {base.__name__ for kind in {type(module) for module in model.modules()} for base in kind.__mro__}
     for name, system in UNSUPPORTED.items():
         if name in names:
-            raise unsupported(system)
-
-
-def unsupported(system: str) -> MurmurationError:
-    return _invalid(
-        f"model: {system} is not supported; shard the model with FSDP2's fully_shard, or use DistributedDataParallel"
-    )
+            hint = "shard the model with FSDP2 or DeepSpeed ZeRO, or use DistributedDataParallel"
+            raise _invalid(f"model: {system} is not supported; {hint}")
 
 
 def _invalid(message: str) -> MurmurationError:

@@ -19,9 +19,11 @@ from .._core.node import start_script
 from .boxes import overlaps
 from .group import Group
 from .layout import Layout, Slice
-from .model import ModelTensor, tensors_of
-from .shards import ShardedLayout, box_of
+from .model import tensors_of
+from .model_tensor import ModelTensor
+from .shards import ShardedLayout
 from .tracked_model import TrackedModel
+from .zero import copy_masters_to_model
 
 CHUNK_VALUES = 2**18
 _DTYPES = {
@@ -84,11 +86,12 @@ def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
         decoded.seek(0)
         for each in stored:
             tensor = tensors[each["name"]]
-            shard = box_of(tensor)
+            shard = tensor.shard
             for low, staged, raw in _chunks(tensor.size, _DTYPES[each["dtype"]]):
                 decoded.readinto(raw)
-                for overlap in overlaps(tensor.shape, low, low + len(staged), shard):
+                for overlap in overlaps(tensor.sharded_shape, low, low + len(staged), shard):
                     tensor.data[overlap.in_shard].copy_(overlap.of_vector(staged))
+    copy_masters_to_model(tensors.values())
 
 
 def _spool(pipe: BufferedReader, decoded: IO[bytes], path: object) -> None:

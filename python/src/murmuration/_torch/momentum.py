@@ -9,7 +9,8 @@ import torch
 from torch import Tensor
 from torch.optim import Optimizer
 
-from .model import is_optimizer, local
+from .model import is_optimizer
+from .model_tensor import local
 
 MOMENTUM_KEYS = ("momentum_buffer", "exp_avg")
 # bitsandbytes keeps the first moment as floats in `state1`, or as 8-bit codes that are multiplied by the other two.

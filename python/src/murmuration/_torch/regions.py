@@ -10,7 +10,7 @@ import torch
 from torch import Tensor
 
 from .layout import Layout, Slice
-from .model import ModelTensor
+from .model_tensor import ModelTensor
 from .views import views
 
 

@@ -1,4 +1,4 @@
-"""The layout of a site whose ranks each hold a part of the model as DTensors, as with FSDP2 or tensor parallelism."""
+"""The layout of a site whose ranks each hold a part of the model, as with FSDP2, tensor parallelism or ZeRO."""
 
 from __future__ import annotations
 
@@ -13,19 +13,20 @@ from .._core.errors import MurmurationError
 from .boxes import Box, Overlap, local_entries, overlaps
 from .group import Group
 from .layout import Layout, Slice
-from .model import ModelTensor
+from .model_tensor import ModelTensor
 from .tracked_model import TrackedModel
 from .views import storage_of
+from .zero import copy_masters_to_model
 
 
 class ShardedLayout(Layout):
-    """Each rank exchanges only its own part of a run with the leader. It covers all DTensors and trainable tensors."""
+    """Each rank exchanges only its own part of a run with the leader. It covers sharded and trainable tensors."""
 
     def __init__(self, model: TrackedModel, group: Group) -> None:
         """All ranks call this."""
         super().__init__(model, group)
         covered = [each for each in model.tensors.values() if each.is_sharded or each.role == "trainable"]
-        self._shapes = {each.name: each.shape for each in covered}
+        self._shapes = {each.name: each.sharded_shape for each in covered}
         self._boxes = _boxes_by_rank(self._shapes, group.all_gather({each.name: _box_of(each) for each in covered}))
         # The leader makes the other ranks take part in these.
         self._gather_everywhere = group.announced(self._gather)
@@ -61,6 +62,7 @@ class ShardedLayout(Layout):
 
     def spread(self, names: Sequence[str]) -> None:
         super().spread([name for name in names if name not in self._boxes])
+        copy_masters_to_model(self._model.named(names))
 
     def remember(self) -> None:
         self._model.remember()
@@ -141,23 +143,10 @@ class ShardedLayout(Layout):
         return packed, list(torch.split(packed, sizes))
 
 
-def box_of(each: ModelTensor) -> Box:
-    """Returns the part of a tensor that this rank holds."""
-    if not each.is_sharded:
-        return Box((0,) * len(each.shape), each.shape)
-    tensor: Any = each.tensor
-    # PyTorch has no function for a shard's offset, apart from this protocol of its distributed checkpoints.
-    (chunk,) = tensor.__create_chunk_list__()
-    offsets = (*chunk.offsets, *[0] * tensor.is_complex())
-    return (
-        Box(offsets, tuple(each.data.shape)) if len(offsets) == each.data.dim() else Box(offsets, (0,) * len(offsets))
-    )
-
-
 def _box_of(each: ModelTensor) -> Box | None:
     """Returns None for a tensor whose values are sums over the ranks."""
     placements = getattr(each.tensor, "placements", ())
-    return None if any(placement.is_partial() for placement in placements) else box_of(each)
+    return None if any(placement.is_partial() for placement in placements) else each.shard
 
 
 def _boxes_by_rank(shapes: Mapping[str, Sequence[int]], ranks: Sequence[Mapping[str, Any]]) -> dict[str, list[Box]]:

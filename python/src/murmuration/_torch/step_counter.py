@@ -53,7 +53,7 @@ class StepCounter:
         self._on_steps = on_steps
         # Keyed by the parameters, because a loop may create an optimizer for every step.
         self._uncounted: collections.Counter[frozenset[int]] = collections.Counter()
-        self._is_linear = all(isinstance(each, _LINEAR) for each in optimizers)
+        self._is_linear = all(map(_is_linear, optimizers))
         self._recent_kinds: set[bool] = set()
 
     def start(self) -> None:
@@ -86,7 +86,7 @@ class StepCounter:
         # The lengths of Newton steps vary too much to tell a bad one by its length.
         if not isinstance(optimizer, torch.optim.LBFGS):
             self.step_size.after_step()
-        self._recent_kinds.add(isinstance(optimizer, _LINEAR))
+        self._recent_kinds.add(_is_linear(optimizer))
         self._on_optimizer(optimizer)
         if steps > 0 and not self.is_manual:
             self._uncounted.clear()
@@ -104,6 +104,11 @@ class StepCounter:
             warn("the optimizer also updates parameters outside the model; to share those, pass it to join")
         self._counted = optimizer
         return self._uncounted.pop(parameters)
+
+
+def _is_linear(optimizer: Optimizer) -> bool:
+    is_zero = type(optimizer).__module__.startswith("deepspeed.runtime")
+    return isinstance(getattr(optimizer, "optimizer", None) if is_zero else optimizer, _LINEAR)
 
 
 @functools.cache

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import torch
 from torch import Tensor
 
-from .model import ModelTensor
+from .model_tensor import ModelTensor
 from .samples import SAMPLED_VALUES, positions, spread
 from .tracked_model import TrackedModel
 from .views import storage_of
@@ -57,7 +57,7 @@ class StepSize:
             tensors = [each for each in self._trainable if each.data.numel() > 0]
             # A bias hardly reacts to the scale of the inputs, and a rare row of an embedding takes rare, large steps.
             layers = [each for each in tensors if each.output_axis is not None]
-            matrices = [each for each in tensors if each.tensor.dim() > 1]
+            matrices = [each for each in tensors if len(each.shape) > 1]
             self._chosen = spread(layers or matrices or tensors, MEASURED_TENSORS)
         vectors = [storage_of(each.data) for each in self._chosen]
         parts = [vector.index_select(0, positions(len(vector), vector.device)) for vector in vectors]

@@ -10,8 +10,10 @@ from torch.optim import Optimizer
 
 from .._core.errors import MurmurationError
 from .device import CPU
-from .model import ModelTensor, extra_tensors, tensors_of
+from .model import extra_tensors, tensors_of
+from .model_tensor import ModelTensor
 from .samples import checksum
+from .zero import shape_of
 
 
 class TrackedModel:
@@ -84,7 +86,7 @@ class TrackedModel:
         ]
 
     def _current_signature(self) -> list[tuple[object, ...]]:
-        return [(id(each), each.shape, each.dtype) for each in self._model.parameters()]
+        return [(id(each), shape_of(each), each.dtype) for each in self._model.parameters()]
 
     def _require_compatible(self, each: ModelTensor, is_last: bool) -> None:
         if each.name not in self._formats:

@@ -11,7 +11,8 @@ import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
-from .model import is_optimizer, local, parameters_of
+from .model import is_optimizer, parameters_of
+from .model_tensor import local
 from .samples import sample
 from .tracked_model import TrackedModel
 
@@ -92,6 +93,9 @@ class _Search:
         if self._count > SEARCHED_SYNCS and not any(self._is_copy.values()):
             return []
         parameters = [local(each) for each in parameters_of(optimizer) if id(each) in model.parameter_ids]
+        # ZeRO's optimizer holds only its master weights, which are synced themselves.
+        if not parameters:
+            return []
         storages = {each.untyped_storage().data_ptr() for each in parameters}
         groups: dict[Path, list[tuple[Tensor | None, Tensor]]] = {}
         for path, owner, tensor in _walk(optimizer, (), None, model.parameter_ids, set()):

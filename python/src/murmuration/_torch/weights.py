@@ -14,7 +14,7 @@ from .._core.weights import Change, Partition, Region
 from .device import CPU, Readback, Stopwatch, stream_module
 from .group import Group
 from .layout import Layout, Slice
-from .model import PROBE_VALUES, ModelTensor, local
+from .model_tensor import PROBE_VALUES, ModelTensor, local
 from .momentum import clear_momentum
 from .overwrite_check import OverwriteCheck
 from .regions import Concatenation, ModelRegion
