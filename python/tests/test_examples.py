@@ -11,7 +11,7 @@ from tokenizers import Tokenizer, models, pre_tokenizers
 from transformers import PreTrainedTokenizerFast
 
 from language_model import tiny_gpt2
-from support import ROOT, TIMEOUT, assert_agree, in_two_processes
+from support import ROOT, TIMEOUT, assert_agree, in_threads, in_two_processes, places
 
 EXAMPLES = ROOT / "examples"
 
@@ -53,6 +53,20 @@ def test_compressed(tmp_path):
     output = run_on_bars(tmp_path, "compressed.py", "--steps", "600")
     assert len(re.findall(r"accuracy 1\.0000", output)) == 2, output
     assert (tmp_path / "runs/lenet.mur").stat().st_size < 20_000
+
+
+def test_fsdp(tmp_path):
+    (tmp_path / "text.txt").write_text("the quick brown fox " * 100)
+
+    def run_site(ranks, place):
+        variables = {f"MURMUR_{name.upper()}": str(value) for name, value in place.items() if name != "shard"}
+        torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1"]
+        script = [EXAMPLES / "fsdp.py", "text.txt", "--width=16", "--steps=10", f"--out={ranks}.mur"]
+        env = {**os.environ, **variables, "PYTHONPATH": str(ROOT / "python/src")}
+        subprocess.run([*torchrun, f"--nproc-per-node={ranks}", *script], cwd=tmp_path, env=env, check=True)
+
+    in_threads(run_site, [2, 1], places(2))
+    assert (tmp_path / "2.mur").read_bytes() == (tmp_path / "1.mur").read_bytes()
 
 
 def test_lora(tmp_path, monkeypatch):
