@@ -10,6 +10,7 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
+from murmuration._core import node
 from support import assert_same_bits, finish_all, in_process, in_threads, join_all, places, state_of
 
 STEPS = 40
@@ -138,3 +139,27 @@ def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
         finally:
             sidecar.resume()
         pull(model, swarm, steps=10)
+
+
+@pytest.mark.long
+def test_a_sidecar_with_worker_threads_agrees_with_one_without(monkeypatch):
+    program, script = node.command_of("sidecar.mjs")
+    cores = "import os from 'os'; import m from 'module'; os.availableParallelism = () => %d; m.syncBuiltinESMExports()"
+    commands = [[program, "--import", f"data:text/javascript,{cores % count}", script] for count in (8, 1)]
+    monkeypatch.setattr(node, "command_of", lambda _: commands.pop())
+    models = [nn.ParameterList([torch.ones(2**13, 2**13)]) for _ in range(2)]
+    swarms = join_all(models, [None, None])
+    threads = [psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms]
+
+    def train(model, swarm):
+        for _ in range(STEPS):
+            model[0].data[swarm.shard :: 64].mul_(0.9)
+            time.sleep(0.2)
+            swarm.step()
+
+    in_threads(train, models, swarms)
+    assert all(model[0].data[1 - swarm.shard :: 64].mean() < 0.99 for model, swarm in zip(models, swarms))
+    finish_all(swarms)
+    assert threads[0] != threads[1]
+    assert torch.equal(models[0][0], models[1][0])
+    assert models[0][0][:2].max() < 0.2
