@@ -8,12 +8,18 @@ const FREE_AGREEMENT = 0.15;
 /** The entries of each received update that are compared with the residual. */
 const SAMPLES = 1024;
 const SMOOTHING = 0.5;
+/** Updates that publish less of the residual than this are a backlog of older steps. From twice as much, they are recent. */
+const LEAST_PUBLISHED = 0.2;
+/** With non-IID shards, a replica begins a pass this far behind the shared weights, so that its steps center on them. */
+const KEPT_IN_CONFLICT = -0.5;
 
 export interface StreamConditions {
   readonly members: number;
   readonly scaling: StepScaling;
   /** False while the residual may hold a jump, which has to be published in full. */
   readonly mayDecay: boolean;
+  /** See `ShardConflict.level`. */
+  readonly conflict: number;
 }
 
 /** How a streamed sync updates its partition: `residual = decay * residual + contribution * steps`. */
@@ -61,10 +67,9 @@ export class StreamRule {
     this.#withResidual = this.#squares = 0;
   }
 
-  /** Returns the fraction of a tensor's residual that its last update has published. */
-  publishedShare(tensor: number): number {
-    const { left, scale } = this.#captures[tensor]!;
-    return scale * (1 - left);
+  /** Returns 1 if a tensor's updates follow the latest steps, and falls to 0 if they are a backlog. */
+  recency(tensor: number): number {
+    return Math.max(0, Math.min(1, this.#publishedShare(tensor) / LEAST_PUBLISHED - 1));
   }
 
   /**
@@ -72,7 +77,8 @@ export class StreamRule {
    *
    * @param overlap The fraction of the entries in other peers' updates of it that this peer changes too.
    */
-  factors(tensor: number, overlap: number, { members, scaling, mayDecay }: StreamConditions): StreamFactors {
+  factors(tensor: number, overlap: number, conditions: StreamConditions): StreamFactors {
+    const { members, scaling, mayDecay, conflict } = conditions;
     const agreement = scaling === 'linear' ? 1 : this.#agreement;
     const synchronousAmong = (peers: number) => 1 / Math.sqrt(peers * (1 + (peers - 1) * agreement));
     if (members === 1 || !mayDecay) {
@@ -80,13 +86,20 @@ export class StreamRule {
       return { decay: 1, contribution, lookahead: 1 / contribution };
     }
     const { left } = this.#captures[tensor]!;
-    const published = this.publishedShare(tensor);
+    const published = this.#publishedShare(tensor);
     // Only what other peers learn too may be forgotten.
     const forgettable = overlap * left;
     // The second factor restores what a lasting direction loses to the decay.
     const contribution = synchronousAmong(1 + (members - 1) * overlap) * (1 + forgettable * (1 - published));
     // Where peers agree, the others hold the same steps, and will publish them.
-    const kept = Math.min(1, 1 - overlap + published ** 3 + (members - 1) * this.#agreement);
+    const agreed = Math.min(1, 1 - overlap + published ** 3 + (members - 1) * this.#agreement);
+    const kept = agreed + conflict * overlap * this.recency(tensor) * (KEPT_IN_CONFLICT - agreed);
     return { decay: 1 - forgettable * published, contribution, lookahead: kept / contribution };
+  }
+
+  /** Returns the fraction of a tensor's residual that its last update has published. */
+  #publishedShare(tensor: number): number {
+    const { left, scale } = this.#captures[tensor]!;
+    return scale * (1 - left);
   }
 }

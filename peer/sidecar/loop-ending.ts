@@ -76,7 +76,7 @@ export class LoopEnding {
    */
   async finishTogether(signal: AbortSignal, timeoutMs: number | null): Promise<Outcome> {
     const { config, broadcastsBuffers } = this.#init;
-    const { network, engine, replica, tensors, status, average, tail, closing, pause, compression } = this.#components;
+    const { network, engine, tensors, status, average, tail, closing, compression } = this.#components;
     const { node } = engine;
     const digests = tensors.finalDigests(network.self, broadcastsBuffers);
     let companions: readonly Member[] = [];
@@ -91,12 +91,12 @@ export class LoopEnding {
     const deliver = () => closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), signal);
     const settle = async () => {
       await this.#dropRelearned(signal);
-      await replica.mutex.run(() => runInSlices(tail.apply(), pause));
       await deliver();
     };
     const afterClosing = average.isPending ? undefined : settle;
     const afterTraining = async () => {
       if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
+      else if (tail.isPending) await this.#averageTail(signal).then(deliver);
       companions = node.members.live();
     };
     const completeness = await engine.finish({ reason: 'done', signal, afterClosing, afterTraining });
@@ -119,6 +119,14 @@ export class LoopEnding {
       const range = partitionRange(index, exchange.partitions, layout.size);
       if (!rounds.hasJump(range)) await replica.mutex.run(async () => weights.limitByLast(range));
     }
+  }
+
+  async #averageTail(signal: AbortSignal): Promise<void> {
+    const { engine, clock, replica, tail, pause } = this.#components;
+    const { node, rounds } = engine;
+    const isCurrent = (member: Member) => missingUpdates(node, member) === 0;
+    await awaitUpdates({ node, clock, rounds }, isCurrent, this.#init.config.peers, signal);
+    if (tail.isPending) await replica.mutex.run(() => runInSlices(tail.apply(), pause));
   }
 
   /** Writes a checkpoint after an unexpected error. Returns false if there is no state folder, or nothing sound to save. */

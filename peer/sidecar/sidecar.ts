@@ -238,7 +238,7 @@ export class Sidecar {
       config.layout,
     );
     const { fairness, factors } = this.sync;
-    const tail = new TailAverage({ engine, core: replica.core, fairness, factors, createSpool }, config.layout);
+    const tail = new TailAverage({ engine, core: replica.core, status, fairness, factors, createSpool }, config.layout);
     this.#ending = new LoopEnding(
       {
         ...components,
@@ -257,7 +257,7 @@ export class Sidecar {
       init,
     );
     replica.onCoded = (ms) => rounds.coded(ms);
-    replica.onStreamed = (frame) => tail.record(frame);
+    replica.onFrame = (frame) => tail.record(frame);
     replica.onCaptured = (captures) => factors.stream.published(captures);
     const contentOf = (name: RegionName, digest: string) =>
       tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;

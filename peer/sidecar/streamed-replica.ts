@@ -72,8 +72,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly mutex = new Mutex();
   /** Called with what each streamed update has captured. */
   onCaptured: (captures: readonly Capture[]) => void = () => {};
-  /** Called with the frame of each streamed update. */
-  onStreamed: (frame: Uint8Array) => void = () => {};
+  /** Called with the frame of each update that is published or received. */
+  onFrame: (frame: Uint8Array) => void = () => {};
   /** Called with the time of each piece of decoding and applying. */
   onCoded: (ms: number) => void = () => {};
   /** The number of operations over the whole model that hold the mutex or wait for it. */
@@ -86,7 +86,10 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     const { config, origin, random } = init;
     const hasHistory = config.layout.size <= MAX_WHOLE_PARAMETERS;
     const { clock, threads } = components;
-    const read = (frame: ArrivedFrame) => this.decoded.take(frame.origin, frame.bytes, clock.nowMs());
+    const read = (frame: ArrivedFrame) => {
+      this.onFrame(frame.bytes);
+      return this.decoded.take(frame.origin, frame.bytes, clock.nowMs());
+    };
     this.core = new ReplicaCore({ config, hasHistory, read }, origin);
     const { replica } = this.core;
     const entries = new HostEntries(replica, random, config.exchange);
@@ -136,7 +139,7 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
         requireRoom(replica, layout, partitionRange(partition, setting.partitions, layout.size));
       const header = { samples: ownSamples, publishedAtMs: this.#components.clock.nowMs(), isTraceable: true };
       const frame = this.core.publish(publication, header);
-      if (setting.stream !== undefined) this.onStreamed(frame.bytes);
+      this.onFrame(frame.bytes);
       return { frame, isClipped: isLarge };
     });
   }

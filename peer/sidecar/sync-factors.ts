@@ -66,7 +66,8 @@ export class SyncFactors {
     // A jump is averaged, whatever the peer's weight is.
     const weight = mayDecay ? this.#fairness.weight(scaling) : 1;
     this.#byTensor.clear();
-    this.#streamed = passRounds > 1 ? { members, scaling, mayDecay, weight } : null;
+    const { conflict } = this.#fairness;
+    this.#streamed = passRounds > 1 ? { members, scaling, mayDecay, conflict, weight } : null;
     if (this.#streamed !== null) return;
     const rule = scaling === 'linear' ? 'mean' : 'sqrt';
     const contribution = contributionOf({ rule, scaling, members, localSteps, waits, history: this.history });

@@ -1,46 +1,52 @@
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
 import { runsByTensor } from '../../src/codecs/gaps.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import { type TensorLayout, tensorIndexAt } from '../../src/sum/tensor-layout.ts';
+import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { Engine } from '../engine/engine.ts';
+import type { Member } from '../membership/member.ts';
 import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { LoopFairness } from './loop-fairness.ts';
+import type { LoopStatusBoard } from './loop-status.ts';
 import type { SyncFactors } from './sync-factors.ts';
 
-/** The shared weights are averaged over this many passes. */
-const AVERAGED_PASSES = 3;
-/** A peer that trains on for more passes than this after another has finished keeps those steps. */
+/** The shared weights are averaged over this many passes. A swing takes two or three. */
+const AVERAGED_PASSES = 4;
+/** If peers train on for more passes than this after another has finished, nothing is averaged. */
 const MAX_LATE_PASSES = 12;
-/** Updates that publish less of the residual than this are a backlog of older steps. From twice as much, they count in full. */
-const LEAST_PUBLISHED = 0.2;
 
 export interface TailAverageComponents {
   readonly engine: Engine;
   readonly core: ReplicaCore;
+  readonly status: LoopStatusBoard;
   readonly fairness: LoopFairness;
   readonly factors: SyncFactors;
   readonly createSpool: CreateSpool;
 }
 
-/** Frames on disk, each with the step at which it was published. */
+/** Frames on disk, each with the swarm's step count when it was applied. */
 interface Journal {
   readonly spool: Spool;
   frames: { readonly step: number; readonly from: number; readonly to: number }[];
 }
 
-/** The steps of this peer over which the shared weights are averaged, and how much that counts. */
+/** The steps of the swarm over which the shared weights are averaged, and how much that counts. */
 interface Window {
   readonly first: number;
   readonly last: number;
+  /** The step count beyond which the window is out of date. */
+  readonly expiry: number;
   readonly strength: number;
 }
 
 /**
  * With non-IID shards, the shared weights swing toward whichever peer has published last. The final model is then their
- * mean over the last passes in which all peers trained. For that, each peer takes back a part of its latest updates.
+ * mean over the last passes in which all peers trained.
+ *
+ * The peer with the lowest shard publishes the whole difference. The peers' updates are large and mostly cancel, so if
+ * each took back its own, the least disagreement about the window would outweigh the swing.
  */
 export class TailAverage {
   readonly #components: TailAverageComponents;
@@ -56,14 +62,20 @@ export class TailAverage {
     this.#layout = layout;
   }
 
-  /** Call with each update of a streamed round. */
+  /** Whether this peer has something to average. Peers that have loaded their final weights keep those. */
+  get isPending(): boolean {
+    const { engine, core } = this.#components;
+    const hasFrames = this.#journals?.some(({ frames }) => frames.length > 0) ?? false;
+    const keepsTraining = ({ status }: Member) => !status?.loop?.final?.averages;
+    return hasFrames && core.adoptions === this.#adoptions && engine.node.members.everyLive(keepsTraining);
+  }
+
+  /** Call with each update that is added to the shared sum, whichever peer it comes from. */
   record(frame: Uint8Array): void {
     const { engine, core, createSpool } = this.#components;
-    const step = engine.node.metrics.swarm.own;
-    const hasAnyFinished = engine.node.members.live().some(({ status }) => status?.loop?.final);
-    this.#window = hasAnyFinished ? (this.#window ?? this.#windowUpToNow()) : null;
-    const { first, last, strength } = this.#window ?? this.#windowUpToNow();
-    const isOff = strength === 0 || step > last + MAX_LATE_PASSES * this.#passSteps;
+    const step = engine.node.metrics.swarm.samples();
+    const { first, expiry, strength } = this.#currentWindow();
+    const isOff = strength === 0 || step > expiry || !this.#isLeader;
     // After a snapshot, the recorded updates may no longer be in the shared sum.
     if (isOff || core.adoptions !== this.#adoptions) for (const journal of this.#journals ?? []) journal.frames = [];
     this.#adoptions = core.adoptions;
@@ -78,26 +90,16 @@ export class TailAverage {
     this.#journals = [older, newer];
   }
 
-  /** Call after the last upload. It changes the residual so that publishing it leads to the mean. */
+  /** Call once all peers have published their training. It changes the residual so that publishing it leads to the mean. */
   *apply(): SlicedTask {
-    const { engine, core } = this.#components;
-    const { residual, unit } = core.replica;
-    const journals = this.#journals?.filter(({ frames }) => frames.length > 0) ?? [];
-    if (journals.length === 0 || core.adoptions !== this.#adoptions) return;
-    const { first, last, strength } = this.#window ?? this.#windowUpToNow();
-    // A jump has been averaged already.
-    const shares = this.#layout.tensors.map(({ offset, size }, tensor) =>
-      engine.rounds.hasJump({ low: offset, high: offset + size }) ? 0 : strength * this.#swingOf(tensor),
-    );
-    for (const [tensor, { offset, size }] of this.#layout.tensors.entries()) {
-      const kept = 1 - shares[tensor]!;
-      for (let at = offset; at < offset + size; at++) residual[at]! *= kept;
-      yield;
-    }
-    for (const { spool, frames } of journals) {
+    const { residual, unit } = this.#components.core.replica;
+    const { overlap, stream } = this.#components.factors;
+    const { first, last, strength } = this.#currentWindow();
+    const shares = this.#layout.tensors.map((_, tensor) => strength * overlap.of(tensor) * stream.recency(tensor));
+    for (const { spool, frames } of this.#journals ?? []) {
       for (const { step, from, to } of frames.filter(({ step }) => step > first)) {
         const frame = decodeFrame(spool.subarray(from, to), { layout: this.#layout, nowMs: 0 });
-        const weight = Math.min(1, (step - first) / (last - first));
+        const weight = weightBefore(Math.min(1, (step - first) / (last - first)));
         for (const [tensor, part] of partsByTensor(decodeUpdate(frame, this.#layout, unit), this.#layout))
           addInUnits(residual, part, -unit * weight * shares[tensor]!);
         yield;
@@ -105,28 +107,51 @@ export class TailAverage {
     }
   }
 
-  /** Returns how much a tensor follows the latest steps of different peers. */
-  #swingOf(tensor: number): number {
-    const { overlap, stream } = this.#components.factors;
-    return overlap.of(tensor) * Math.max(0, Math.min(1, stream.publishedShare(tensor) / LEAST_PUBLISHED - 1));
+  get #isLeader(): boolean {
+    const { members, shard, metrics } = this.#components.engine.node;
+    return members.everyLive(({ name, status }) => {
+      const order = (status?.shard ?? Number.POSITIVE_INFINITY) - shard.number;
+      return order > 0 || (order === 0 && name > metrics.network.self);
+    });
   }
 
-  get #passSteps(): number {
-    const { passRounds, localSteps } = this.#components.engine.rounds.plan;
-    return passRounds * localSteps;
+  /** The window ends now, or when the first peer finished. */
+  #currentWindow(): Window {
+    const { engine, status } = this.#components;
+    const hasAnyFinished = status.final !== null || engine.node.members.live().some((each) => each.status?.loop?.final);
+    this.#window = hasAnyFinished ? (this.#window ?? this.#windowUpToNow()) : null;
+    return this.#window ?? this.#windowUpToNow();
   }
 
   #windowUpToNow(): Window {
-    const { engine, fairness } = this.#components;
-    const last = engine.node.metrics.swarm.own;
-    const strength = Math.min(1, fairness.conflict / SKEWED_LABELS);
-    return { first: last - AVERAGED_PASSES * this.#passSteps, last, strength };
+    const { engine, fairness, factors } = this.#components;
+    const { passRounds, localSteps } = engine.rounds.plan;
+    const { members } = factors;
+    const last = engine.node.metrics.swarm.samples();
+    return {
+      first: last - AVERAGED_PASSES * passRounds * localSteps * members,
+      last,
+      expiry: last + MAX_LATE_PASSES * passRounds * localSteps * (members - 1),
+      strength: passRounds > 1 && members > 1 ? Math.min(1, fairness.conflict / SKEWED_LABELS) : 0,
+    };
   }
 }
 
-/** Splits a sparse update by the index of the tensor. A dense one comes from a peer that is alone, and has no parts. */
+/** Returns the weight of the window up to this fraction of it. It tapers, so that a swing at either end hardly counts. */
+function weightBefore(fraction: number): number {
+  return fraction ** 2 * (3 - 2 * fraction);
+}
+
+/** Splits an update by the index of the tensor. */
 function* partsByTensor({ positions, offset, values }: Delta, layout: TensorLayout): Generator<[number, Delta]> {
-  if (positions === null) return;
+  if (positions === null) {
+    for (const { low, high } of tensorSlices(layout, { low: offset, high: offset + values.length }))
+      yield [
+        tensorIndexAt(layout, low),
+        { positions, offset: low, values: values.subarray(low - offset, high - offset) },
+      ];
+    return;
+  }
   for (const { low, high } of runsByTensor(positions, layout)) {
     const part = { positions: positions.subarray(low, high), offset, values: values.subarray(low, high) };
     yield [tensorIndexAt(layout, positions[low]!), part];

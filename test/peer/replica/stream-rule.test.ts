@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { StreamRule } from '../../../peer/replica/stream-rule.ts';
 import { layoutOf } from '../../support/layouts.ts';
 
-function factorsAfter(left: number, scale: number, overlap = 1) {
+function factorsAfter(left: number, scale: number, overlap = 1, conflict = 0) {
   const rule = new StreamRule(layoutOf([{ name: 'weight', shape: [8] }]));
   rule.published([{ tensor: 0, left, scale }]);
-  return rule.factors(0, overlap, { members: 4, scaling: 'linear', mayDecay: true });
+  return rule.factors(0, overlap, { members: 4, scaling: 'linear', mayDecay: true, conflict });
 }
 
 test.each([
@@ -30,4 +30,9 @@ test('a tensor that the link carries in full does not decay', () => {
 
 test('rows that no other peer changes keep their whole steps, however little an update captures', () => {
   expect(factorsAfter(0.9, 1, 0)).toEqual({ decay: 1, contribution: 1, lookahead: 1 });
+});
+
+test('with non-IID shards, a replica begins its pass behind the shared weights, unless its residual is a backlog', () => {
+  expect(factorsAfter(0.32, 0.65, 1, 1).lookahead).toBeLessThan(0);
+  expect(factorsAfter(0.85, 0.97, 1, 1)).toEqual(factorsAfter(0.85, 0.97));
 });

@@ -39,15 +39,16 @@ test.each(['never', 'always'] as const)(
   },
 );
 
-test.each([0, 5, 30])('a peer with other data does not win by taking %i more steps at the end', async (lag) => {
-  const world = new LoopWorld(undefined, { size: 4_000, streaming: 'always', initial: 0, stepMs: 100 });
+/** Two loops pull the weights toward -1 and 1. Returns the mean of the final weights. */
+async function biasAfter(steps: readonly number[], stepMs: readonly number[]) {
+  const world = new LoopWorld(undefined, { size: 4_000, streaming: 'always', initial: 0 });
   await world.run(async () => {
-    const loops = await world.joinAll(2);
+    const loops = await world.joinAll(2, (shard) => ({ stepMs: stepMs[shard]! }));
     await Promise.all(
       loops.map(async (loop, shard) => {
         const random = seededRandom(shard);
         const { weights } = loop;
-        await loop.train(200 + shard * lag, () => {
+        await loop.train(steps[shard]!, () => {
           for (let i = 0; i < weights.length; i++)
             weights[i]! += 0.04 * (2 * shard - 1 + random.uniform() - 0.5 - weights[i]!);
         });
@@ -56,7 +57,17 @@ test.each([0, 5, 30])('a peer with other data does not win by taking %i more ste
     );
   });
   const { weights } = world.loops[0]!;
-  expect(Math.hypot(...weights) / Math.sqrt(weights.length)).toBeLessThan(0.1);
+  return weights.reduce((sum, value) => sum + value) / weights.length;
+}
+
+test.each([
+  { steps: [200, 200], stepMs: [100, 100] },
+  { steps: [200, 205], stepMs: [100, 100] },
+  { steps: [200, 230], stepMs: [100, 100] },
+  { steps: [230, 200], stepMs: [100, 100] },
+  { steps: [400, 200], stepMs: [100, 200] },
+])('neither of two peers with opposite data wins after $steps steps of $stepMs ms', async ({ steps, stepMs }) => {
+  expect(Math.abs(await biasAfter(steps, stepMs))).toBeLessThan(0.03);
 });
 
 test('with mixed shards, every sample counts alike', () => {
