@@ -74,7 +74,7 @@ export class ReturnedUpdates {
 /** Shrinks each residual entry toward zero by the delta's value, if both have the same sign. Stops at zero. */
 export function shrink(residual: Float32Array, { positions, offset, values }: Delta, unit: number): void {
   for (let k = 0; k < values.length; k++) {
-    const index = positions === null ? offset + k : positions[k]!;
+    const index = offset + (positions === null ? k : positions[k]!);
     const value = values[k]! * unit;
     const held = residual[index]!;
     if (value > 0) residual[index] = Math.min(held, Math.max(0, held - value));

@@ -72,15 +72,14 @@ export class ShardConflict {
   }
 
   #add({ positions, offset, values }: Delta, into: Float32Array): void {
-    const bits = this.#periodBits;
-    const [first, last] =
-      positions === null ? [offset, offset + values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
-    for (let run = first >>> bits; run <= last >> bits; run++) {
-      const [start, end] = [run << bits, (run << bits) + (1 << RUN_BITS)];
-      const indexOf = (position: number) =>
-        positions === null ? Math.max(0, Math.min(values.length, position - offset)) : countBelow(positions, position);
-      for (let k = indexOf(start), after = indexOf(end); k < after; k++)
-        into[(run << RUN_BITS) + (positions?.[k] ?? offset + k) - start]! += values[k]!;
+    const period = 2 ** this.#periodBits;
+    const [first, last] = positions === null ? [0, values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
+    const indexOf = (position: number) =>
+      positions === null ? Math.max(0, Math.min(values.length, position)) : countBelow(positions, position);
+    for (let run = Math.floor((offset + first) / period); run * period <= offset + last; run++) {
+      const start = run * period - offset;
+      for (let k = indexOf(start), after = indexOf(start + (1 << RUN_BITS)); k < after; k++)
+        into[(run << RUN_BITS) + (positions?.[k] ?? k) - start]! += values[k]!;
     }
   }
 }

@@ -57,7 +57,7 @@ export class StepHistory {
     const { latest } = this;
     let sum = 0;
     if (positions === null) for (let k = 0; k < values.length; k++) sum += values[k]! * latest[offset + k]!;
-    else for (let k = 0; k < values.length; k++) sum += values[k]! * latest[positions[k]!]!;
+    else for (let k = 0; k < values.length; k++) sum += values[k]! * latest[offset + positions[k]!]!;
     this.#withReceived += sum * this.#replica.unit;
   }
 

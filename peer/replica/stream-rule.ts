@@ -50,13 +50,14 @@ export class StreamRule {
     for (const capture of captures) this.#captures[capture.tensor] = capture;
   }
 
-  received({ positions, values }: Delta, residual: Float32Array, unit: number): void {
+  received({ positions, offset, values }: Delta, residual: Float32Array, unit: number): void {
     if (positions === null) return;
     const stride = Math.ceil(values.length / SAMPLES);
     for (let k = 0; k < values.length; k += stride) {
+      const position = offset + positions[k]!;
       // The sender has scaled its update about as this peer does.
-      const value = (unit * values[k]!) / this.#captures[tensorIndexAt(this.#layout, positions[k]!)]!.scale;
-      this.#withResidual += stride * value * residual[positions[k]!]!;
+      const value = (unit * values[k]!) / this.#captures[tensorIndexAt(this.#layout, position)]!.scale;
+      this.#withResidual += stride * value * residual[position]!;
       this.#squares += stride * value * value;
     }
   }

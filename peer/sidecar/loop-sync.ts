@@ -12,9 +12,8 @@ import { LoopFairness } from './loop-fairness.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopProbe } from './loop-probe.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
-import type { Collected, LoopWeights } from './loop-weights.ts';
+import { type Collected, isSame, type LoopWeights } from './loop-weights.ts';
 import { type Partition, PartitionCursor } from './partition-cursor.ts';
-import { bytesOf } from './region.ts';
 import type { StepMonitor } from './step-monitor.ts';
 import { SyncFactors, type TensorFactors } from './sync-factors.ts';
 import { SyncQueue } from './sync-queue.ts';
@@ -353,7 +352,7 @@ export class LoopSync {
     const before = weights.handedOut(offset, values.length);
     weights.compressor?.dropPrunedSteps(before, values, offset);
     const isLast = this.#lastSteps !== null;
-    this.#hasChanged ||= Buffer.compare(bytesOf(before), bytesOf(values)) !== 0;
+    this.#hasChanged ||= !isSame(before, values);
     const steps =
       this.#cursor.stepsSince({ low: offset, high: offset + values.length }) + (this.#lastSteps ?? syncedSteps);
     // An edit just before the end is no step.

@@ -12,7 +12,7 @@ import {
 } from '../../src/compute/simd/simd.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ModelTensor } from './model-layout.ts';
@@ -83,16 +83,17 @@ export class LoopWeights {
     this.#replica = replica;
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = new Float32Array(layout.size);
-    // Touch every page now, or else the page faults would make the first pass several times as slow.
-    replica.residual.fill(0);
-    replica.sum.values.fill(0);
+    // Page faults would make the first pass several times as slow. The largest models accept that, so that tensors
+    // which never change take no memory here.
+    if (layout.size <= SLICE_SIZE) for (const vector of [replica.residual, replica.sum.values]) vector.fill(0);
   }
 
   /** Adds the loop's steps since the last hand-out to the residual. Throws TRAINING_DIVERGED if a weight is not finite. */
   takeSteps(weights: Float32Array, offset: number, contribution: number): void {
     const end = offset + weights.length;
-    const residual = this.#replica.residual.subarray(offset, end);
-    if (!takeSteps(residual, this.#handedOut.subarray(offset, end), weights, contribution)) {
+    const handedOut = this.#handedOut.subarray(offset, end);
+    if (isSame(handedOut, weights)) handedOut.fill(0);
+    else if (!takeSteps(this.#replica.residual.subarray(offset, end), handedOut, weights, contribution)) {
       this.#reject(weights, offset);
     }
   }
@@ -101,6 +102,7 @@ export class LoopWeights {
   accumulate(weights: Float32Array, offset: number, decay: number, contribution: number): void {
     const residual = this.#replica.residual.subarray(offset, offset + weights.length);
     const handedOut = this.handedOut(offset, weights.length);
+    if (isSame(handedOut, weights) && isZero(residual)) return;
     if (!accumulate(residual, { handedOut, weights }, { decay, factor: contribution })) this.#reject(weights, offset);
   }
 
@@ -112,7 +114,7 @@ export class LoopWeights {
 
   scaleResidual(offset: number, count: number, factor: number): void {
     const residual = this.#replica.residual.subarray(offset, offset + count);
-    addScaled(residual, residual, factor - 1);
+    if (!isZero(residual)) addScaled(residual, residual, factor - 1);
   }
 
   /**
@@ -151,7 +153,10 @@ export class LoopWeights {
       for (const part of this.queue.filledParts(slice)) {
         if (at + part.count > CHUNK_ENTRIES) next = part.low;
         if (next !== null) break;
-        at += this.queue.take(part, { positions: positions.subarray(at), values: values.subarray(at) });
+        at += this.queue.take(part, slice.tensor.offset, {
+          positions: positions.subarray(at),
+          values: values.subarray(at),
+        });
       }
       if (at > first) {
         const entries = { positions: positions.subarray(first, at), values: values.subarray(first, at) };
@@ -215,9 +220,14 @@ export class LoopWeights {
     this.#round(offset, count);
   }
 
-  /** `takeSteps` followed by `handOut`, in one pass over memory. */
+  /** `takeSteps` followed by `handOut`, in one pass over memory. An unchanged chunk leaves the residual untouched. */
   exchange(weights: Float32Array, offset: number, contribution: number, lookahead: LookaheadFactors): void {
     const count = weights.length;
+    if (isSame(this.handedOut(offset, count), weights)) {
+      this.takeSteps(weights, offset, contribution);
+      this.handOut(offset, count, lookahead);
+      return;
+    }
     const parts = { ...this.#parts(offset, count), weights };
     const factors = { factor: contribution, unit: this.#replica.unit, lookahead };
     if (!syncWeights(this.#handedOut.subarray(offset, offset + count), parts, factors)) {
@@ -249,22 +259,21 @@ export class LoopWeights {
   }
 
   /**
-   * Turns sums at positions into changes at indices, in place. Each change is a value of the tensor's precision, and is
+   * Turns the sums of a tensor's entries into changes, in place. Each change is a value of the tensor's precision, and is
    * added here as the loop will add it, so that rounding never counts as a step.
    */
   #handOutEntries(
     { positions, values: changes }: EntrySums,
     { name, offset, precision }: TensorLayout<ModelTensor>['tensors'][number],
   ): void {
-    const handedOut = this.#handedOut;
+    const handedOut = this.#handedOut.subarray(offset);
     const { unit } = this.#replica;
     const mask = this.compressor?.maskOf(name);
-    if (mask) for (let k = 0; k < changes.length; k++) changes[k]! *= mask[positions[k]! - offset]!;
+    if (mask) for (let k = 0; k < changes.length; k++) changes[k]! *= mask[positions[k]!]!;
     if (precision !== 'bfloat16' && precision !== 'float16') {
       for (let k = 0; k < changes.length; k++) {
         changes[k]! *= unit;
         handedOut[positions[k]!]! += changes[k]!;
-        positions[k]! -= offset;
       }
       return;
     }
@@ -278,10 +287,7 @@ export class LoopWeights {
     roundTo(precision, changes);
     for (let k = 0; k < changes.length; k++) weights[k]! += changes[k]!;
     roundTo(precision, weights);
-    for (let k = 0; k < changes.length; k++) {
-      handedOut[positions[k]!] = weights[k]!;
-      positions[k]! -= offset;
-    }
+    for (let k = 0; k < changes.length; k++) handedOut[positions[k]!] = weights[k]!;
   }
 
   /** Throws TRAINING_DIVERGED. It clears the residual first, because a checkpoint could not be resumed with it. */
@@ -322,6 +328,17 @@ export class LoopWeights {
     this.#start().content.readInto(bytesOf(chunk), Float32Array.BYTES_PER_ELEMENT * offset);
     return chunk;
   }
+}
+
+const zeros = new Float32Array(CHUNK_VALUES);
+
+/** Compares the bits, and stops at the first difference. */
+export function isSame(chunk: Float32Array, other: Float32Array): boolean {
+  return Buffer.compare(bytesOf(chunk), bytesOf(other)) === 0;
+}
+
+function isZero(chunk: Float32Array): boolean {
+  return isSame(chunk, zeros.subarray(0, chunk.length));
 }
 
 /** Returns the two halves of a chunk of received entries. */

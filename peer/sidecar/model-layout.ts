@@ -1,3 +1,4 @@
+import { constants as bufferLimits } from 'node:buffer';
 import * as z from 'zod';
 import {
   MAX_TENSOR_NAME_LENGTH,
@@ -5,12 +6,13 @@ import {
   MAX_TENSORS,
   PROBE_VALUES,
 } from '../../protocols/tensors/messages.ts';
+import { MAX_POSITION } from '../../src/codecs/slices.ts';
 import { outputAxes } from '../../src/compression/named/geometry.ts';
 import { concatenate, type TensorLayout, type TensorSpec } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** Positions in the flat parameter vector are 31-bit integers. */
-export const MAX_PARAMETERS = 2 ** 31 - 1;
+/** A pass over a larger model would take more updates than a frame can number. Node 20's arrays end at 2^32 entries. */
+export const MAX_PARAMETERS = Math.min(2 ** 35, bufferLimits.MAX_LENGTH);
 /** Peers can copy frozen tensors from each other up to this many values. A pretrained base model is only compared. */
 const MAX_COPIED_CONSTANTS = 2 ** 25;
 /** Peers copy buffers up to this total size at the end even if they have not changed. A quantized base model is larger. */
@@ -61,6 +63,9 @@ export function modelLayoutOf(tensors: readonly ModelTensor[]): ModelLayout {
     const problem = `${trainable.size} trainable parameters exceed the limit of ${MAX_PARAMETERS}`;
     throw invalid(problem, 'freeze some layers, or train an adapter');
   }
+  const huge = trainable.tensors.find(({ size }) => size > MAX_POSITION);
+  if (huge !== undefined)
+    throw invalid(`${huge.name} has more than ${MAX_POSITION} entries`, 'split it into several tensors, or freeze it');
   const constants = concatenate(
     sorted.filter(({ role, precision }) => role !== 'trainable' && precision !== 'integer'),
   );

@@ -1,5 +1,5 @@
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
-import { runsByTensor } from '../../src/codecs/gaps.ts';
+import { countBelow } from '../../src/codecs/gaps.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
@@ -144,16 +144,11 @@ function weightBefore(fraction: number): number {
 
 /** Splits an update by the index of the tensor. */
 function* partsByTensor({ positions, offset, values }: Delta, layout: TensorLayout): Generator<[number, Delta]> {
-  if (positions === null) {
-    for (const { low, high } of tensorSlices(layout, { low: offset, high: offset + values.length }))
-      yield [
-        tensorIndexAt(layout, low),
-        { positions, offset: low, values: values.subarray(low - offset, high - offset) },
-      ];
-    return;
-  }
-  for (const { low, high } of runsByTensor(positions, layout)) {
-    const part = { positions: positions.subarray(low, high), offset, values: values.subarray(low, high) };
-    yield [tensorIndexAt(layout, positions[low]!), part];
+  const [first, last] = positions === null ? [0, values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
+  const indexOf = (position: number) => (positions === null ? position : countBelow(positions, position));
+  for (const { low, high } of tensorSlices(layout, { low: offset + first, high: offset + last + 1 })) {
+    const [from, to] = [indexOf(low - offset), indexOf(high - offset)];
+    const place = positions === null ? { positions, offset: low } : { positions: positions.subarray(from, to), offset };
+    yield [tensorIndexAt(layout, low), { ...place, values: values.subarray(from, to) }];
   }
 }

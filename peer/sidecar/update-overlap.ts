@@ -23,13 +23,14 @@ export class UpdateOverlap {
     this.#overlapping = new Float64Array(layout.tensors.length);
   }
 
-  received({ positions }: Delta): void {
+  received({ positions, offset }: Delta): void {
     if (positions === null) return;
     const stride = Math.ceil(positions.length / SAMPLES);
     for (let k = 0; k < positions.length; k += stride) {
-      const chunk = Math.floor(positions[k]! / CHUNK_VALUES);
+      const position = offset + positions[k]!;
+      const chunk = Math.floor(position / CHUNK_VALUES);
       const waiting = this.#waiting.get(chunk) ?? [];
-      if (waiting.length < MAX_WAITING) waiting.push(positions[k]!);
+      if (waiting.length < MAX_WAITING) waiting.push(position);
       this.#waiting.set(chunk, waiting);
     }
   }

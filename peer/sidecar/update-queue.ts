@@ -11,10 +11,8 @@ const sums = new Float32Array(BLOCK_POSITIONS);
 const occupied = new Int32Array(BLOCK_POSITIONS / 32);
 
 /** A top-k update, or a part of one. */
-interface SparseUpdate {
-  /** Ascending. */
+interface SparseUpdate extends Delta {
   readonly positions: Uint32Array;
-  readonly values: Int32Array;
 }
 
 /** Memory for sums of entries, in fixed-point units. */
@@ -42,7 +40,7 @@ export class UpdateQueue {
     if (rest === null || this.#entries + rest.values.length > this.#capacity) return;
     this.#entries += rest.values.length;
     while (rest.values.length > 0) {
-      const block = blockOf(rest.positions[0]!);
+      const block = blockOf(rest.offset + rest.positions[0]!);
       const [inside, after]: [SparseUpdate, SparseUpdate] = splitAt(rest, (block + 1) * BLOCK_POSITIONS);
       this.#blocks[block]!.push(inside);
       rest = after;
@@ -65,8 +63,8 @@ export class UpdateQueue {
     const sums = new Map<number, number>();
     for (const { low, high } of this.filledParts(range)) {
       for (const update of this.#blocks[blockOf(low)]!) {
-        const [{ positions, values }] = splitAt(splitAt(update, low)[1], high);
-        for (const [k, position] of positions.entries()) sums.set(position, (sums.get(position) ?? 0) + values[k]!);
+        const [{ positions, offset, values }] = splitAt(splitAt(update, low)[1], high);
+        for (const [k, at] of positions.entries()) sums.set(offset + at, (sums.get(offset + at) ?? 0) + values[k]!);
       }
     }
     return sums;
@@ -77,12 +75,17 @@ export class UpdateQueue {
     for (const part of this.filledParts(range)) this.#remove(part);
   }
 
-  /** Removes the entries of one of the `filledParts`, writes their sums by ascending position, and returns their number. */
-  take(part: Range, into: EntrySums): number {
+  /**
+   * Removes the entries of one of the `filledParts`, writes their sums by ascending position, and returns their number.
+   *
+   * @param origin The position from which the written ones count.
+   */
+  take(part: Range, origin: number, into: EntrySums): number {
     const updates = this.#remove(part);
-    if (updates.length > 1) return merge(updates, blockOf(part.low) * BLOCK_POSITIONS, into);
-    for (const { positions, values } of updates) {
-      into.positions.set(positions);
+    if (updates.length > 1) return merge(updates, blockOf(part.low) * BLOCK_POSITIONS, origin, into);
+    for (const { positions, offset, values } of updates) {
+      const shift = offset - origin;
+      for (let k = 0; k < positions.length; k++) into.positions[k] = shift + positions[k]!;
       into.values.set(values);
     }
     return updates[0]?.values.length ?? 0;
@@ -92,8 +95,8 @@ export class UpdateQueue {
     const kept: SparseUpdate[] = [];
     const removed: SparseUpdate[] = [];
     for (const update of this.#blocks[blockOf(low)]!) {
-      const { positions } = update;
-      if (positions[0]! >= low && positions.at(-1)! < high) removed.push(update);
+      const { positions, offset } = update;
+      if (offset + positions[0]! >= low && offset + positions.at(-1)! < high) removed.push(update);
       else {
         const [before, rest] = splitAt(update, low);
         const [inside, after] = splitAt(rest, high);
@@ -112,10 +115,11 @@ function blockOf(position: number): number {
 }
 
 /** Adds up updates of the block that begins at `first`. */
-function merge(updates: readonly SparseUpdate[], first: number, into: EntrySums): number {
-  for (const { positions, values } of updates) {
+function merge(updates: readonly SparseUpdate[], first: number, origin: number, into: EntrySums): number {
+  for (const { positions, offset, values } of updates) {
+    const shift = offset - first;
     for (let k = 0; k < values.length; k++) {
-      const at = positions[k]! - first;
+      const at = shift + positions[k]!;
       sums[at]! += values[k]!;
       occupied[at >> 5]! |= 1 << at;
     }
@@ -124,7 +128,7 @@ function merge(updates: readonly SparseUpdate[], first: number, into: EntrySums)
   for (let word = 0; word < occupied.length; word++) {
     for (let bits = occupied[word]!; bits !== 0; bits &= bits - 1) {
       const at = 32 * word + 31 - Math.clz32(bits & -bits);
-      into.positions[count] = first + at;
+      into.positions[count] = first - origin + at;
       into.values[count++] = sums[at]!;
       sums[at] = 0;
     }
@@ -135,22 +139,19 @@ function merge(updates: readonly SparseUpdate[], first: number, into: EntrySums)
 
 /** Returns the nonzero entries of an update, or null if it is dense. One in a dense code may still be mostly zeros. */
 function sparseOf({ positions, offset, values }: Delta): SparseUpdate | null {
-  if (positions !== null) return { positions, values };
+  if (positions !== null) return { positions, offset, values };
   const indices: number[] = [];
   for (let k = 0; k < values.length; k++) {
     if (values[k] !== 0 && indices.push(k) > MAX_SHARE * values.length) return null;
   }
-  return {
-    positions: Uint32Array.from(indices, (k) => offset + k),
-    values: Int32Array.from(indices, (k) => values[k]!),
-  };
+  return { positions: Uint32Array.from(indices), offset, values: Int32Array.from(indices, (k) => values[k]!) };
 }
 
 /** Returns the entries below a position, and the others. */
-function splitAt({ positions, values }: SparseUpdate, position: number): [SparseUpdate, SparseUpdate] {
-  const count = countBelow(positions, position);
+function splitAt({ positions, offset, values }: SparseUpdate, position: number): [SparseUpdate, SparseUpdate] {
+  const count = countBelow(positions, position - offset);
   return [
-    { positions: positions.subarray(0, count), values: values.subarray(0, count) },
-    { positions: positions.subarray(count), values: values.subarray(count) },
+    { positions: positions.subarray(0, count), offset, values: values.subarray(0, count) },
+    { positions: positions.subarray(count), offset, values: values.subarray(count) },
   ];
 }

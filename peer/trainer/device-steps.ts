@@ -37,8 +37,8 @@ export class DeviceSteps extends LocalSteps implements DeviceResidual {
   override async published({ positions, offset, values }: Delta, isSparse: boolean): Promise<void> {
     const { replica, lookahead } = this.#parts;
     const floats = floatsOf(values, replica.unit);
-    const [low, sent] = positions === null ? [offset, floats] : toDense(positions, floats);
-    await this.#device.subtractPublished(low, sent, isSparse && lookahead.masksMomentum);
+    const [low, sent] = positions === null ? [0, floats] : toDense(positions, floats);
+    await this.#device.subtractPublished(offset + low, sent, isSparse && lookahead.masksMomentum);
   }
 
   entries(fallback: HostEntries, random: Random): ResidualEntries {

@@ -1,4 +1,5 @@
-import { updateCodecById } from '../../src/codecs/update-codecs.ts';
+import { sliceContextOf } from '../../src/codecs/slices.ts';
+import { decodeInSlice } from '../../src/codecs/update-codecs.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { isMagnitude } from '../../src/sum/fixed-point.ts';
@@ -110,7 +111,7 @@ export function payloadBytes(frame: Uint8Array): number {
 /** Decodes the delta that a frame adds to the shared sum. Throws MESSAGE_INVALID for a bad codec ID or payload. */
 export function decodeUpdate(frame: Frame, layout: TensorLayout, unit: number): Delta {
   const range = partitionRange(frame.partition, frame.partitions, layout.size);
-  return updateCodecById(frame.code).decode(frame, { layout, range, unit });
+  return decodeInSlice(frame.code, frame, sliceContextOf(layout, range, unit));
 }
 
 function invalid(field: string, problem: string): MurmurError {

@@ -1,7 +1,7 @@
 import { fixedPointValuesCodec, writeValues } from '../../src/codecs/fixed-point-values.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { SLICE_SIZE, type TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry } from '../../src/sum/update-log.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { MAX_MERGED_BYTES, maxFrameBytes } from './constants.ts';
@@ -18,13 +18,13 @@ export interface MergeContext {
  * Merges consecutive updates of one origin into a single update with the same total effect (see peer/catch-up/README.md). The
  * merged frame carries the last frame's fingerprint, if any.
  *
- * Returns null if merging saves no bytes, if the updates exceed `MAX_MERGED_BYTES`, if one is dense or signed, or if a
- * sum exceeds `MAX_MAGNITUDE`.
+ * Returns null if merging saves no bytes, if the updates exceed `MAX_MERGED_BYTES`, if one is dense or signed, if a
+ * sum exceeds `MAX_MAGNITUDE`, or if the model has several slices.
  */
 export function mergeUpdates(entries: readonly LogEntry[], context: MergeContext): LogEntry | null {
   const { layout, unit } = context;
   const parts = entries.reduce((total, entry) => total + entry.bytes.length, 0);
-  if (parts > MAX_MERGED_BYTES) return null;
+  if (parts > MAX_MERGED_BYTES || layout.size > (layout.sliceSize ?? SLICE_SIZE)) return null;
   const frames: Frame[] = [];
   const deltas: Delta[] = [];
   for (const { bytes } of entries) {

@@ -19,7 +19,7 @@ import murmuration
 from murmuration._torch.group import Group
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
-from support import STREAMED, assert_agree, assert_same_bits, in_process, places
+from support import STREAMED, assert_agree, assert_same_bits, free_port, in_process, places
 
 SYMBOLS, WIDTH = 13, 16
 STEPS = 30
@@ -44,6 +44,13 @@ def _run_rank(send, rank, ranks, store, function, arguments):
         result = str(error)
     send(result)
     dist.barrier()
+
+
+def launcher_variables():
+    """Returns what torchrun would have set."""
+    rank, size = str(dist.get_rank()), str(dist.get_world_size())
+    ranks = {"LOCAL_RANK": rank, "RANK": rank, "GROUP_RANK": "0", "WORLD_SIZE": size, "LOCAL_WORLD_SIZE": size}
+    return {**ranks, "TORCHELASTIC_RUN_ID": "test", "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(free_port())}
 
 
 class Tiny(nn.Module):
@@ -155,9 +162,7 @@ def fit_with_lightning(options, folder):
 
     from murmuration.lightning import SwarmCallback
 
-    rank = str(dist.get_rank())
-    os.environ.update(LOCAL_RANK=rank, RANK=rank, GROUP_RANK="0", WORLD_SIZE="2", LOCAL_WORLD_SIZE="2")
-    os.environ["TORCHELASTIC_RUN_ID"] = "test"
+    os.environ.update(launcher_variables())
     strategy = lightning.pytorch.strategies.ModelParallelStrategy(data_parallel_size=2, tensor_parallel_size=1)
     settings = {"logger": False, "enable_progress_bar": False, "default_root_dir": folder, "max_steps": 20}
     callback, module = SwarmCallback(**options), Module()

@@ -160,20 +160,6 @@ def test_resuming_from_a_checkpoint_publishes_no_jump(tmp_path):
     assert_same_bits(model.state_dict(), swarm_weights)
 
 
-@pytest.mark.parametrize(
-    ("name", "value", "message"),
-    [
-        ("fsdp", True, "FSDP is not supported"),
-        ("deepspeed", "zero.json", "DeepSpeed is not supported"),
-    ],
-)
-def test_unsupported_settings_are_refused_by_name(name, value, message, tmp_path):
-    args = TrainingArguments(tmp_path, use_cpu=True)
-    setattr(args, name, value)
-    with pytest.raises(murmuration.MurmurationError, match=message):
-        SwarmCallback().on_train_begin(args, None, None)
-
-
 def test_a_misspelled_option_is_reported_at_once():
     with pytest.raises(TypeError, match="'peer'"):
         SwarmCallback(peer=4)

@@ -5,11 +5,11 @@ import os
 
 import pytest
 import torch
-import torch.distributed as dist
 
 import murmuration
+from language_model import tiny_gpt2
 from support import STREAMED, assert_agree, places
-from test_sharded import STEPS, SYMBOLS, Tiny, site, train_peer
+from test_sharded import STEPS, SYMBOLS, Tiny, launcher_variables, site, train_peer
 
 pytestmark = [
     pytest.mark.long,
@@ -17,12 +17,17 @@ pytestmark = [
 ]
 
 
-def train_with_zero(stage, precision, ballast, options, file):
-    os.environ.update(DS_ACCELERATOR="cpu", LOCAL_RANK=str(dist.get_rank()))
+def import_deepspeed():
+    os.environ.update(DS_ACCELERATOR="cpu", **launcher_variables())
     import deepspeed
 
     # DeepSpeed would take minutes to compile its collectives for shared memory.
     deepspeed.ops.__compatible_ops__["deepspeed_shm_comm"] = False
+    return deepspeed
+
+
+def train_with_zero(stage, precision, ballast, options, file):
+    deepspeed = import_deepspeed()
     model = Tiny(ballast, seed=options.get("shard", 0))
     optimizer = torch.optim.AdamW([each for each in model.parameters() if each.requires_grad], lr=0.02)
     config = {"train_micro_batch_size_per_gpu": 32, "zero_optimization": {"stage": stage}}
@@ -69,3 +74,56 @@ def test_zero_1_and_2_sync_their_master_weights(tmp_path):
     rounded = masters.embedding.weight.detach().bfloat16().float()
     assert rounded.numpy().tobytes() == states[0]["embedding.weight"]
     assert not torch.equal(rounded, masters.embedding.weight)
+
+
+def config_of(stage):
+    return {"train_micro_batch_size_per_gpu": 2, "zero_optimization": {"stage": stage}}
+
+
+def train_with_trainer(stage, options, folder):
+    deepspeed = import_deepspeed()
+    from transformers import Trainer, TrainingArguments
+
+    from murmuration.transformers import SwarmCallback
+
+    settings = {"max_steps": 8, "per_device_train_batch_size": 2, "learning_rate": 0.01, "save_steps": 4}
+    args = TrainingArguments(folder, deepspeed=config_of(stage), disable_tqdm=True, optim="adamw_torch", **settings)
+    model, callback = tiny_gpt2(), SwarmCallback(**options)
+    samples = [{"input_ids": [index] * 8, "labels": [index] * 8} for index in range(64)]
+    Trainer(model, args, train_dataset=samples, callbacks=[callback]).train()
+    return callback.summary, weights_of(deepspeed, model)
+
+
+def train_with_accelerate(stage, options, folder):
+    deepspeed = import_deepspeed()
+    from accelerate import Accelerator, DeepSpeedPlugin
+
+    accelerator = Accelerator(deepspeed_plugin=DeepSpeedPlugin(hf_ds_config=config_of(stage)))
+    module = tiny_gpt2()
+    model, optimizer = accelerator.prepare(module, torch.optim.AdamW(module.parameters(), lr=0.01))
+    with murmuration.join(model, optimizer, **options) as swarm:
+        for _ in range(8):
+            tokens = torch.randint(64, (2, 8))
+            accelerator.backward(model(tokens, labels=tokens).loss)
+            optimizer.step()
+    return swarm.finish(), weights_of(deepspeed, module)
+
+
+def weights_of(deepspeed, model):
+    with deepspeed.zero.GatheredParameters(list(model.parameters())):
+        return {name: each.data.numpy().tobytes() for name, each in model.named_parameters()}
+
+
+@pytest.mark.parametrize(
+    ("train", "stage"), [(train_with_trainer, 2), (train_with_trainer, 3), (train_with_accelerate, 3)]
+)
+def test_the_trainer_and_accelerate_run_a_site_of_zero(train, stage, tmp_path):
+    plain, group = places(2)
+    model = tiny_gpt2()
+    with site(2, tmp_path, train, stage, group, tmp_path / "out") as results:
+        summary = murmuration.join(model, **plain).finish()
+        summaries, states = zip(*results(), strict=True)
+    assert_agree([summary, *summaries])
+    assert summaries[0]["steps"] == 8
+    assert states[0] == states[1] == {name: each.data.numpy().tobytes() for name, each in model.named_parameters()}
+    assert not torch.equal(model.lm_head.weight, tiny_gpt2().lm_head.weight)

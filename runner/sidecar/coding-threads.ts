@@ -37,7 +37,7 @@ export function startCodingThreads(count: number, { layout, exchange }: SwarmCon
   };
   return {
     count,
-    encode(views, setting, { range }) {
+    encode(views, setting, range) {
       // A view would be sent with its whole buffer.
       const candidates = views.map((each) => ({
         ...each,

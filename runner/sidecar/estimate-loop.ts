@@ -1,6 +1,7 @@
 import { type ExchangeEstimate, estimateOf } from '../../peer/planner/estimate.ts';
 import { passCodingMs, StreamChoice } from '../../peer/planner/stream-plan.ts';
 import { sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
+import { codingThreadCount } from './coding-threads.ts';
 
 /** The shared sum, the residual and the weights as handed out. */
 const BYTES_PER_PARAMETER = 12;
@@ -23,6 +24,8 @@ export interface LoopEstimate extends ExchangeEstimate {
   readonly memoryBytes: number;
   /** The fraction of one core that it takes. */
   readonly busyShare: number;
+  /** The coding threads that it starts if there are cores for them. */
+  readonly threads: number;
 }
 
 /** Returns what the planner would choose in the middle of a run on a GPU, if the sidecar has one slow core. */
@@ -46,6 +49,7 @@ export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }
   return {
     ...estimateOf(conditions, plan),
     memoryBytes: BASE_BYTES + BYTES_PER_PARAMETER * parameters + logBytes,
+    threads: codingThreadCount(parameters, Number.POSITIVE_INFINITY),
     busyShare: Math.min(1, passMs / (plan.passRounds * plan.steps * stepMs)),
   };
 }

@@ -77,7 +77,7 @@ function quantize(entries: Float32Array, levels: Int32Array, unit: number): numb
 function dequantize(
   { positions, levels }: Levels,
   magnitudes: EncodedDelta['magnitudes'],
-  { layout, range }: CodecContext,
+  { layout }: CodecContext,
 ): Delta {
   let used = 0;
   const next = () => {
@@ -91,7 +91,7 @@ function dequantize(
     fromLevels(run, next(), isWithin(run, 1) ? 1 : next());
   }
   if (used < magnitudes.length) throw invalidUpdate('magnitudes', 'are more than the tensors in the update need');
-  return { positions, offset: range.low, values: levels };
+  return { positions, offset: 0, values: levels };
 }
 
 function write(entries: Levels, range: Range): Uint8Array {

@@ -24,13 +24,13 @@ export const fixedPointValuesCodec: UpdateCodec = {
       requireFinite(entry);
       return Math.max(1, fixedPointValue(Math.abs(entry), unit)) * (entry < 0 ? -1 : 1);
     });
-    const delta: Delta = { positions, offset: range.low, values };
+    const delta: Delta = { positions, offset: 0, values };
     return { encoded: { magnitudes: [], payload: writeValues(positions, values, range) }, delta };
   },
 
   decode({ magnitudes, payload }: EncodedDelta, { range }: CodecContext): Delta {
     if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'must be empty for this codec');
-    return { ...readValues(payload, range), offset: range.low };
+    return { ...readValues(payload, range), offset: 0 };
   },
 };
 

@@ -52,14 +52,10 @@ function quantizeSigns(
     for (let i = first; i < last; i++) values[i] = residual[positions[i]!]! < 0 ? -magnitude : magnitude;
     magnitudes.push(magnitude);
   }
-  return { magnitudes, delta: { positions, offset: range.low, values } };
+  return { magnitudes, delta: { positions, offset: 0, values } };
 }
 
-function withMagnitudes(
-  { positions, values }: Signs,
-  { magnitudes }: EncodedDelta,
-  { layout, range }: CodecContext,
-): Delta {
+function withMagnitudes({ positions, values }: Signs, { magnitudes }: EncodedDelta, { layout }: CodecContext): Delta {
   let touched = 0;
   for (const { low: first, high: last } of runsByTensor(positions, layout)) {
     const magnitude = magnitudes[touched++];
@@ -68,7 +64,7 @@ function withMagnitudes(
     for (let i = first; i < last; i++) values[i]! *= magnitude;
   }
   if (touched < magnitudes.length) throw invalidUpdate('magnitudes', 'outnumber the tensors in the update');
-  return { positions, offset: range.low, values };
+  return { positions, offset: 0, values };
 }
 
 /** Returns the mean of `|residual|` over `positions[first]` to `positions[last - 1]`, in fixed-point units. */

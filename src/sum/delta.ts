@@ -2,8 +2,8 @@ import { nativeLoop } from '../compute/native-loop.ts';
 import * as simd from '../compute/simd/simd.ts';
 
 /**
- * Integers to add to the shared sum. In a sparse delta, `values[i]` is added at `positions[i]` (absolute indices,
- * strictly ascending). In a dense delta, `positions` is null and `values[i]` is added at `offset + i`.
+ * Integers to add to the shared sum. In a sparse delta, `values[i]` is added at `offset + positions[i]`, and the
+ * positions are strictly ascending. In a dense delta, `positions` is null and `values[i]` is added at `offset + i`.
  */
 export interface Delta {
   readonly positions: Uint32Array | null;
@@ -21,8 +21,9 @@ export const subtractFrom = nativeLoop('subtractFrom', (into: Int32Array, values
 
 /** Adds `delta * unit` to a full-length float vector. */
 export function addInUnits(into: Float32Array, { positions, offset, values }: Delta, unit: number): void {
-  if (positions === null) addUnits(into.subarray(offset, offset + values.length), values, unit);
-  else for (let k = 0; k < values.length; k++) into[positions[k]!]! += values[k]! * unit;
+  const target = into.subarray(offset);
+  if (positions === null) addUnits(target.subarray(0, values.length), values, unit);
+  else for (let k = 0; k < values.length; k++) target[positions[k]!]! += values[k]! * unit;
 }
 
 const addUnits = nativeLoop('addUnits', simd.addUnits);

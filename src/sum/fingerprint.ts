@@ -60,7 +60,7 @@ export class LinearHash {
       const { first, second } = cachedWeights(seed, offset + values.length);
       return [weightedSum(values, first.subarray(offset)) >>> 0, weightedSum(values, second.subarray(offset)) >>> 0];
     }
-    const lane = (shift: number) => simd.hashedEntries(values, positions, shift, seed) >>> 0;
+    const lane = (shift: number) => simd.hashedEntries(values, positions, offset + shift, seed) >>> 0;
     return [lane(0), lane(LANE_OFFSET)];
   }
 }

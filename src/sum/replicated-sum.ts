@@ -103,12 +103,13 @@ function addDelta(values: Int32Array, delta: Delta, carries: Carries | null): vo
     addTo(values.subarray(offset, offset + added.length), added);
     return;
   }
+  const target = values.subarray(offset);
   for (let k = 0; k < added.length; k++) {
     const index = positions[k]!;
-    const before = values[index]!;
+    const before = target[index]!;
     const after = (before + added[k]!) | 0;
-    values[index] = after;
+    target[index] = after;
     // A sum has overflowed if its sign differs from those of both terms.
-    if (((before ^ after) & (added[k]! ^ after)) < 0) carries?.add(index, Math.sign(before));
+    if (((before ^ after) & (added[k]! ^ after)) < 0) carries?.add(offset + index, Math.sign(before));
   }
 }

@@ -1,5 +1,8 @@
 import type { Range } from './delta.ts';
 
+/** The positions of an update count from the start of a slice of this many parameters. See src/codecs/slices.ts. */
+export const SLICE_SIZE = 2 ** 30;
+
 /** A named tensor of the shared sum. */
 export interface TensorSpec {
   readonly name: string;
@@ -17,6 +20,8 @@ export type Placed<Spec extends TensorSpec = TensorSpec> = Spec & {
 export interface TensorLayout<Spec extends TensorSpec = TensorSpec> {
   readonly size: number;
   readonly tensors: readonly Placed<Spec>[];
+  /** Tests lower it from `SLICE_SIZE`, to give a small model several slices. */
+  readonly sliceSize?: number | undefined;
 }
 
 export function concatenate<Spec extends TensorSpec>(specs: readonly Spec[]): TensorLayout<Spec> {

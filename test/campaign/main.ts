@@ -34,7 +34,7 @@ const { values } = parseArgs({
     /** Simulate the peers of own loops instead of the built-in trainer. */
     'own-loops': { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
-    /** The distance between the seeds that this process runs. */
+    /** The distance between two seeds. */
     step: { type: 'string', default: '1' },
   },
 });
@@ -56,7 +56,7 @@ async function runHere(send: (message: WorkerMessage) => void): Promise<void> {
 async function runInProcesses(count: number, send: (message: WorkerMessage) => void): Promise<void> {
   const parts = Array.from({ length: count }, (_, index) => {
     const share = Math.ceil((seeds.count - index) / count);
-    const part = ['--first', `${seeds.first + index}`, '--seeds', `${share}`, '--step', `${count}`];
+    const part = [`--first=${seeds.first + index * seeds.step}`, `--seeds=${share}`, `--step=${count * seeds.step}`];
     const execArgv = [...process.execArgv, ...V8_FLAGS];
     const child = fork(fileURLToPath(import.meta.url), [...part, ...kindFlags], { execArgv });
     child.on('message', send);

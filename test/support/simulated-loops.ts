@@ -42,6 +42,7 @@ export interface LoopInit {
   readonly size?: number;
   /** Makes the last weights a tensor of their own. */
   readonly headSize?: number;
+  readonly sliceSize?: number;
   /** Replaces the two trainable tensors. `size` must be their total. */
   readonly shapes?: readonly number[][];
   /** Whether a streamed sync takes effect after the next step, as with the PyTorch client's thread. */
@@ -175,7 +176,8 @@ export class SimulatedLoop {
       { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
       { name: 'frozen', shape: [1], role: 'frozen', precision: 'float32', probe: [initial + 1] },
     ];
-    const model = modelLayoutOf(this.#tensors);
+    const whole = modelLayoutOf(this.#tensors);
+    const model = { ...whole, trainable: { ...whole.trainable, sliceSize: init.sliceSize } };
     const { clock, disk, hub, loops } = world;
     const incarnation = BigInt(loops.length + 1);
     let origins = 0n;

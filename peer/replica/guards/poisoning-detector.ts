@@ -70,7 +70,7 @@ export class PoisoningDetector {
     }
     const { recent } = this.#recordOf(peer);
     const { positions, offset, values } = delta;
-    for (let k = 0; k < values.length; k++) recent[positions === null ? offset + k : positions[k]!]! += values[k]!;
+    for (let k = 0; k < values.length; k++) recent[offset + (positions === null ? k : positions[k]!)]! += values[k]!;
   }
 
   /** Makes the current shared sum the base of the next check. Call it after the shared sum is replaced. */

@@ -202,7 +202,7 @@ function overflows(sum: Int32Array, { positions, offset, values }: Delta): boole
   const isFarFromLimit = () => isWithin(sum.subarray(offset, offset + values.length), MAX_OWN_WEIGHT - MAX_MAGNITUDE);
   if (positions === null && isFarFromLimit()) return false;
   for (let k = 0; k < values.length; k++) {
-    const before = sum[positions === null ? offset + k : positions[k]!]!;
+    const before = sum[offset + (positions === null ? k : positions[k]!)]!;
     const after = Math.abs(before + values[k]!);
     if (after > MAX_OWN_WEIGHT && after > Math.abs(before)) return true;
   }

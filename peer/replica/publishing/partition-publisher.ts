@@ -1,5 +1,6 @@
+import { sliceContextOf } from '../../../src/codecs/slices.ts';
 import type { EncodedDelta } from '../../../src/codecs/update-codec.ts';
-import { updateCodecById } from '../../../src/codecs/update-codecs.ts';
+import { decodeInSlice } from '../../../src/codecs/update-codecs.ts';
 import { type Delta, deltaNorm, partitionRange, type Range } from '../../../src/sum/delta.ts';
 import { requireFinite } from '../../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
@@ -90,5 +91,5 @@ export function clipUpdate<T extends Pick<Publication, 'partition' | 'partitions
   const magnitudes = publication.encoded.magnitudes.map((each) => Math.max(1, Math.floor((each * maxNorm) / norm)));
   const encoded = { ...publication.encoded, magnitudes };
   const range = partitionRange(partition, partitions, layout.size);
-  return { ...publication, encoded, delta: updateCodecById(code).decode(encoded, { layout, range, unit }) };
+  return { ...publication, encoded, delta: decodeInSlice(code, encoded, sliceContextOf(layout, range, unit)) };
 }

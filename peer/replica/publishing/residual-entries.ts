@@ -2,6 +2,7 @@ import { TopKSelector } from '../../../src/codecs/top-k.ts';
 import { trellisCodec } from '../../../src/codecs/trellis-codec.ts';
 import type { CodecContext, EncodedDelta } from '../../../src/codecs/update-codec.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
+import { SLICE_SIZE } from '../../../src/sum/tensor-layout.ts';
 import type { Random } from '../../../src/support/random.ts';
 import type { ExchangeConfig } from '../../../src/swarm-config.ts';
 import type { Replica } from '../replica.ts';
@@ -19,8 +20,10 @@ export interface ResidualEntries {
   /**
    * Top-k selection: returns the positions of approximately the `wanted` largest entries by magnitude, in ascending
    * order. Afterward, `Replica.residual` holds their values or their means. See `TopKSelector`.
+   *
+   * @param base The start of the slice from which the range and the positions count. A model on a GPU has one slice.
    */
-  topK(range: Range, wanted: number, mask: Uint8Array | null): Promise<Uint32Array>;
+  topK(range: Range, wanted: number, mask: Uint8Array | null, base?: number): Promise<Uint32Array>;
   /** Makes all entries of `range` available in `Replica.residual`. */
   fetchRange(range: Range): Promise<void>;
   /** Encodes a sketch of the whole range with the trellis codec, using one bit per `perBit` entries. */
@@ -39,7 +42,7 @@ export class HostEntries implements ResidualEntries {
     this.#replica = replica;
     this.#random = random;
     // The planner gives a learner one partition.
-    this.#longest = Math.ceil(replica.size / (control === 'fixed' ? partitions : 1));
+    this.#longest = Math.min(SLICE_SIZE, Math.ceil(replica.size / (control === 'fixed' ? partitions : 1)));
   }
 
   async mass({ low, high }: Range, mask: Uint8Array | null): Promise<number> {
@@ -51,9 +54,10 @@ export class HostEntries implements ResidualEntries {
     return massWithout(residual.subarray(offset), values, unit);
   }
 
-  async topK(range: Range, wanted: number, mask: Uint8Array | null): Promise<Uint32Array> {
+  async topK(range: Range, wanted: number, mask: Uint8Array | null, base = 0): Promise<Uint32Array> {
     this.#selector ??= new TopKSelector(this.#longest);
-    return this.#selector.select(this.#replica.residual, range, wanted, this.#random, mask);
+    const residual = this.#replica.residual.subarray(base);
+    return this.#selector.select(residual, range, wanted, this.#random, mask?.subarray(base) ?? null);
   }
 
   async fetchRange(): Promise<void> {}

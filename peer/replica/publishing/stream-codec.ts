@@ -1,10 +1,13 @@
+import type { Candidates } from '../../../src/codecs/candidates.ts';
 import {
   type CandidateEncoder,
   type Capture,
+  type DeadZoneSetting,
   type DeadZoneUpdate,
   encodeWithDeadZone,
 } from '../../../src/codecs/dead-zone-encoder.ts';
 import { MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+import { inModel, sliceContextOf } from '../../../src/codecs/slices.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import type { PartEncoder } from './partition-publisher.ts';
 import type { PublisherComponents } from './publisher.ts';
@@ -13,7 +16,8 @@ import { atPlannedRate } from './rate-codec.ts';
 /** Threads that select and encode. */
 export interface EncodingThreads {
   readonly count: number;
-  readonly encode: CandidateEncoder;
+  /** Like a `CandidateEncoder`, for the slice of this range of the model. */
+  encode(candidates: readonly Candidates[], setting: DeadZoneSetting, range: Range): ReturnType<CandidateEncoder>;
 }
 
 /**
@@ -33,8 +37,15 @@ export function inStream(
     const { range, rate = MAX_SPARSE_RATE, stream } = part;
     if (stream === undefined || rate >= MIN_DENSE_RATE) return whole(part);
     const encode = (range: Range) => {
-      const context = { layout: config.layout, range, unit: replica.unit };
-      const update = encodeWithDeadZone(replica.residual, { rate, peers: stream.peers }, context, threads?.encode);
+      const context = sliceContextOf(config.layout, range, replica.unit);
+      const onThread: CandidateEncoder | undefined = threads
+        ? (candidates, setting) => threads.encode(candidates, setting, range)
+        : undefined;
+      const residual = replica.residual.subarray(context.base);
+      const update = encodeWithDeadZone(residual, { rate, peers: stream.peers }, context, onThread).then((coded) => ({
+        ...coded,
+        delta: inModel(coded.delta, context),
+      }));
       // It is never awaited if the rest of the partition is skipped.
       update.catch(() => {});
       return update;

@@ -12,10 +12,11 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from ._torch.callback import JoiningCallback, unsupported_in_trainer
+from ._torch.callback import JoiningCallback
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import follow
 from ._torch.swarm import Swarm
+from ._torch.zero import is_engine
 
 __all__ = ["SwarmCallback"]
 
@@ -68,16 +69,17 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         self._restore_limits()
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
-        _require_supported(trainer)
         self._restore_limits()
         self._global_step = trainer.global_step
         # With several optimizers, `global_step` counts the steps of each.
         step = trainer.global_step // max(1, len(trainer.optimizers))
         is_shared = self._max_steps is not None
         planned_steps = trainer.estimated_stepping_batches if self._max_steps == "auto" else 0
+        # DeepSpeed's engine holds the master weights.
+        model = trainer.model if is_engine(trainer.model) else module
         with _unfrozen_for_finetuning(trainer, module):
             loaded_step = self._loaded_progress if is_shared and self._loaded_progress is not None else step
-            swarm = self._join(module, trainer.optimizers, loaded_step, planned_steps, _batch_size_of(trainer))
+            swarm = self._join(model, trainer.optimizers, loaded_step, planned_steps, _batch_size_of(trainer))
         # Other callbacks may replace the weights in a checkpoint, so this one has to come after them.
         trainer.callbacks = sorted(trainer.callbacks, key=lambda callback: callback is self)
         self._missed_steps = max(0, swarm.steps - step)
@@ -185,13 +187,6 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
                 getattr(loader.sampler, "set_epoch", lambda _: None)(trainer.current_epoch)
         # Lightning has started the epoch's iterators already.
         iter(loop._data_fetcher)
-
-
-def _require_supported(trainer: Any) -> None:
-    strategy = type(trainer.strategy).__name__
-    for name in ("FSDP", "DeepSpeed"):
-        if name in strategy:
-            raise unsupported_in_trainer(strategy)
 
 
 @contextlib.contextmanager

@@ -13,7 +13,8 @@ from ._core.errors import MurmurationError
 from ._core.logging import warn
 from ._core.peer import BestModel
 from ._torch import trainer_hooks as hooks
-from ._torch.callback import JoiningCallback, unsupported_in_trainer
+from ._torch.callback import JoiningCallback
+from ._torch.model import tensors_of
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import count_of, follow, is_counting
 from ._torch.swarm import Swarm
@@ -46,16 +47,17 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
     def on_train_begin(
         self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
     ) -> None:
-        _require_supported(args)
         frame = hooks.trainer_frame()
         trainer = frame and frame.f_locals["self"]
+        # DeepSpeed's engine holds the master weights, and the Trainer passes only the module inside it.
+        model = getattr(trainer, "deepspeed", None) or kwargs["model"]
         if args.load_best_model_at_end:
-            self._require_best_model_support(trainer)
+            self._require_best_model_support(trainer, model)
         # The Trainer has already loaded any checkpoint, so the swarm never takes that for a step.
         is_shared = self._max_steps is not None
         step = _loaded_progress(state, kwargs["lr_scheduler"]) if is_shared else state.global_step
         batch_size = args.train_batch_size * args.gradient_accumulation_steps * args.world_size
-        swarm = self._join(kwargs["model"], [kwargs["optimizer"]], step, state.max_steps, batch_size)
+        swarm = self._join(model, [kwargs["optimizer"]], step, state.max_steps, batch_size)
         try:
             if frame is not None:
                 self._extend(trainer, swarm, frame.f_locals)
@@ -144,9 +146,11 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
             state.best_metric = sign * swarm._best_loss
         trainer.save_model(state.best_model_checkpoint, _internal_call=True)
 
-    def _require_best_model_support(self, trainer: Any) -> None:
+    def _require_best_model_support(self, trainer: Any, model: Any) -> None:
         if any(self._options.get(name) is not None for name in ("sparsity", "bits")):
             problem = "another peer's checkpoint cannot replace a compressed replica; turn this off on this peer"
+        elif any(each.is_sharded for each in tensors_of(model)):
+            problem = "one rank cannot load the best checkpoint of a sharded model; turn this off on this peer"
         elif not hooks.has_phases(trainer):
             problem = "the peers cannot agree on the best checkpoint; upgrade to transformers 5.3"
         else:
@@ -168,10 +172,3 @@ def _repeated_samples(args: TrainingArguments) -> int:
 
 def _is_score(name: str, value: object) -> bool:
     return isinstance(value, numbers.Real) and not name.endswith(_BOOKKEEPING_SUFFIXES)
-
-
-def _require_supported(args: TrainingArguments) -> None:
-    # `accelerate launch` sets the plugin without the argument.
-    uses_deepspeed = args.deepspeed or getattr(args, "deepspeed_plugin", None)
-    if args.fsdp or uses_deepspeed:
-        raise unsupported_in_trainer("DeepSpeed" if uses_deepspeed else "FSDP")

@@ -41,7 +41,7 @@ export interface DrawnLoops {
   readonly link: LinkSettings;
   readonly model: ModelShape;
   readonly loop: Required<Pick<LoopInit, 'optimizer' | 'logBytes' | 'measuresSteps' | 'streaming' | 'isAccelerated'>> &
-    Pick<LoopInit, 'budget'>;
+    Pick<LoopInit, 'budget' | 'sliceSize'>;
   /** Which shards have a state folder. */
   readonly hasState: readonly boolean[];
   /** The time at which one more peer joins, or null if none does. */
@@ -55,6 +55,14 @@ export interface DrawnLoops {
 
 /** Generates a swarm of own loops and its faults deterministically from a seed. */
 export function drawLoops(seed: number): DrawnLoops {
+  const drawn = drawUnsliced(seed);
+  const random = seededRandom(`slices ${seed}`);
+  if (seed % 2 === 0) return drawn;
+  // Odd seeds have two to five slices, whose borders fall inside tensors and partitions.
+  return { ...drawn, loop: { ...drawn.loop, sliceSize: Math.ceil(drawn.model.size / (1.5 + 3 * random.uniform())) } };
+}
+
+function drawUnsliced(seed: number): DrawnLoops {
   const random = seededRandom(`own loops ${seed}`);
   const peers = pick(random, SIZES);
   const time = () => random.below(FAULTY_STEPS * STEP_MS);

@@ -121,7 +121,7 @@ test('the queue drops a synced range, and adds up the entries of different updat
   const take = (low: number, high: number) =>
     [...queue.filledParts({ low, high })].flatMap((part) => {
       const into = { positions: new Uint32Array(part.count), values: new Float32Array(part.count) };
-      return Array.from({ length: queue.take(part, into) }, (_, k) => `${into.positions[k]}: ${into.values[k]}`);
+      return Array.from({ length: queue.take(part, 0, into) }, (_, k) => `${into.positions[k]}: ${into.values[k]}`);
     });
   expect(take(2, 31)).toEqual(['2: 10', '3: 22', '30: 4']);
   expect(take(0, 2 * BLOCK_POSITIONS)).toEqual(['1: 1', '31: 45', `${BLOCK_POSITIONS}: 6`]);

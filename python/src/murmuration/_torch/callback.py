@@ -71,8 +71,3 @@ class JoiningCallback:
                 "split=True if all peers read the same iterable dataset, or split=False if each reads its own data.",
                 stacklevel=1,
             )
-
-
-def unsupported_in_trainer(system: str) -> MurmurationError:
-    hint = "use DDP, or call murmuration.join in your own loop, which may use FSDP2 or DeepSpeed ZeRO"
-    return MurmurationError("CONFIG_INVALID", f"model: {system} is not supported with this trainer; {hint}")

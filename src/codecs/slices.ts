@@ -1,0 +1,36 @@
+import type { Delta, Range } from '../sum/delta.ts';
+import { SLICE_SIZE, type TensorLayout } from '../sum/tensor-layout.ts';
+import type { CodecContext } from './update-codec.ts';
+
+/** Codecs and their kernels hold positions as 31-bit integers. */
+export const MAX_POSITION = 2 ** 31 - 1;
+
+const shiftedLayouts = new WeakMap<TensorLayout, Map<number, TensorLayout>>();
+
+/** A codec's context, whose positions count from `base`. Tensors keep their indices. */
+export interface SliceContext extends CodecContext {
+  readonly base: number;
+}
+
+/** Returns the context of a range relative to the slice in which it begins, so that its positions fit in 31 bits. */
+export function sliceContextOf(layout: TensorLayout, { low, high }: Range, unit: number): SliceContext {
+  const { sliceSize = SLICE_SIZE } = layout;
+  const base = low - (low % sliceSize);
+  return { layout: shifted(layout, base), range: { low: low - base, high: high - base }, unit, base };
+}
+
+/** Moves a codec's delta from its slice to its place in the model. */
+export function inModel(delta: Delta, { base }: SliceContext): Delta {
+  return base === 0 ? delta : { ...delta, offset: base + delta.offset };
+}
+
+function shifted(layout: TensorLayout, base: number): TensorLayout {
+  if (base === 0) return layout;
+  const byBase = shiftedLayouts.get(layout) ?? new Map<number, TensorLayout>();
+  shiftedLayouts.set(layout, byBase);
+  if (!byBase.has(base)) {
+    const tensors = layout.tensors.map((tensor) => ({ ...tensor, offset: tensor.offset - base }));
+    byBase.set(base, { size: layout.size - base, tensors });
+  }
+  return byBase.get(base)!;
+}
