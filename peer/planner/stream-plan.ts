@@ -31,6 +31,8 @@ const PAUSE_SHARE = 0.1;
 const BUSY_SHARES = { rate: 0.5, pass: 0.75 };
 /** A busy sidecar gains nothing from partitions smaller than this, because each sync also has a fixed cost. */
 const LEAST_PARTITION = 2 ** 20;
+/** The loop holds a partition as float32, on a GPU even two. Up to 2^33 parameters, none is larger than this. */
+const MAX_PARTITION = 2 ** 27;
 /** A sidecar counts as the limit if it makes a pass this many times as long as the link asks for. */
 const LATE_PASS = 1.5;
 const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0, receivingShare: 0 };
@@ -58,7 +60,8 @@ export class StreamChoice {
     const streaming = this.#streaming;
     if (streaming === 'never') return planRound(conditions);
     const minPassSteps = steps < EARLY_STEPS ? 0 : stablePassSteps(conditions.receivers + 1);
-    if (this.isFinal) return planStream(conditions, MIN_PASS_ROUNDS[streaming], minPassSteps);
+    const minPassRounds = Math.max(MIN_PASS_ROUNDS[streaming], Math.ceil(conditions.parameters / MAX_PARTITION));
+    if (this.isFinal) return planStream(conditions, Math.min(MAX_PASS_ROUNDS, minPassRounds), minPassSteps);
     const whole = planRound(conditions);
     if (conditions.receivers === 0) return whole;
     const isSlow = linkRate(whole.steps, conditions) / whole.steps < WHOLE_MODEL_RATE;

@@ -3,7 +3,8 @@
     murmur exec --peers 2 -- python python/benchmarks/many_slices.py FOLDER
 
 The weights are bfloat16, in a mapped file. Only shard 0 changes any: those of its first and its last tensor, because a
-sidecar needs only a third of its usual memory for the others. It also writes a checkpoint. Each peer prints one JSON line.
+sidecar needs only a third of its usual memory for the others. It also writes a checkpoint. Each peer prints one JSON
+line.
 """
 
 import argparse

@@ -16,6 +16,7 @@ from torch.distributed.tensor import DTensor, Partial, Replicate, Shard, distrib
 from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, parallelize_module
 
 import murmuration
+from murmuration._torch import shards
 from murmuration._torch.group import Group
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
@@ -205,6 +206,7 @@ def exercise(weights, seed):
 
 
 def compare_with_one_process(seeds):
+    shards.PIECE_VALUES = 50
     meshes = [init_device_mesh("cpu", shape) for shape in [(4,), (2, 2), (1, 4)]]
     for seed in seeds:
         draw = random.Random(seed)

@@ -109,7 +109,8 @@ export class LoopLog {
   }
 
   #writeEstimate({ estimate }: Activity): void {
-    if (this.#hasEstimated || !estimate) return;
+    // Until an update has been timed, the link counts as unlimited.
+    if (this.#hasEstimated || !estimate || !Number.isFinite(estimate.bits)) return;
     this.#hasEstimated = true;
     const { bits, plan, speedUp } = describeEstimate(estimate);
     const outlook = `the estimated speed-up over one machine is ${speedUp}`;

@@ -48,7 +48,7 @@ export class Sgd implements Optimizer {
   /** Clears the momentum of the entries that were sent (momentum factor masking: Lin et al., section 3.2). */
   published({ positions, offset, values }: Delta): void {
     const { velocity } = this;
-    for (let k = 0; k < values.length; k++) velocity[positions === null ? offset + k : positions[k]!] = 0;
+    for (let k = 0; k < values.length; k++) velocity[offset + (positions === null ? k : positions[k]!)] = 0;
   }
 
   clearPruned(mask: Uint8Array): void {

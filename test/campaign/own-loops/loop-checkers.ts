@@ -58,7 +58,7 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
       for (const { origin, sequence, delta, unit } of publications) {
         if (sequence > (result.report.vector[origin] ?? 0)) continue;
         for (const [k, value] of delta.values.entries())
-          expected[delta.positions?.[k] ?? delta.offset + k]! += unit * value;
+          expected[delta.offset + (delta.positions?.[k] ?? k)]! += unit * value;
       }
       const index = expected.findIndex(
         (value, at) => Math.abs(value - loop.weights[at]!) > 1e-6 * Math.max(1, Math.abs(value)),

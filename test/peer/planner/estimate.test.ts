@@ -37,3 +37,9 @@ test("the ranges are those of the manual's table, without the classes that are s
     });
   }
 });
+
+test('a model of 8 billion parameters has partitions of at most half a gigabyte, however long its steps are', () => {
+  const { plan, memoryBytes } = estimateLoop({ parameters: 8e9, stepMs: 600_000, uplinkBytesPerSecond: 1e9, peers: 2 });
+  expect((4 * 8e9) / plan.passRounds).toBeLessThanOrEqual(2 ** 29);
+  expect(memoryBytes).toBeGreaterThan(12 * 8e9);
+});

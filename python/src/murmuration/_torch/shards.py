@@ -12,11 +12,14 @@ from torch import Tensor
 from .._core.errors import MurmurationError
 from .boxes import Box, Overlap, local_entries, overlaps
 from .group import Group
-from .layout import Layout, Slice
+from .layout import Layout, Slice, size_of
 from .model_tensor import ModelTensor
 from .tracked_model import TrackedModel
 from .views import storage_of
 from .zero import copy_masters_to_model
+
+# A partition moves between the ranks in pieces, so that its messages take little memory beside it.
+PIECE_VALUES = 2**21
 
 
 class ShardedLayout(Layout):
@@ -34,10 +37,12 @@ class ShardedLayout(Layout):
         self._changed_everywhere = group.announced(lambda: group.all_gather(model.changed()))
 
     def read(self, slices: Sequence[Slice], into: Tensor | None) -> None:
-        self._gather(slices, torch.float32, vector=into)
+        for piece, part in _pieces(slices, into):
+            self._gather(piece, torch.float32, vector=part)
 
     def add(self, slices: Sequence[Slice], values: Tensor | None) -> None:
-        self._scatter(slices, torch.float32, True, vector=values)
+        for piece, part in _pieces(slices, values):
+            self._scatter(piece, torch.float32, True, vector=part)
 
     def add_entries(self, name: str, indices: Tensor, values: Tensor) -> None:
         data, shard = self._model.tensors[name].data, self._boxes[name][self._group.rank]
@@ -141,6 +146,20 @@ class ShardedLayout(Layout):
         sizes = [overlap.size for _, overlap in held]
         packed = torch.empty(sum(sizes), dtype=dtype, device=self._model.tensors[held[0][0]].tensor.device)
         return packed, list(torch.split(packed, sizes))
+
+
+def _pieces(slices: Sequence[Slice], vector: Tensor | None) -> Iterator[tuple[list[Slice], Tensor | None]]:
+    """Splits a run into pieces of at most `PIECE_VALUES`, each with its part of the vector."""
+    piece: list[Slice] = []
+    start, at, total = 0, 0, size_of(slices)
+    for name, low, high in slices:
+        while low < high:
+            count = min(high - low, start + PIECE_VALUES - at)
+            piece.append(Slice(name, low, low + count))
+            low, at = low + count, at + count
+            if at in (start + PIECE_VALUES, total):
+                yield piece, None if vector is None else vector[start:at]
+                piece, start = [], at
 
 
 def _box_of(each: ModelTensor) -> Box | None:
