@@ -160,6 +160,20 @@ def test_resuming_from_a_checkpoint_publishes_no_jump(tmp_path):
     assert_same_bits(model.state_dict(), swarm_weights)
 
 
+def test_fsdp1_around_the_whole_model_is_refused(tmp_path):
+    class FullyShardedDataParallel(torch.nn.Module):
+        """The real class needs an accelerator."""
+
+    class Wrap(TrainerCallback):
+        def on_train_begin(self, *_, **__):
+            trainer.model_wrapped = FullyShardedDataParallel()
+
+    trainer = trainer_of(tiny_gpt2(), tmp_path, Wrap())
+    trainer.add_callback(SwarmCallback())
+    with pytest.raises(murmuration.MurmurationError, match="FSDP1 is not supported"):
+        trainer.train()
+
+
 def test_a_misspelled_option_is_reported_at_once():
     with pytest.raises(TypeError, match="'peer'"):
         SwarmCallback(peer=4)

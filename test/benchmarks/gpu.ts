@@ -22,7 +22,7 @@ interface PeerResult {
 /** Measures how much two real peers slow down loops on a simulated GPU. */
 export const gpu: Benchmark = {
   name: 'gpu',
-  minutes: 8,
+  minutes: 12,
   async run({ out, python, cachedOnly }) {
     const rows: string[][] = [];
     for (const { parameters, dtype, stepMs, mbits, steps } of CASES) {

@@ -19,6 +19,11 @@ test('fast steps on a fast link are limited by the sidecar, which lowers the spe
   expect(stderr).toContain('syncs cannot keep up');
 });
 
+test('a size alone gives bits, cores and memory, marked as an estimate', async () => {
+  const { stdout } = await workplace.run('estimate', '--parameters', '8B');
+  expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +1 .*host memory +99\.1 GB/s);
+});
+
 test('a link that is far too slow gets a warning and no figure', async () => {
   const { stdout, stderr } = await estimate('2B', '0.5s', '1mbit');
   expect(stdout).toContain('below the measured range');
@@ -26,7 +31,7 @@ test('a link that is far too slow gets a warning and no figure', async () => {
 });
 
 test.each([
-  ['7B', '1s', '20mbit', 'up to 2.1B'],
+  ['70B', '1s', '20mbit', 'up to 34B'],
   ['124M', '300', '20mbit', '--step'],
   ['124M', '1s', '20', '--uplink'],
 ])('%s, %s and %s are refused', async (parameters, step, uplink, cause) => {

@@ -38,14 +38,15 @@ export function inStream(
     if (stream === undefined || rate >= MIN_DENSE_RATE) return whole(part);
     const encode = (range: Range) => {
       const context = sliceContextOf(config.layout, range, replica.unit);
-      const onThread: CandidateEncoder | undefined = threads
-        ? (candidates, setting) => threads.encode(candidates, setting, range)
-        : undefined;
       const residual = replica.residual.subarray(context.base);
-      const update = encodeWithDeadZone(residual, { rate, peers: stream.peers }, context, onThread).then((coded) => ({
-        ...coded,
-        delta: inModel(coded.delta, context),
-      }));
+      const onThread: CandidateEncoder = (candidates, setting) => threads!.encode(candidates, setting, range);
+      const coding = encodeWithDeadZone(
+        residual,
+        { rate, peers: stream.peers },
+        context,
+        threads ? onThread : undefined,
+      );
+      const update = coding.then((coded) => ({ ...coded, delta: inModel(coded.delta, context) }));
       // It is never awaited if the rest of the partition is skipped.
       update.catch(() => {});
       return update;

@@ -13,10 +13,10 @@ from typing import Any
 from torch.utils.data import DataLoader
 
 from ._torch.callback import JoiningCallback
+from ._torch.model import owner_of_weights
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import follow
 from ._torch.swarm import Swarm
-from ._torch.zero import is_engine
 
 __all__ = ["SwarmCallback"]
 
@@ -75,8 +75,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         step = trainer.global_step // max(1, len(trainer.optimizers))
         is_shared = self._max_steps is not None
         planned_steps = trainer.estimated_stepping_batches if self._max_steps == "auto" else 0
-        # DeepSpeed's engine holds the master weights.
-        model = trainer.model if is_engine(trainer.model) else module
+        model = owner_of_weights(module, trainer.model)
         with _unfrozen_for_finetuning(trainer, module):
             loaded_step = self._loaded_progress if is_shared and self._loaded_progress is not None else step
             swarm = self._join(model, trainer.optimizers, loaded_step, planned_steps, _batch_size_of(trainer))

@@ -14,7 +14,7 @@ from ._core.logging import warn
 from ._core.peer import BestModel
 from ._torch import trainer_hooks as hooks
 from ._torch.callback import JoiningCallback
-from ._torch.model import tensors_of
+from ._torch.model import owner_of_weights, tensors_of
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import count_of, follow, is_counting
 from ._torch.swarm import Swarm
@@ -49,8 +49,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
     ) -> None:
         frame = hooks.trainer_frame()
         trainer = frame and frame.f_locals["self"]
-        # DeepSpeed's engine holds the master weights, and the Trainer passes only the module inside it.
-        model = getattr(trainer, "deepspeed", None) or kwargs["model"]
+        model = owner_of_weights(kwargs["model"], trainer and trainer.model_wrapped)
         if args.load_best_model_at_end:
             self._require_best_model_support(trainer, model)
         # The Trainer has already loaded any checkpoint, so the swarm never takes that for a step.

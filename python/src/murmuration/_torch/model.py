@@ -54,6 +54,12 @@ def extra_tensors(tensors: Sequence[ModelTensor], optimizers: Sequence[Optimizer
     return [ModelTensor(f"optimizer.{index}", "trainable", parameter) for index, parameter in enumerate(extra)]
 
 
+def owner_of_weights(module: nn.Module, wrapper: nn.Module | None) -> nn.Module:
+    """Returns a trainer's wrapper around a module if that has taken over the weights, as DeepSpeed and FSDP1 do."""
+    names = {base.__name__ for base in type(wrapper).__mro__}
+    return wrapper if wrapper is not None and (is_engine(wrapper) or names & UNSUPPORTED.keys()) else module
+
+
 def is_optimizer(value: object) -> bool:
     """Some wrappers, such as `ScheduleFreeWrapper`, act as an optimizer without being a subclass."""
     return isinstance(value, Optimizer) or all(hasattr(type(value), name) for name in ("step", "param_groups"))
