@@ -67,9 +67,13 @@ test.each(LENGTHS)('gathers the large entries among %i', (length) => {
   expect([...found]).toEqual([...values.keys()].filter((i) => Math.abs(values[i]!) >= 0.5).map((i) => i + 7));
 });
 
-test.each([0, 2 ** 20 - 100, 2 ** 31 - 20_000])('hashes a dense delta at offset %i like a sparse one', (offset) => {
-  const hash = new LinearHash(3);
-  const values = integers(TILE + 3);
-  const positions = Uint32Array.from(values, (_, i) => offset + i);
-  expect(hash.ofDelta({ positions: null, offset, values })).toEqual(hash.ofDelta({ positions, offset, values }));
-});
+test.each([0, 2 ** 20 - 100, 2 ** 31 - 20_000, 2 ** 33 - 100])(
+  'hashes a dense delta at offset %i like a sparse one',
+  (offset) => {
+    const hash = new LinearHash(3);
+    const values = integers(TILE + 3);
+    const inSlice = offset % 2 ** 30;
+    const sparse = { positions: Uint32Array.from(values, (_, i) => inSlice + i), offset: offset - inSlice, values };
+    expect(hash.ofDelta({ positions: null, offset, values })).toEqual(hash.ofDelta(sparse));
+  },
+);
