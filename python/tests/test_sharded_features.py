@@ -144,9 +144,15 @@ def test_a_site_that_joins_late_gets_the_training_so_far(tmp_path):
     model = Tiny(STREAMED)
     optimizer = torch.optim.AdamW([each for each in model.parameters() if each.requires_grad], lr=0.02)
     (first,) = places(1)
-    with murmuration.join(model, optimizer, **first):
-        for _ in range(80):
+    with murmuration.join(model, optimizer, **first) as swarm:
+        for _ in range(40):
             take_step(model, optimizer)
+        # A joiner gets what has been synced, and a pass may take over a hundred such short steps.
+        passes = 0
+        while passes < 2:
+            low = swarm._syncs.plan["partition"]["low"]
+            take_step(model, optimizer)
+            passes += swarm._syncs.plan["partition"]["low"] < low
         with site(2, tmp_path, join_late, first["listen"]) as results:
             ((steps, loss),) = set(results())
     assert steps > 40
