@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 
+import psutil
 import pytest
 import simulated_gpu
 import torch
@@ -66,6 +67,8 @@ def train(gpu, options, devices):
             optimizer.step()
         counts, operators = dict(gpu.counts), {name.partition(".")[0] for name in gpu.operators}
         others_rows = model.matrix.data.cpu()[1 - swarm.shard :: 16].std().item()
+        (sidecar,) = psutil.Process().children()
+        counts["nice"] = sidecar.nice()
     seen = {"races": gpu.races, "threads": gpu.threads, "contexts": gpu.contexts, "operators": operators}
     return {**counts, **seen, "others_rows": others_rows, **_doctor._errors_of(model), **swarm.finish()}
 
@@ -88,6 +91,11 @@ def test_two_peers_on_gpus_learn_each_others_rows_and_change_nothing_else(peers)
         # Their first gradients are equal, and have reached the host.
         assert peer["warnings"] == ["SAME_BATCHES"]
         assert peer["others_rows"] < 0.9 * 0.02
+
+
+def test_the_sidecar_has_the_priority_of_the_loop(peers):
+    # At a lower one, busy cores leave it so few syncs that the final model lacks part of the training.
+    assert [peer["nice"] for peer in peers] == [os.nice(0)] * 2
 
 
 def test_no_step_reads_a_value_or_waits_for_a_copy(peers):

@@ -3,7 +3,6 @@
  * leaves the swarm when that stream closes, which it also does if the parent dies. See README.md.
  */
 import '../../src/support/polyfill.ts';
-import { constants, getPriority, setPriority } from 'node:os';
 import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
@@ -43,16 +42,10 @@ function sendHeartbeat(): void {
   process.stdout.write(`${JSON.stringify(HEARTBEAT)}\n`);
 }
 
-/** An accelerator idles until the loop launches its next kernels, so the loop must get a core as soon as it wakes. */
-function yieldToLoop(): void {
-  setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
-}
-
 async function respond(message: unknown): Promise<object> {
   const request = parseRequest(message);
   if (request.op !== 'open') return session!.handle(request);
   if (request.inGroup) setInterval(sendHeartbeat, HEARTBEAT_MS);
-  if (request.isAccelerated) yieldToLoop();
   const model = modelLayoutOf(request.tensors);
   const opened = await openSidecar(request, model, log);
   session = new Session(model, opened, log, TransferBuffer.create(BUFFER_SLOTS, slotValuesFor(model)));
