@@ -1,4 +1,4 @@
-import { countBelow } from '../../src/codecs/gaps.ts';
+import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 
@@ -71,15 +71,15 @@ export class ShardConflict {
     return { own: new Float32Array(this.#length), others: new Float32Array(this.#length) };
   }
 
-  #add({ positions, offset, values }: Delta, into: Float32Array): void {
+  #add(delta: Delta, into: Float32Array): void {
+    const { positions, offset, values } = delta;
     const period = 2 ** this.#periodBits;
-    const [first, last] = positions === null ? [0, values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
-    const indexOf = (position: number) =>
-      positions === null ? Math.max(0, Math.min(values.length, position)) : countBelow(positions, position);
-    for (let run = Math.floor((offset + first) / period); run * period <= offset + last; run++) {
-      const start = run * period - offset;
-      for (let k = indexOf(start), after = indexOf(start + (1 << RUN_BITS)); k < after; k++)
-        into[(run << RUN_BITS) + (positions?.[k] ?? k) - start]! += values[k]!;
+    const { low, high } = extentOf(delta);
+    for (let run = Math.floor(low / period); run * period < high; run++) {
+      const start = run * period;
+      const after = entriesBefore(delta, start + (1 << RUN_BITS));
+      for (let k = entriesBefore(delta, start); k < after; k++)
+        into[(run << RUN_BITS) + offset + (positions?.[k] ?? k) - start]! += values[k]!;
     }
   }
 }

@@ -1,6 +1,6 @@
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import { SLICE_SIZE } from '../../src/sum/tensor-layout.ts';
+import { sliceSizeOf } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { defaultExchange, isGossip, type SwarmConfig } from '../../src/swarm-config.ts';
 import type { Streaming } from '../planner/stream-plan.ts';
@@ -36,7 +36,7 @@ export function sidecarConfigOf(
     const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'untrusted', problem, hint: 'use fewer peers' });
   }
-  const partitionSize = Math.min(PARTITION_PARAMETERS, trainable.sliceSize ?? SLICE_SIZE);
+  const partitionSize = Math.min(PARTITION_PARAMETERS, sliceSizeOf(trainable));
   const exchange = { ...defaultExchange, partitions: Math.ceil(trainable.size / partitionSize) };
   const largestPartition = Math.ceil(trainable.size / exchange.partitions);
   const maxNorm = (MAX_UNTRUSTED_RMS * Math.sqrt(largestPartition)) / fixedPointUnit(exchange.latticeBits);

@@ -1,96 +1,30 @@
-import type { Network } from '../../protocols/network.ts';
-import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
-import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
-import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
-import type { CompressionPlan } from '../../src/compression/named/plan.ts';
-import type { Identity } from '../../src/sum/identity.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import type { Clock } from '../../src/support/clock.ts';
-import type { Disk } from '../../src/support/disk.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { linkedAbort, rejectOnAbort } from '../../src/support/linked-abort.ts';
-import type { CreateSpool } from '../../src/support/spool.ts';
-import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
-import type { SavedRun } from '../checkpoint/checkpoint.ts';
-import { Engine } from '../engine/engine.ts';
+import type { Engine } from '../engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
-import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
-import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { ExchangeEstimate } from '../planner/estimate.ts';
-import type { Streaming } from '../planner/stream-plan.ts';
-import { ClosingPasses } from './closing-passes.ts';
-import { explainMismatch } from './explain-mismatch.ts';
-import { FinalAverage } from './final-average.ts';
 import type { Outcome } from './final-model.ts';
-import { LoopCompression } from './loop-compression.ts';
-import { LoopEnding, type SidecarResult } from './loop-ending.ts';
-import { LoopPriority } from './loop-priority.ts';
-import { LoopProbe } from './loop-probe.ts';
-import { LoopSchedule } from './loop-schedule.ts';
+import type { LoopCompression } from './loop-compression.ts';
+import type { LoopEnding, SidecarResult } from './loop-ending.ts';
+import type { LoopProbe } from './loop-probe.ts';
 import { type StartSource, startLoop } from './loop-startup.ts';
-import { LoopState } from './loop-state.ts';
-import { LoopStatusBoard } from './loop-status.ts';
-import type { SyncedSteps } from './loop-sync.ts';
-import { LoopSync } from './loop-sync.ts';
-import { LoopWeights } from './loop-weights.ts';
-import type { ModelLayout, ModelTensor } from './model-layout.ts';
-import { PaceWarnings } from './pace-warnings.ts';
-import { type BestModel, SharedTensors } from './shared-tensors.ts';
-import { warnOfConstants } from './start-agreement.ts';
-import { StepMonitor } from './step-monitor.ts';
-import { type CodingThreads, StreamedReplica } from './streamed-replica.ts';
-import { TailAverage } from './tail-average.ts';
+import type { LoopState } from './loop-state.ts';
+import type { LoopStatusBoard } from './loop-status.ts';
+import type { LoopSync, SyncedSteps } from './loop-sync.ts';
+import type { LoopWeights } from './loop-weights.ts';
+import type { ModelTensor } from './model-layout.ts';
+import type { PaceWarnings } from './pace-warnings.ts';
+import type { BestModel, SharedTensors } from './shared-tensors.ts';
+import { createSidecarParts, type SidecarComponents, type SidecarInit } from './sidecar-parts.ts';
+import type { StepMonitor } from './step-monitor.ts';
+import type { StreamedReplica } from './streamed-replica.ts';
 
-/** Larger models never wait for the other peers, so that a sync costs only the copies. */
-const MAX_WAITING_PARAMETERS = 2 ** 22;
 const CHECKPOINT_POLL_MS = 1_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
 const CHECK_MS = 30_000;
 const CHECK_MS_PER_PARAMETER = 2e-4;
-
-export interface SidecarComponents {
-  readonly network: Network;
-  readonly clock: Clock;
-  /** Required for a state folder. */
-  readonly disk?: Disk;
-  readonly createSpool: CreateSpool;
-  /** Lets pending I/O and timers run. */
-  readonly yieldToIo: () => Promise<void>;
-  readonly memory?: () => MemoryUse;
-  /** Without them, the sidecar's own thread codes all updates. */
-  readonly threads?: CodingThreads | null;
-}
-
-export interface SidecarInit {
-  readonly config: SwarmConfig;
-  readonly model: ModelLayout;
-  readonly run: OwnLoopRun;
-  /** The name of the loop's framework, for the `ready` event. */
-  readonly framework: string;
-  readonly launch: Launch;
-  /** False if the loop keeps its buffers local, and so has not listed them. */
-  readonly broadcastsBuffers: boolean;
-  /** Whether the loop's weights are on an accelerator. Defaults to false. */
-  readonly isAccelerated?: boolean | undefined;
-  readonly shard: OwnShard;
-  readonly identity: Identity;
-  readonly join: readonly string[];
-  /** The limit on the average upload rate in bytes per second, or null for none. */
-  readonly budget: number | null;
-  /** The memory limit of the update log. */
-  readonly logBytes: number;
-  readonly streaming: Streaming;
-  /** The steps per peer that the swarm takes together, or null if the loop decides when it ends. */
-  readonly maxSteps: number | null;
-  /** The samples in one optimizer step, or null if they are not known. */
-  readonly batchSize: number | null;
-  /** Null to train on the shared weights as they are. Requires `maxSteps`. */
-  readonly compression: CompressionPlan | null;
-  /** The folder for checkpoints, or null to write none. */
-  readonly state: string | null;
-  readonly emit: (event: PeerEvent) => void;
-}
 
 export interface Activity {
   readonly step: number;
@@ -136,141 +70,22 @@ export class Sidecar {
 
   /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
-    const { network, clock, createSpool, yieldToIo, threads = null } = components;
-    const { config, model, identity, budget, launch, framework, maxSteps, batchSize, isAccelerated = false } = init;
-    const parameters = config.layout.size;
-    const isTrusted = config.maxUpdateNorm === null;
-    const priority = new LoopPriority(clock, yieldToIo);
-    const { pause } = priority;
-    const tensors = new SharedTensors(model, createSpool);
-    const state =
-      init.state === null
-        ? null
-        : new LoopState({ disk: components.disk!, createSpool, tensors, pause }, init.state, launch.name);
-    const restoreTensors = async (run: SavedRun) => warnOfConstants(this.#node, await state!.restoreTensors(run));
-    const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
-    const replica = new StreamedReplica(
-      { clock, createSpool, threads, pause, restoreTensors },
-      { config, origin: identity.origin, random, framework },
-    );
-    const describe = () => this.#describe();
-    const engine = new Engine(
-      {
-        ...components,
-        replica,
-        reader: replica,
-        prepare: threads === null ? undefined : (frame) => replica.decoded.prepare(frame),
-        allocate: createSpool,
-        pause: priority.afterSync,
-        yieldThread: pause,
-        checkpoints: state ?? undefined,
-      },
-      {
-        ...init,
-        run: {
-          describe: () => ({ kind: 'loop', description: describe() }),
-          requireSame: (saved) => void state!.requireSameModel(saved),
-        },
-        planning: {
-          pinned: null,
-          partitions: config.exchange.partitions,
-          maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
-          budget,
-          isCodingBlocking: false,
-          isAccelerated,
-          // Waiting would hold a fast peer to the pace of a slow one.
-          mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
-          // The limit on an untrusted update and the poisoning detector assume rounds over the whole model.
-          streaming: isTrusted ? init.streaming : 'never',
-        },
-        status: () => ({ confirmedAtSamples: null, loop: this.status.status }),
-        explainMismatch: (peer) => explainMismatch(components, peer, { name: launch.name, layout: config.layout }),
-        onStatus: (from) => this.status.check(from),
-      },
-    );
-    const { node, rounds } = engine;
-    const weights = new LoopWeights(
-      model.trainable,
-      replica.core.replica,
-      () => tensors.regions.start!,
-      init.compression,
-    );
-    const monitor = new StepMonitor(node, replica.core.replica);
-    const terms = { peers: config.peers, step: launch.step, batchSize };
-    const schedule = maxSteps === null ? null : new LoopSchedule(node, { ...terms, maxSteps });
-    const status = new LoopStatusBoard(node, monitor, { batchSize, schedule });
-    const average = new FinalAverage({ node, clock, weights, rounds }, parameters);
-    const probe = isTrusted ? null : new LoopProbe(replica, (harmful) => node.exchange.expulsions!.accuse(harmful));
-    const supervise = (task: Promise<void>) => this.#supervise(task);
+    const parts = createSidecarParts(components, init, (task) => this.#supervise(task));
     this.#components = components;
     this.#init = init;
-    this.#engine = engine;
-    this.#node = node;
-    this.#replica = replica;
-    this.#monitor = monitor;
-    const { compressor } = weights;
-    this.#compression =
-      compressor &&
-      new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
-    this.#state = state;
-    this.#warnings = new PaceWarnings(engine, clock);
-    const shareOf = (tensor: number) => this.sync.finalShare.of(tensor);
-    const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
-    this.tensors = tensors;
-    this.weights = weights;
-    this.status = status;
-    this.probe = probe;
-    this.sync = new LoopSync(
-      {
-        engine,
-        clock,
-        weights,
-        peers: config.peers,
-        isAccelerated,
-        core: replica.core,
-        monitor,
-        probe,
-        priority,
-        status,
-        average,
-        supervise,
-      },
-      config.layout,
-    );
-    const { fairness, factors } = this.sync;
-    const tail = new TailAverage({ engine, core: replica.core, status, fairness, factors, createSpool }, config.layout);
-    this.#ending = new LoopEnding(
-      {
-        ...components,
-        engine,
-        replica,
-        tensors,
-        weights,
-        status,
-        average,
-        tail,
-        closing,
-        pause,
-        state,
-        compression: this.#compression,
-      },
-      init,
-    );
-    replica.onCoded = (ms) => rounds.coded(ms);
-    replica.onFrame = (frame) => tail.record(frame);
-    replica.onCaptured = (captures) => factors.stream.published(captures);
-    const contentOf = (name: RegionName, digest: string) =>
-      tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
-    serveTensors(
-      { network, clock },
-      {
-        admits: (peer) => node.connector.admitsSoon(peer),
-        describe: () => ({ ...describe(), launch }),
-        contentOf,
-        onProgress: (peer, content, ...sizes) =>
-          node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),
-      },
-    );
+    this.#node = parts.engine.node;
+    this.#engine = parts.engine;
+    this.#replica = parts.replica;
+    this.tensors = parts.tensors;
+    this.weights = parts.weights;
+    this.sync = parts.sync;
+    this.status = parts.status;
+    this.probe = parts.probe;
+    this.#monitor = parts.monitor;
+    this.#warnings = parts.warnings;
+    this.#ending = parts.ending;
+    this.#compression = parts.compression;
+    this.#state = parts.state;
   }
 
   /** The number of optimizer steps so far. A late joiner counts from the step at which it found the swarm. */
@@ -437,16 +252,6 @@ export class Sidecar {
     this.#stop.abort();
     await this.probe?.cancel();
     await this.#engine.stop();
-  }
-
-  #describe(): Description {
-    const { config, shard } = this.#init;
-    return {
-      peers: config.peers,
-      shard: shard.known,
-      precedence: this.tensors.precedence,
-      regions: this.tensors.describe(),
-    };
   }
 
   #supervise(task: Promise<void>): void {

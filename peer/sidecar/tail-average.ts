@@ -1,5 +1,5 @@
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
-import { countBelow } from '../../src/codecs/gaps.ts';
+import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
@@ -143,11 +143,10 @@ function weightBefore(fraction: number): number {
 }
 
 /** Splits an update by the index of the tensor. */
-function* partsByTensor({ positions, offset, values }: Delta, layout: TensorLayout): Generator<[number, Delta]> {
-  const [first, last] = positions === null ? [0, values.length - 1] : [positions[0] ?? 0, positions.at(-1) ?? -1];
-  const indexOf = (position: number) => (positions === null ? position : countBelow(positions, position));
-  for (const { low, high } of tensorSlices(layout, { low: offset + first, high: offset + last + 1 })) {
-    const [from, to] = [indexOf(low - offset), indexOf(high - offset)];
+function* partsByTensor(delta: Delta, layout: TensorLayout): Generator<[number, Delta]> {
+  const { positions, offset, values } = delta;
+  for (const { low, high } of tensorSlices(layout, extentOf(delta))) {
+    const [from, to] = [entriesBefore(delta, low), entriesBefore(delta, high)];
     const place = positions === null ? { positions, offset: low } : { positions: positions.subarray(from, to), offset };
     yield [tensorIndexAt(layout, low), { ...place, values: values.subarray(from, to) }];
   }

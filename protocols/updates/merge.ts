@@ -1,7 +1,7 @@
 import { fixedPointValuesCodec, writeValues } from '../../src/codecs/fixed-point-values.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
-import { SLICE_SIZE, type TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { sliceSizeOf, type TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry } from '../../src/sum/update-log.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { MAX_MERGED_BYTES, maxFrameBytes } from './constants.ts';
@@ -24,7 +24,7 @@ export interface MergeContext {
 export function mergeUpdates(entries: readonly LogEntry[], context: MergeContext): LogEntry | null {
   const { layout, unit } = context;
   const parts = entries.reduce((total, entry) => total + entry.bytes.length, 0);
-  if (parts > MAX_MERGED_BYTES || layout.size > (layout.sliceSize ?? SLICE_SIZE)) return null;
+  if (parts > MAX_MERGED_BYTES || layout.size > sliceSizeOf(layout)) return null;
   const frames: Frame[] = [];
   const deltas: Delta[] = [];
   for (const { bytes } of entries) {

@@ -157,3 +157,18 @@ def test_a_site_that_joins_late_gets_the_training_so_far(tmp_path):
             ((steps, loss),) = set(results())
     assert steps > 40
     assert loss < 0.5
+
+
+def load_best_model(folder):
+    from transformers import TrainingArguments
+
+    from murmuration.transformers import SwarmCallback
+
+    settings = {"load_best_model_at_end": True, "eval_strategy": "steps", "use_cpu": True}
+    SwarmCallback().on_train_begin(TrainingArguments(folder, **settings), None, None, model=sharded(Tiny(), "fsdp"))
+
+
+@pytest.mark.long
+def test_load_best_model_at_end_is_refused_for_a_sharded_model(tmp_path):
+    with site(2, tmp_path, load_best_model, tmp_path / "out") as results:
+        assert all("best checkpoint of a sharded model" in error for error in results())

@@ -1,5 +1,5 @@
 import type { BitReader } from '../entropy-coding/bits.ts';
-import type { Range } from '../sum/delta.ts';
+import type { Delta, Range } from '../sum/delta.ts';
 import { type TensorLayout, tensorIndexAt } from '../sum/tensor-layout.ts';
 import { invalidUpdate } from './update-codec.ts';
 
@@ -79,4 +79,16 @@ export function countBelow(positions: Uint32Array, limit: number): number {
     else high = middle;
   }
   return low;
+}
+
+/** Returns the range of the model from a delta's first entry to its last. */
+export function extentOf({ positions, offset, values }: Delta): Range {
+  if (positions === null) return { low: offset, high: offset + values.length };
+  return { low: offset + (positions[0] ?? 0), high: offset + (positions.at(-1) ?? -1) + 1 };
+}
+
+/** Returns how many entries of a delta precede a position in the model. */
+export function entriesBefore({ positions, offset, values }: Delta, position: number): number {
+  if (positions !== null) return countBelow(positions, position - offset);
+  return Math.max(0, Math.min(values.length, position - offset));
 }

@@ -1,5 +1,5 @@
 import type { Delta, Range } from '../sum/delta.ts';
-import { SLICE_SIZE, type TensorLayout } from '../sum/tensor-layout.ts';
+import { sliceSizeOf, type TensorLayout } from '../sum/tensor-layout.ts';
 import type { CodecContext } from './update-codec.ts';
 
 /** Codecs and their kernels hold positions as 31-bit integers. */
@@ -14,8 +14,7 @@ export interface SliceContext extends CodecContext {
 
 /** Returns the context of a range relative to the slice in which it begins, so that its positions fit in 31 bits. */
 export function sliceContextOf(layout: TensorLayout, { low, high }: Range, unit: number): SliceContext {
-  const { sliceSize = SLICE_SIZE } = layout;
-  const base = low - (low % sliceSize);
+  const base = low - (low % sliceSizeOf(layout));
   return { layout: shifted(layout, base), range: { low: low - base, high: high - base }, unit, base };
 }
 

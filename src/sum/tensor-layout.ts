@@ -24,6 +24,10 @@ export interface TensorLayout<Spec extends TensorSpec = TensorSpec> {
   readonly sliceSize?: number | undefined;
 }
 
+export function sliceSizeOf({ sliceSize = SLICE_SIZE }: TensorLayout): number {
+  return sliceSize;
+}
+
 export function concatenate<Spec extends TensorSpec>(specs: readonly Spec[]): TensorLayout<Spec> {
   let offset = 0;
   const tensors = specs.map((spec) => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { estimateLoop } from '../../../runner/sidecar/estimate-loop.ts';
 import { LoopLog } from '../../../runner/sidecar/loop-log.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
@@ -28,4 +29,23 @@ test('progress lines give the rates of their own interval, and say if the peer i
     expect.stringMatching(/^info step 40: 3 of 4 peers in reach, uploading 200 B\/s, .*; no step has been counted/),
     'info step 1,040: training alone, uploading 1.5 MB/s, blocked 5% of the time, sidecar busy 30%',
   ]);
+});
+
+test('the estimate is logged once, and not before the link has been measured', async () => {
+  const clock = new VirtualClock(0);
+  const lines: string[] = [];
+  const log = new LoopLog(clock, (_, line) => lines.push(line));
+  const measured = estimateLoop({ parameters: 124e6, stepMs: 300, uplinkBytesPerSecond: 2.5e6, peers: 4 });
+  const totals = { step: 1, localSteps: 1, blockedMs: 0, busyMs: 0, bytesSent: 0, peersInReach: 4 };
+  let estimate = { ...measured, bits: Number.POSITIVE_INFINITY };
+  const run = async () => {
+    const joined = { name: undefined, state: undefined, shard: 0, peers: 4, source: { kind: 'own' } } as const;
+    log.joined(joined, () => ({ ...totals, estimate }));
+    await sleep(clock, 71_000);
+    estimate = measured;
+    await sleep(clock, 120_000);
+  };
+  await clock.run(run(), 200_000);
+  const estimates = lines.filter((line) => line.startsWith('the link allows'));
+  expect(estimates).toEqual([expect.stringContaining('allows 0.048 bits')]);
 });

@@ -1,0 +1,237 @@
+import type { Network } from '../../protocols/network.ts';
+import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
+import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
+import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import type { CompressionPlan } from '../../src/compression/named/plan.ts';
+import type { Identity } from '../../src/sum/identity.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import type { Disk } from '../../src/support/disk.ts';
+import type { CreateSpool } from '../../src/support/spool.ts';
+import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
+import type { SavedRun } from '../checkpoint/checkpoint.ts';
+import { Engine } from '../engine/engine.ts';
+import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
+import type { OwnShard } from '../membership/shard-assignment.ts';
+import type { Streaming } from '../planner/stream-plan.ts';
+import { ClosingPasses } from './closing-passes.ts';
+import { explainMismatch } from './explain-mismatch.ts';
+import { FinalAverage } from './final-average.ts';
+import { LoopCompression } from './loop-compression.ts';
+import { LoopEnding } from './loop-ending.ts';
+import { LoopPriority } from './loop-priority.ts';
+import { LoopProbe } from './loop-probe.ts';
+import { LoopSchedule } from './loop-schedule.ts';
+import { LoopState } from './loop-state.ts';
+import { LoopStatusBoard } from './loop-status.ts';
+import { LoopSync } from './loop-sync.ts';
+import { LoopWeights } from './loop-weights.ts';
+import type { ModelLayout } from './model-layout.ts';
+import { PaceWarnings } from './pace-warnings.ts';
+import { SharedTensors } from './shared-tensors.ts';
+import { warnOfConstants } from './start-agreement.ts';
+import { StepMonitor } from './step-monitor.ts';
+import { type CodingThreads, StreamedReplica } from './streamed-replica.ts';
+import { TailAverage } from './tail-average.ts';
+
+/** Larger models never wait for the other peers, so that a sync costs only the copies. */
+const MAX_WAITING_PARAMETERS = 2 ** 22;
+
+export interface SidecarComponents {
+  readonly network: Network;
+  readonly clock: Clock;
+  /** Required for a state folder. */
+  readonly disk?: Disk;
+  readonly createSpool: CreateSpool;
+  /** Lets pending I/O and timers run. */
+  readonly yieldToIo: () => Promise<void>;
+  readonly memory?: () => MemoryUse;
+  /** Without them, the sidecar's own thread codes all updates. */
+  readonly threads?: CodingThreads | null;
+}
+
+export interface SidecarInit {
+  readonly config: SwarmConfig;
+  readonly model: ModelLayout;
+  readonly run: OwnLoopRun;
+  /** The name of the loop's framework, for the `ready` event. */
+  readonly framework: string;
+  readonly launch: Launch;
+  /** False if the loop keeps its buffers local, and so has not listed them. */
+  readonly broadcastsBuffers: boolean;
+  /** Whether the loop's weights are on an accelerator. Defaults to false. */
+  readonly isAccelerated?: boolean | undefined;
+  readonly shard: OwnShard;
+  readonly identity: Identity;
+  readonly join: readonly string[];
+  /** The limit on the average upload rate in bytes per second, or null for none. */
+  readonly budget: number | null;
+  /** The memory limit of the update log. */
+  readonly logBytes: number;
+  readonly streaming: Streaming;
+  /** The steps per peer that the swarm takes together, or null if the loop decides when it ends. */
+  readonly maxSteps: number | null;
+  /** The samples in one optimizer step, or null if they are not known. */
+  readonly batchSize: number | null;
+  /** Null to train on the shared weights as they are. Requires `maxSteps`. */
+  readonly compression: CompressionPlan | null;
+  /** The folder for checkpoints, or null to write none. */
+  readonly state: string | null;
+  readonly emit: (event: PeerEvent) => void;
+}
+
+export interface SidecarParts {
+  readonly engine: Engine;
+  readonly replica: StreamedReplica;
+  readonly tensors: SharedTensors;
+  readonly weights: LoopWeights;
+  readonly sync: LoopSync;
+  readonly status: LoopStatusBoard;
+  readonly probe: LoopProbe | null;
+  readonly monitor: StepMonitor;
+  readonly warnings: PaceWarnings;
+  readonly ending: LoopEnding;
+  readonly compression: LoopCompression | null;
+  readonly state: LoopState | null;
+}
+
+/**
+ * Creates and connects the parts of a sidecar, and registers their protocol handlers.
+ *
+ * @param supervise Reports the failure of a task that runs in the background.
+ */
+export function createSidecarParts(
+  components: SidecarComponents,
+  init: SidecarInit,
+  supervise: (task: Promise<void>) => void,
+): SidecarParts {
+  const { network, clock, createSpool, yieldToIo, threads = null } = components;
+  const { config, model, identity, budget, launch, framework, maxSteps, batchSize, isAccelerated = false } = init;
+  const parameters = config.layout.size;
+  const isTrusted = config.maxUpdateNorm === null;
+  const priority = new LoopPriority(clock, yieldToIo);
+  const { pause } = priority;
+  const tensors = new SharedTensors(model, createSpool);
+  const state =
+    init.state === null
+      ? null
+      : new LoopState({ disk: components.disk!, createSpool, tensors, pause }, init.state, launch.name);
+  const restoreTensors = async (run: SavedRun): Promise<void> =>
+    warnOfConstants(engine.node, await state!.restoreTensors(run));
+  const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
+  const replica = new StreamedReplica(
+    { clock, createSpool, threads, pause, restoreTensors },
+    { config, origin: identity.origin, random, framework },
+  );
+  const describe = (): Description => ({
+    peers: config.peers,
+    shard: init.shard.known,
+    precedence: tensors.precedence,
+    regions: tensors.describe(),
+  });
+  const engine: Engine = new Engine(
+    {
+      ...components,
+      replica,
+      reader: replica,
+      prepare: threads === null ? undefined : (frame) => replica.decoded.prepare(frame),
+      allocate: createSpool,
+      pause: priority.afterSync,
+      yieldThread: pause,
+      checkpoints: state ?? undefined,
+    },
+    {
+      ...init,
+      run: {
+        describe: () => ({ kind: 'loop', description: describe() }),
+        requireSame: (saved) => void state!.requireSameModel(saved),
+      },
+      planning: {
+        pinned: null,
+        partitions: config.exchange.partitions,
+        maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
+        budget,
+        isCodingBlocking: false,
+        isAccelerated,
+        // Waiting would hold a fast peer to the pace of a slow one.
+        mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
+        // The limit on an untrusted update and the poisoning detector assume rounds over the whole model.
+        streaming: isTrusted ? init.streaming : 'never',
+      },
+      status: () => ({ confirmedAtSamples: null, loop: status.status }),
+      explainMismatch: (peer) => explainMismatch(components, peer, { name: launch.name, layout: config.layout }),
+      onStatus: (from) => status.check(from),
+    },
+  );
+  const { node, rounds } = engine;
+  const weights = new LoopWeights(
+    model.trainable,
+    replica.core.replica,
+    () => tensors.regions.start!,
+    init.compression,
+  );
+  const monitor = new StepMonitor(node, replica.core.replica);
+  const terms = { peers: config.peers, step: launch.step, batchSize };
+  const schedule = maxSteps === null ? null : new LoopSchedule(node, { ...terms, maxSteps });
+  const status: LoopStatusBoard = new LoopStatusBoard(node, monitor, { batchSize, schedule });
+  const average = new FinalAverage({ node, clock, weights, rounds }, parameters);
+  const probe = isTrusted ? null : new LoopProbe(replica, (harmful) => node.exchange.expulsions!.accuse(harmful));
+  const { compressor } = weights;
+  const compression =
+    compressor &&
+    new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
+  const warnings = new PaceWarnings(engine, clock);
+  const shareOf = (tensor: number) => sync.finalShare.of(tensor);
+  const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
+  const sync: LoopSync = new LoopSync(
+    {
+      engine,
+      clock,
+      weights,
+      peers: config.peers,
+      isAccelerated,
+      core: replica.core,
+      monitor,
+      probe,
+      priority,
+      status,
+      average,
+      supervise,
+    },
+    config.layout,
+  );
+  const { fairness, factors } = sync;
+  const tail = new TailAverage({ engine, core: replica.core, status, fairness, factors, createSpool }, config.layout);
+  const ending = new LoopEnding(
+    {
+      ...components,
+      engine,
+      replica,
+      tensors,
+      weights,
+      status,
+      average,
+      tail,
+      closing,
+      pause,
+      state,
+      compression,
+    },
+    init,
+  );
+  replica.onCoded = (ms) => rounds.coded(ms);
+  replica.onFrame = (frame) => tail.record(frame);
+  replica.onCaptured = (captures) => factors.stream.published(captures);
+  const contentOf = (name: RegionName, digest: string) =>
+    tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
+  serveTensors(
+    { network, clock },
+    {
+      admits: (peer) => node.connector.admitsSoon(peer),
+      describe: () => ({ ...describe(), launch }),
+      contentOf,
+      onProgress: (peer, content, ...sizes) =>
+        node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),
+    },
+  );
+  return { engine, replica, tensors, weights, sync, status, probe, monitor, warnings, ending, compression, state };
+}
