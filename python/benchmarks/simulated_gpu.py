@@ -155,7 +155,7 @@ class Gpu(_DummyBackendModule):
         """The devices that have been current, each of which would hold memory for a context."""
         self.error: Exception | None = None
         self.host_clock: Clock = {}
-        self.pinned: set[int] = set()
+        self.pinned: dict[int, _Accesses] = {}
         self._streams: dict[int, Stream] = {}
         self._current = 0
 
@@ -261,7 +261,9 @@ def _copy(into: Any, source: Any, non_blocking: bool = False) -> Tensor:
         return into
 
     stream = gpu.current_stream([*reads, *writes][0].device)
-    is_blocking = not non_blocking or (into if reads else source).untyped_storage().data_ptr() not in gpu.pinned
+    on_host = into if reads else source
+    pinned = gpu.pinned.get(on_host.untyped_storage().data_ptr())
+    is_blocking = not non_blocking or pinned is None
     gpu.counts["reads" if reads and source.numel() == 1 else "blocking_copies"] += is_blocking
     if is_blocking and reads and all(each.executed >= at for each, at in source.accesses.last_writes.items()):
         # This processor may lag behind the device in work that these values do not depend on.
@@ -273,6 +275,8 @@ def _copy(into: Any, source: Any, non_blocking: bool = False) -> Tensor:
     gpu.launch(
         "copy_", lambda: (_sleep_until(earliest), target.copy_(values)), target.nbytes / speeds.bus, reads, writes
     )
+    if pinned is not None and pinned.add(stream, on_host, is_write=bool(reads)):
+        gpu.races.append("copy_ does not wait for another stream that uses its host memory")
     if is_blocking:
         stream.synchronize()
     return into
@@ -344,7 +348,7 @@ def install() -> Gpu:
         tensor = empty(*args, **kwargs)
         if pin_memory:
             gpu.note_call()
-            gpu.pinned.add(tensor.untyped_storage().data_ptr())
+            gpu.pinned[tensor.untyped_storage().data_ptr()] = _Accesses()
         return tensor
 
     _library.impl("empty.memory_format", empty_on_device, "PrivateUse1")

@@ -151,6 +151,34 @@ def test_the_simulated_gpu_catches_planted_faults(fault, findings):
     assert on_gpu(copy_with_fault, fault) == findings
 
 
+def reuse_stage(gpu, second_device, has_fault):
+    """A correction waits in the queue of one GPU, while the same stage takes a snapshot of another device."""
+    if has_fault:
+        _device.SideStream.wait_for = _device.Link.wait_for = lambda *_: None
+    tensors = [torch.ones(1000).to("sim:0"), torch.full((1000,), 5.0).to(second_device)]
+    weights, first, second = weights_of(tensors), {"low": 0, "high": 1000}, {"low": 1000, "high": 2000}
+    for stage in weights.stages:
+        stage.reserve(1000, 0)
+    weights.snapshot(0, first)
+    weights.stages[0].wait()
+    weights.stages[0].dense(1000).write(0, memoryview(bytearray(4000)))
+    gpu.compute(0.5, torch.device("sim:0"))
+    weights.snapshot(1, first)
+    weights.apply(0, {"partition": first, "pieces": []})
+    weights.snapshot(0, second)
+    weights.stages[0].wait()
+    return {*tensors[0].tolist()}, bool(gpu.races)
+
+
+@pytest.mark.parametrize("second_device", ["sim:1", "cpu"])
+def test_a_snapshot_does_not_overwrite_a_correction_that_another_device_has_yet_to_read(second_device):
+    assert on_gpu(reuse_stage, second_device, False) == ({0.0}, False)
+
+
+def test_the_simulated_gpu_catches_a_race_for_host_memory():
+    assert on_gpu(reuse_stage, "sim:1", True)[1]
+
+
 def pause_behind_queue(gpu):
     stopwatch, device = _device.Stopwatch(torch.device("sim:0")), torch.device("sim:0")
     gpu.compute(1, device)

@@ -52,6 +52,10 @@ class Link:
     def synchronize(self) -> None:
         """Waits for all copies."""
 
+    def wait_for(self, other: Link) -> None:
+        """Makes the next copies follow those that another link has begun."""
+        other.synchronize()
+
 
 class SideStream(Link):
     """Copies to and from pinned memory, beside the kernels of the loop."""
@@ -71,6 +75,10 @@ class SideStream(Link):
 
     def synchronize(self) -> None:
         self._stream.synchronize()
+
+    def wait_for(self, other: Link) -> None:
+        if isinstance(other, SideStream):
+            self._stream.wait_stream(other._stream)
 
     def allocate(self, size: int, dtype: torch.dtype) -> Tensor:
         """The allocator may return memory that queued kernels of the loop still use, so the copies wait for those."""

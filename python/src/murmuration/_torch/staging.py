@@ -76,6 +76,9 @@ class Stage:
     def snapshot(self, slices: Sequence[Slice], step_size: Tensor | None, devices: Iterable[torch.device]) -> None:
         """Begins to copy slices to the host. It arrives once all these devices are done with the stage."""
         for device, run, part in self._runs(slices):
+            # Another device may not have read its last correction from this part of the host's memory yet.
+            for other in self._arrivals.keys() - {device}:
+                link_to(device).wait_for(link_to(other))
             on_device = self._dense.on(device)[part]
             self._layout.read(run, on_device)
             if device != CPU:
