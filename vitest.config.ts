@@ -6,7 +6,7 @@ import { FileTimes } from './test/support/file-times.ts';
 // `npm test` runs the projects `waiting` and `virtual-time` beside all other tests, so that no core stays idle.
 
 /** Tests that wait for timeouts or slow links, and leave the processor idle meanwhile. */
-const waiting = ['test/end-to-end/{homes,launch-lost-host}.test.ts'];
+const waiting = ['test/end-to-end/{homes,lan,launch-lost-host}.test.ts'];
 
 /** Long simulations, whose results do not depend on their speed. They run at the lowest priority. */
 const onVirtualTime = ['test/simulation/**/!(planted-bugs).test.ts', 'test/peer/forwarding/*.test.ts'];

@@ -1,6 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import * as z from 'zod';
-import { toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
+import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { check } from '../scenarios/check.ts';
 import { backendNames } from '../src/compute/compute.ts';
 import { MAX_PEERS } from '../src/swarm-config.ts';
@@ -49,7 +49,7 @@ const shapes = {
     listen: addresses.min(1),
     port: integer(1, 65_535),
     announce: addresses,
-    join: addresses,
+    join: z.array(z.literal(LAN).or(addresses.element).meta({ description: 'host:port, a multiaddr or lan' })),
     relay: addresses,
     key: path,
     allow: path,

@@ -13,7 +13,7 @@ export interface PeerOptions {
   readonly port?: number | undefined;
   /** The addresses that other peers should dial, if they differ from `listen`. */
   readonly announce?: readonly string[] | undefined;
-  /** The addresses of any other peers in the run. */
+  /** The addresses of any other peers in the run, or `lan` to find them on the local network, which requires a key. */
   readonly join?: readonly string[] | undefined;
   /** The addresses of relays, for peers that cannot reach each other. They require a key. */
   readonly relay?: readonly string[] | undefined;

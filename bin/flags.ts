@@ -1,6 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import type { Command } from 'commander';
-import { toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
+import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { MAX_TRIALS } from '../runner/compare/exchange-trials.ts';
 import { type BackendName, backendNames } from '../src/compute/compute.ts';
 import { MurmurError } from '../src/support/errors.ts';
@@ -113,6 +113,11 @@ export function collectAddresses(flag: string): (text: string, before: string[] 
       throw wrong(flag, 'host:port, a WebSocket URL or a multiaddr', text, `for example, use ${flag} 127.0.0.1:4001`);
     }
   };
+}
+
+/** Like `collectAddresses`, but also accepts `lan`. */
+export function collectJoinAddresses(text: string, before: string[] | undefined): string[] {
+  return text.toLowerCase() === LAN ? [...(before ?? []), LAN] : collectAddresses('--join')(text, before);
 }
 
 export function collect(text: string, before: string[] | undefined): string[] {

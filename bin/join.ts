@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { StateFolder } from '../peer/checkpoint/state-folder.ts';
+import { LAN } from '../protocols/transports/libp2p/host-port.ts';
 import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
 import { allowedPeers } from '../runner/allowed-peers.ts';
 import { fetchRun } from '../runner/invitation/fetch-run.ts';
@@ -52,6 +53,7 @@ async function prepareInvited(argument: string | undefined, flags: JoinFlags): R
     ...(await identityIn(flags.state)),
     sharedKey: key,
     allowed: flags.allow === undefined ? null : await allowedPeers(flags.allow),
+    lan: addresses.join.includes(LAN) ? digest : null,
     digest,
     choices: flags,
     startFile: join(folder, 'start.mur'),

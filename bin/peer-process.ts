@@ -6,6 +6,7 @@ import { exitStatus } from './exit-status.ts';
 import {
   backendHelp,
   collectAddresses,
+  collectJoinAddresses,
   collectShards,
   parseBackend,
   parseCheckpointSeconds,
@@ -40,7 +41,11 @@ export function takesPeerFlags(command: Command): Command {
       'address that other peers should dial, if it differs from --listen (repeatable)',
       collectAddresses('--announce'),
     )
-    .option('--join <host:port>', 'address of any other peer in the run (repeatable)', collectAddresses('--join'))
+    .option(
+      '--join <host:port>',
+      'address of any other peer in the run (repeatable), or lan to find them on the local network',
+      collectJoinAddresses,
+    )
     .option(
       '--relay <host:port>',
       'address or wss:// URL of a relay, for peers that cannot reach each other (repeatable)',

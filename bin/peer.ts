@@ -14,6 +14,8 @@ Run the same command on every machine. Under Slurm, torchrun or MPI, peers find 
   srun murmur peer --run manifest.json --models models
 Without a launcher, pass the address of any other peer:
   murmur peer --run manifest.json --listen 0.0.0.0:4001 --join node0:4001 --models models
+On one local network, no address is needed:
+  murmur peer --run manifest.json --key swarm.key --join lan --models models
 Behind home routers, pass the address of a relay:
   murmur peer --run manifest.json --key swarm.key --relay relay.example.org:4001 --models models`,
   )

@@ -1,3 +1,4 @@
+import { LAN } from '../protocols/transports/libp2p/host-port.ts';
 import type { KeyComparison } from '../protocols/transports/libp2p/key-probe.ts';
 import type { ProbingNetwork } from '../protocols/transports/libp2p/network.ts';
 import { sleep } from '../src/support/clock.ts';
@@ -21,7 +22,10 @@ export async function unlessKeysDiffer<T>(
   joining: Promise<T>,
 ): Promise<T> {
   const end = new AbortController();
-  const watching = Promise.all(addresses.map((address) => watch(network, address, end.signal)));
+  // Peers with another key do not find each other on the local network.
+  const watching = Promise.all(
+    addresses.filter((address) => address !== LAN).map((address) => watch(network, address, end.signal)),
+  );
   try {
     return await Promise.race([joining, watching.then(() => joining)]);
   } finally {

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { assignGpu } from '../peer/machine/tensorflow-home.ts';
-import { hostAddress, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
+import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import type { BackendName } from '../src/compute/compute.ts';
 import { dataSourceOf } from '../src/data/data-sources.ts';
 import type { Manifest } from '../src/manifest.ts';
@@ -84,13 +84,16 @@ async function run(
   const shards = settings.shards ?? [null];
   const converged = new Set<PeerName>();
   const reports: PeerReport[] = [];
-  const multiaddrsOf = (field: 'listen' | 'announce' | 'join' | 'relay') =>
+  const multiaddrsOf = (field: 'listen' | 'announce' | 'relay') =>
     (settings[field] ?? []).map((address) => toMultiaddr(address, `--${field}`));
   await runPeers({
     manifest,
     listen: multiaddrsOf('listen'),
     announce: multiaddrsOf('announce'),
-    join: multiaddrsOf('join'),
+    // A swarm of one has nobody to find.
+    join: (settings.join ?? [])
+      .map((address) => toJoinAddress(address, '--join'))
+      .filter((address) => address !== LAN || manifest.peers > 1),
     relays: multiaddrsOf('relay'),
     key,
     allowed: settings.allow === undefined ? null : await allowedPeers(settings.allow),

@@ -14,7 +14,7 @@ const RETRY_MS = 500;
 const NOTICE_MS = 10_000;
 const TRANSIENT: readonly FailureCode[] = ['JOIN_FAILED', 'STREAM_CLOSED', 'TIMED_OUT'];
 
-export interface VisitInit extends Pick<Libp2pNetworkInit, 'privateKey' | 'sharedKey' | 'allowed'> {
+export interface VisitInit extends Pick<Libp2pNetworkInit, 'privateKey' | 'sharedKey' | 'allowed' | 'lan'> {
   readonly join: readonly string[];
   readonly relays: readonly string[];
   /** Receives warnings, and what the visitor is waiting for. */

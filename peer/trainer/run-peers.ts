@@ -3,10 +3,12 @@ import { setMaxListeners } from 'node:events';
 import { access, constants, mkdir } from 'node:fs/promises';
 import type { Network } from '../../protocols/network.ts';
 import { serveRunFiles } from '../../protocols/run-files/run-files.ts';
+import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { Manifest } from '../../src/manifest.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
@@ -33,7 +35,7 @@ export interface PeersOptions {
   /** Public multiaddrs to advertise if they differ from the listening addresses. Otherwise empty. */
   readonly announce: readonly string[];
   /**
-   * Multiaddrs of peers to join. Empty to start a new run, in which case later peers of this process join the first.
+   * Multiaddrs of peers to join, or `LAN`. Empty to start a new run, in which case later peers of this process join the first.
    */
   readonly join: readonly string[];
   /** Multiaddrs of relays. They require a key. */
@@ -192,7 +194,7 @@ async function runPeer(
 
 /** Creates the libp2p network. The private key comes from the state folder, so a restarted peer keeps its name. */
 async function createNetwork(
-  { manifest: { exchange }, listen, announce, relays = [], key: sharedKey, allowed, emit }: PeersOptions,
+  { manifest, join, listen, announce, relays = [], key: sharedKey, allowed, emit }: PeersOptions,
   state: StateFolder | null,
 ): Promise<Network> {
   // Imported late, so that libp2p loads in parallel with the replica thread's startup.
@@ -204,7 +206,8 @@ async function createNetwork(
     relays,
     sharedKey,
     allowed,
-    budget: uploadBudgetOf(exchange, strategyOf(exchange)),
+    lan: join.includes(LAN) ? manifestDigest(manifest) : null,
+    budget: uploadBudgetOf(manifest.exchange, strategyOf(manifest.exchange)),
     onWarning: (code, message) =>
       emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message }),
     ...(state && { privateKey: await state.key(identityKey) }),

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
-import { hostAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
+import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { type CompressionPlan, compressionOptionsSchema, planCompression } from '../../src/compression/named/plan.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -80,7 +80,11 @@ export function resolveLoopOptions(
   const explicit = withInvitation({ ...optionsIn(env), ...given }, invitation);
   // Peers that meet at a relay or by invitation were not started by one launcher, even if this one runs inside a job.
   const options = inGroup || explicit.relay !== undefined ? explicit : withLauncherDefaults(explicit, env);
-  const { join = [], relay = [], announce = [], shard } = options;
+  const { relay = [], announce = [], shard } = options;
+  // A swarm of one has nobody to find.
+  const join = (options.join ?? [])
+    .map((address) => toJoinAddress(address, 'join'))
+    .filter((address) => address !== LAN || options.peers !== 1);
   const isFirst = join.length + relay.length === 0;
   const peers = options.peers ?? (isFirst ? 1 : undefined);
   if (peers !== undefined && shard !== undefined && shard >= peers) {
@@ -95,7 +99,7 @@ export function resolveLoopOptions(
     shard: shard ?? (isFirst ? 0 : undefined),
     listen: listen.map((address) => toMultiaddr(address, 'listen')),
     announce: announce.map((address) => toMultiaddr(address, 'announce')),
-    join: join.map((address) => toMultiaddr(address, 'join')),
+    join,
     relay: relay.map((address) => toMultiaddr(address, 'relay')),
   };
 }

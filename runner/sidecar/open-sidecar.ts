@@ -10,6 +10,7 @@ import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
+import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
@@ -46,7 +47,8 @@ export async function openSidecar(
   const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state, LOCK_WAIT_MS);
   try {
     const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
-    const access = { privateKey, sharedKey, allowed, relays: options.relay };
+    const lan = options.join.includes(LAN) ? (options.name ?? '') : null;
+    const access = { privateKey, sharedKey, allowed, relays: options.relay, lan };
     const peers = options.peers ?? (await peersOfSwarm({ ...access, join: options.join, notify: log.warn }));
     const launch = { name: options.name ?? null, script, step: options.step ?? 0 };
     const config = sidecarConfigOf(model, peers, launch.name, options.untrusted);

@@ -1,6 +1,14 @@
 import { isIP } from 'node:net';
 import { MurmurError } from '../../../src/support/errors.ts';
 
+/** The join address that stands for any peer of the run on the local network. */
+export const LAN = 'lan';
+
+/** Like `toMultiaddr`, but also accepts `LAN`. */
+export function toJoinAddress(address: string, field: string): string {
+  return address.toLowerCase() === LAN ? LAN : toMultiaddr(address, field);
+}
+
 /** Converts a host name or IP address and a port to a multiaddr. */
 export function hostAddress(host: string, port: number): string {
   const kind = { 0: 'dns4', 4: 'ip4', 6: 'ip6' }[isIP(host) as 0 | 4 | 6];

@@ -1,6 +1,7 @@
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
@@ -25,8 +26,10 @@ import * as limits from './constants.ts';
 import { SocketCounter } from './counted-tcp.ts';
 import { causeOf } from './dialer.ts';
 import { Gossip } from './gossip.ts';
+import { LAN } from './host-port.ts';
 import { type KeyComparison, KeyProbe } from './key-probe.ts';
 import { KeySigner } from './key-signer.ts';
+import { LanDiscovery, serviceTagOf } from './lan-discovery.ts';
 import { type Libp2pNetworkInit, nodeOptions, type Services } from './node-options.ts';
 import { PathMonitor } from './path-monitor.ts';
 import { byPreference, pathOf } from './paths.ts';
@@ -45,6 +48,11 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Prob
   const counter = new SocketCounter();
   for (const address of init.listen) parseListenAddress(address);
   for (const address of init.announce ?? []) parseAddress(address, '--announce');
+  if (typeof init.lan === 'string' && !init.sharedKey) {
+    const problem = `${LAN} needs a key, so that strangers on the network cannot join`;
+    const hint = 'create one with murmur key swarm.key, and pass that file as the key of every peer';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'join', problem, hint });
+  }
   const meter = new TrafficMeter();
   const privateKey = init.privateKey ?? (await generateKeyPair('Ed25519'));
   const { budget = null } = init;
@@ -92,6 +100,7 @@ class Libp2pNetwork implements ProbingNetwork {
   readonly #gossip: Gossip;
   readonly #keyProbe: KeyProbe;
   readonly #relaying: Relaying | null;
+  readonly #lan: LanDiscovery | null;
   readonly #monitor: PathMonitor;
   readonly #peers: ConnectedPeers;
   readonly #resumable = new WeakSet<Stream>();
@@ -100,7 +109,7 @@ class Libp2pNetwork implements ProbingNetwork {
 
   constructor(
     { node, counter, meter, shaper, relaying, signer }: NetworkComponents,
-    { listen, sharedKey = null, allowed }: Libp2pNetworkInit,
+    { listen, sharedKey = null, allowed, lan = null }: Libp2pNetworkInit,
   ) {
     this.self = node.peerId.toString();
     this.signer = signer;
@@ -117,6 +126,7 @@ class Libp2pNetwork implements ProbingNetwork {
     this.#peers = new ConnectedPeers(node, this.#monitor);
     // A relay would forward updates to any holder of the key, whatever the allowlist says.
     this.relays = allowed ? new Set() : this.#peers.relays;
+    this.#lan = lan === null || sharedKey === null ? null : this.#discoverOnLan(serviceTagOf(sharedKey, lan));
     node.addEventListener('connection:open', ({ detail }) => this.#leaveRelay(detail));
   }
 
@@ -160,6 +170,7 @@ class Libp2pNetwork implements ProbingNetwork {
     this.#node.services.addresses.confirm();
     this.#gossip.start();
     this.#relaying?.connect();
+    await this.#lan?.start();
   }
 
   stop(): Promise<void> {
@@ -168,7 +179,10 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   async dial(addresses: string | readonly string[], signal?: AbortSignal): Promise<PeerName> {
-    const targets = [...new Set([addresses].flat())].map((address) => parseDialAddress(address, '--join'));
+    const given = new Set([addresses].flat());
+    // Discovery dials by itself, so the other addresses go first.
+    if (this.#lan !== null && given.delete(LAN) && given.size === 0) return this.#lan.anyPeer(signal);
+    const targets = [...given].map((address) => parseDialAddress(address, '--join'));
     try {
       return await this.#node.services.dialer.dial(targets, signal);
     } catch (error) {
@@ -232,9 +246,18 @@ class Libp2pNetwork implements ProbingNetwork {
     this.#monitor.stop();
     this.#relaying?.stop();
     this.#node.services.dialer.stop();
+    await this.#lan?.stop();
     const connections = this.#node.getConnections();
     await Promise.all(connections.map((connection) => connection.close().catch((error) => connection.abort(error))));
     await this.#node.stop();
+  }
+
+  #discoverOnLan(serviceTag: string): LanDiscovery {
+    const { peerId, logger, services } = this.#node;
+    const addresses = () => services.addresses.all().map((address) => multiaddr(address));
+    const dial = (targets: readonly Multiaddr[]) => services.dialer.dial(targets);
+    const components = { clock: systemClock, peerId, logger, addresses, connected: this.connected, dial };
+    return new LanDiscovery(components, serviceTag);
   }
 
   /** Only accepted channels are paced, because bulk data always answers a request. */

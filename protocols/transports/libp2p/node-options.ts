@@ -43,6 +43,8 @@ export interface Libp2pNetworkInit {
   readonly onDenied?: (peer: PeerName) => void;
   /** Addresses of relays, through which this peer finds and is found by others. They require a `sharedKey`. */
   readonly relays?: readonly string[];
+  /** The name of the run whose peers this node finds on the local network, for `dial(LAN)`. It requires a `sharedKey`. */
+  readonly lan?: string | null;
   /** Makes this node a dedicated relay, which forwards at most this many bytes per second. */
   readonly dedicatedRelay?: { readonly bytesPerSecond: number };
   /** The limit on the average rate of all uploads, in bytes per second. By default, there is none. */
