@@ -1,4 +1,6 @@
 import collections
+import concurrent.futures
+import inspect
 import os
 from pathlib import Path
 
@@ -6,10 +8,13 @@ import pytest
 import torch
 
 from murmuration._core import live_swarms
+from support import processes
 
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
 os.environ["OMP_NUM_THREADS"] = "1"
+os.environ["KERAS_BACKEND"] = "jax"
+os.environ["XLA_FLAGS"] = "--xla_force_host_platform_device_count=2"
 # The tests start hundreds of peer processes, each of which would compile the same bundle.
 os.environ["NODE_COMPILE_CACHE"] = str(Path(__file__).parents[2] / "node_modules/.cache/compiled")
 torch.set_num_threads(1)
@@ -26,6 +31,26 @@ def _close_sidecars():
     yield
     for swarm in list(live_swarms._live):
         swarm.leave()
+
+
+@pytest.fixture(scope="module")
+def own_process():
+    with concurrent.futures.ProcessPoolExecutor(1, processes) as pool:
+        yield pool
+
+
+def pytest_pyfunc_call(pyfuncitem):
+    if pyfuncitem.get_closest_marker("own_process") is None:
+        return None
+    arguments = {name: pyfuncitem.funcargs[name] for name in inspect.signature(pyfuncitem.obj).parameters}
+    pyfuncitem.funcargs["own_process"].submit(pyfuncitem.obj, **arguments).result()
+    return True
+
+
+def pytest_collection_modifyitems(items):
+    for item in items:
+        if item.get_closest_marker("own_process") is not None and "own_process" not in item.fixturenames:
+            item.fixturenames.append("own_process")
 
 
 def pytest_terminal_summary(terminalreporter):

@@ -7,8 +7,9 @@ import sys
 
 import torch
 from peft import PeftModel
+from safetensors.torch import load_file
 from tokenizers import Tokenizer, models, pre_tokenizers
-from transformers import PreTrainedTokenizerFast
+from transformers import LlamaConfig, LlamaForCausalLM, PreTrainedTokenizerFast
 
 from language_model import tiny_gpt2
 from support import ROOT, TIMEOUT, assert_agree, in_threads, in_two_processes, places
@@ -30,9 +31,13 @@ def run_on_bars(tmp_path, script, *arguments):
         for name, header, values in (("images-idx3", 16, images), ("labels-idx1", 8, labels)):
             content = bytes(header) + bytes(values.flatten().tolist())
             (tmp_path / f"{split}-{name}-ubyte.gz").write_bytes(gzip.compress(content))
+    return run_two_peers(tmp_path, script, "--data", tmp_path, *arguments)
+
+
+def run_two_peers(tmp_path, script, *arguments):
     murmur = ["node", ROOT / "dist/bin/murmur.js", "exec", "--peers", "2", "--"]
     result = subprocess.run(
-        [*murmur, sys.executable, EXAMPLES / script, "--data", tmp_path, *arguments],
+        [*murmur, sys.executable, EXAMPLES / script, *arguments],
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT / "python/src")},
         stdout=subprocess.PIPE,
@@ -69,13 +74,26 @@ def test_fsdp(tmp_path):
     assert (tmp_path / "2.mur").read_bytes() == (tmp_path / "1.mur").read_bytes()
 
 
-def test_lora(tmp_path, monkeypatch):
+def save_tokenizer_and_text(tmp_path):
     words = ["the", "quick", "brown", "fox"]
     tokenizer = Tokenizer(models.WordLevel({word: index for index, word in enumerate(words)}, unk_token="the"))
     tokenizer.pre_tokenizer = pre_tokenizers.Whitespace()
-    tiny_gpt2().save_pretrained(tmp_path / "model")
     PreTrainedTokenizerFast(tokenizer_object=tokenizer).save_pretrained(tmp_path / "model")
     (tmp_path / "text.txt").write_text(" ".join(words * 300))
+
+
+def test_mlx_lora(tmp_path):
+    sizes = {"hidden_size": 16, "intermediate_size": 16, "num_attention_heads": 2, "num_hidden_layers": 1}
+    LlamaForCausalLM(LlamaConfig(vocab_size=4, **sizes)).save_pretrained(tmp_path / "model")
+    save_tokenizer_and_text(tmp_path)
+    output = run_two_peers(tmp_path, "mlx_lora.py", "--model=model", "--text=text.txt", "--steps=5", "--output=out")
+    assert output.count("saved out") == 1
+    assert load_file(tmp_path / "out/adapters.safetensors")["model.layers.0.mlp.up_proj.lora_b"].any()
+
+
+def test_lora(tmp_path, monkeypatch):
+    tiny_gpt2().save_pretrained(tmp_path / "model")
+    save_tokenizer_and_text(tmp_path)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "argv", ["lora.py", "--model=model", "--text=text.txt", "--steps=3", "--output=out"])
     runpy.run_path(str(EXAMPLES / "lora.py"))

@@ -1,11 +1,11 @@
-"""Train one PyTorch model on many machines with no server.
+"""Train one model on many machines with no server.
 
     swarm = murmuration.join(model, optimizer, loader=train_loader)
     ...  # your training loop
     swarm.finish()
 
-For the Hugging Face `Trainer` and for Lightning, see `SwarmCallback` in `murmuration.transformers` and
-`murmuration.lightning`.
+That is for PyTorch. The modules `jax`, `mlx`, `keras`, `transformers`, `lightning` and `ultralytics` serve those
+frameworks.
 """
 
 import importlib
@@ -24,12 +24,19 @@ if TYPE_CHECKING:
 else:
     _MODULES = {"join": "._torch.join", "load": "._torch.model_file", "Swarm": "._torch.swarm"}
 
+    _FRAMEWORKS = ("jax", "keras", "lightning", "mlx", "transformers", "ultralytics")
+
     def __getattr__(name: str) -> object:
-        """Imports PyTorch on first use, because the `murmur` command runs without it."""
+        """Imports a framework on first use, because the `murmur` command runs without any."""
+        if name in _FRAMEWORKS:
+            return importlib.import_module(f".{name}", __name__)
         if name not in _MODULES:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         if importlib.util.find_spec("torch") is None:
-            raise ModuleNotFoundError(f"murmuration.{name} needs PyTorch; run pip install torch", name="torch")
+            raise ModuleNotFoundError(
+                f"murmuration.{name} needs PyTorch; run pip install torch, or use murmuration.jax or murmuration.mlx",
+                name="torch",
+            )
         return getattr(importlib.import_module(_MODULES[name], __name__), name)
 
     def __dir__() -> list[str]:

@@ -8,13 +8,53 @@ import numbers
 import operator
 import os
 import warnings
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Literal, TypedDict
+
+from .loss_probe import Untrusted
 
 # The limits of one `log` request.
 MAX_SCORES = 64
 MAX_SCORE_NAME_BYTES = 128
 _WIRE_NAMES = {"max_steps": "maxSteps", "batch_size": "batchSize", "group_size": "groupSize"}
+
+
+class JoinOptions(TypedDict, total=False):
+    """The options that all frameworks have. `murmuration.join` documents them."""
+
+    name: str | None
+    peers: int | None
+    shard: int | None
+    step: int | None
+    max_steps: int | None
+    batch_size: int | None
+    listen: str | Sequence[str] | None
+    announce: str | Sequence[str] | None
+    join: str | Sequence[str] | None
+    relay: str | Sequence[str] | None
+    invite: str | os.PathLike[str] | None
+    key: str | os.PathLike[str] | None
+    allow: str | os.PathLike[str] | None
+    state: str | os.PathLike[str] | None
+    events: str | os.PathLike[str] | None
+    budget: float | None
+    metrics: int | None
+    seed: int | None
+    broadcast_buffers: bool
+    untrusted: Untrusted | None
+    sparsity: float | Literal["2:4"] | None
+    bits: int | None
+    group_size: int | None
+    pruner: str | None
+    quantizer: str | None
+    include: str | Sequence[str] | None
+    exclude: str | Sequence[str] | None
+
+
+def require_known(options: Iterable[str]) -> None:
+    """Raises `TypeError` for a misspelled option."""
+    for name in set(options) - JoinOptions.__annotations__.keys():
+        raise TypeError(f"got an unexpected keyword argument {name!r}")
 
 
 def options_of(**given: object) -> dict[str, Any]:
@@ -104,7 +144,9 @@ _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
     ),
     **dict.fromkeys(["key", "allow", "state", "events"], (os.fsdecode, "a path")),
     **dict.fromkeys(["name", "pruner", "quantizer"], (str.__str__, "a string")),
-    **dict.fromkeys(["include", "exclude"], (_strings, "a pattern such as 'head.*', or a list of them")),
+    **dict.fromkeys(
+        ["include", "exclude", "frozen", "buffers"], (_strings, "a pattern such as 'head.*', or a list of them")
+    ),
     "sparsity": (lambda value: value if isinstance(value, str) else _finite(value), "a fraction or '2:4'"),
     "timeout": (_seconds, "a number of seconds that is not negative"),
     "invite": (os.fsdecode, "a string or a path"),

@@ -10,3 +10,14 @@ class MurmurationError(RuntimeError):
 
     def __reduce__(self) -> tuple[type[MurmurationError], tuple[str, str]]:
         return type(self), (self.code, str(self))
+
+
+def unfrozen_error(name: str) -> MurmurationError:
+    problem = f"{name} was frozen when this peer joined, but is being trained now"
+    return MurmurationError(
+        "CONFIG_INVALID", f"model: {problem}; join before freezing it, or finish and join again after unfreezing it"
+    )
+
+
+def changed_model_error(problem: str, fix: str) -> MurmurationError:
+    return MurmurationError("CONFIG_INVALID", f"model: {problem}; {fix} before joining, or finish and join again")

@@ -16,10 +16,11 @@ from .departure import Departure
 from .errors import MurmurationError
 from .interrupts import deferred_interrupt
 from .logging import warn
+from .loss_probe import LossProbe
 from .peer import BestModel
 from .schedule import Schedule
 from .syncs import Syncs
-from .weights import Probe, Site, Weights
+from .weights import Site, Weights
 
 Self = TypeVar("Self", bound="Membership")
 
@@ -65,7 +66,7 @@ class Membership:
     is_main: bool
     """True in the one process that should save: on shard 0, or after `finish` on the lowest shard that finished."""
 
-    def __init__(self, weights: Weights, site: Site, probe: Probe | None, max_steps: int | None) -> None:
+    def __init__(self, weights: Weights, site: Site, probe: LossProbe | None, max_steps: int | None) -> None:
         self.peers = 1
         self._site = site
         self._syncs = Syncs(weights, site, probe, self._on_response)

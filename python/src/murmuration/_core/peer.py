@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from .loss_probe import LossProbe
 from .sidecar import PROTOCOL_VERSION, Sidecar
 from .stream import Stream
 from .transfer import Transfer
-from .weights import Partition, Probe, Region, Weights
+from .weights import Partition, Region, Weights
 
 # Time for a sync that is running in the background to end, when the peer leaves.
 SYNC_TIMEOUT_SECONDS = 3
@@ -28,7 +29,7 @@ class BestModel:
 
 
 class Peer:
-    def __init__(self, weights: Weights, probe: Probe | None) -> None:
+    def __init__(self, weights: Weights, probe: LossProbe | None) -> None:
         self.sidecar = Sidecar()
         self._weights = weights
         self._probe = probe
@@ -129,7 +130,7 @@ class Peer:
     def _trainable(self) -> Region:
         return self._weights.region(self._order)
 
-    def _test_updates(self, probe: Probe) -> None:
+    def _test_updates(self, probe: LossProbe) -> None:
         """Evaluates the weights that the poisoning detector asks for, and then restores the loop's own."""
         response = self.sidecar.request("probe", losses=[])
         while response["next"] is not None:

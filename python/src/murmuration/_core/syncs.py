@@ -5,16 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from .loss_probe import LossProbe
 from .peer import BestModel, Peer
 from .stream import Turn
-from .weights import Probe, Site, Weights
+from .weights import Site, Weights
 
 T = TypeVar("T")
 
 
 class Syncs:
     def __init__(
-        self, weights: Weights, site: Site, probe: Probe | None, on_response: Callable[[dict[str, Any]], None]
+        self, weights: Weights, site: Site, probe: LossProbe | None, on_response: Callable[[dict[str, Any]], None]
     ) -> None:
         self.peer: Peer | None = None
         self.plan: dict[str, Any] = {}

@@ -66,14 +66,6 @@ class Stopwatch(Protocol):
         """Returns the seconds of the intervals that have ended since the last call."""
 
 
-class Probe(Protocol):
-    """Evaluates the model for the poisoning detector."""
-
-    def draw(self, count: int) -> None: ...
-
-    def losses(self) -> list[float]: ...
-
-
 class Site(Protocol):
     """The processes that are one peer. Only the leader has a sidecar."""
 

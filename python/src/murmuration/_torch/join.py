@@ -1,7 +1,6 @@
 from __future__ import annotations
 
 import os
-import random
 from collections.abc import Sequence
 from typing import Any, Literal
 
@@ -12,10 +11,12 @@ from torch.optim.lr_scheduler import LRScheduler
 from torch.utils.data import DataLoader
 
 from .._core.arguments import checked, options_of
+from .._core.loss_probe import LossProbe, Untrusted
+from .._core.seeds import own_seed
 from . import zero
+from .averages import MovingAverage
 from .group import Group
-from .loss_probe import LossProbe, Untrusted
-from .model import is_optimizer
+from .model import evaluating, is_optimizer
 from .sampler import length_of, seed_host_generators
 from .schedulers import follow, warn_if_sized_for
 from .split import split_loader
@@ -42,6 +43,7 @@ def join(
     loader: DataLoader[Any] | None = None,
     seed: int | None = None,
     scheduler: LRScheduler | Sequence[LRScheduler] | None = None,
+    ema: Any = None,
     broadcast_buffers: bool = True,
     invite: PathLike | None = None,
     relay: Addresses | None = None,
@@ -72,7 +74,7 @@ def join(
             one that updates the model counts. A loop without `optimizer.step()` calls `Swarm.step` instead.
         peers: The number of peers to wait for, and of data shards. Defaults to that of the swarm, or to 1.
         listen: Where to listen, as `host:port` or a multiaddr. The first peer defaults to port 4001.
-        join: The addresses of any other peers in the run.
+        join: The addresses of any other peers in the run, or "lan" to find them on the local network, with a key.
         key: A key file, which every peer must have. Defaults to the key in the variable `MURMUR_KEY`.
         state: The folder for the peer's identity, checkpoints and events, from which it resumes after a crash.
         budget: The limit on the average rate of all that this peer uploads, in bytes per second.
@@ -86,6 +88,8 @@ def join(
         seed: Reseeds PyTorch, NumPy and `random` differently on each peer, for a loop that draws its batches at random.
         scheduler: A scheduler that steps once per optimizer step, or several. With `max_steps`, it follows
             `Swarm.progress`. Otherwise it is advanced to the swarm if this peer joins late.
+        ema: A moving average of the weights, which then ends equal on all peers: a copy of the model, such as an
+            `AveragedModel`, an `EMAModel` of diffusers, or a list of tensors.
         broadcast_buffers: Whether all peers end with the buffers of one of them, such as batch norm statistics.
         invite: The string that `murmur invite` printed, or a file with it. It supplies the addresses, key and `peers`.
         relay: The addresses or `wss://` URLs of relays, for peers that cannot reach each other. They require a key.
@@ -142,11 +146,12 @@ def join(
         raise TypeError(f"loader must be a DataLoader, but got {type(loader).__name__}; use swarm.split for other data")
     seed = None if seed is None else checked("seed", seed)
     optimizers = list(optimizer) if isinstance(optimizer, Sequence) else [] if optimizer is None else [optimizer]
-    probe = None if untrusted is None else LossProbe(model, untrusted)
+    probe = None if untrusted is None else LossProbe(untrusted, lambda: evaluating(model))
+    average = None if ema is None else MovingAverage(ema, model)
     options["untrusted"] = probe is not None
     partitioned = zero.optimizer_of(model)
     optimizers = [_unwrap(each) for each in optimizers] if partitioned is None else [partitioned]
-    swarm = Swarm(model, optimizers, options, bool(broadcast_buffers), probe)
+    swarm = Swarm(model, optimizers, options, bool(broadcast_buffers), probe, average)
     schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
     for each in schedulers:
         follow(swarm._schedule, each)
@@ -156,10 +161,9 @@ def join(
         for each in schedulers:
             warn_if_sized_for(each, batches, length_of(loader))
     if seed is not None:
-        # A peer that restarts must not draw its first batches again.
-        own_seed = random.Random(f"{seed}/{swarm.shard}/{Group().rank}/{swarm.steps}").getrandbits(32)
-        seed_host_generators(own_seed)
-        torch.manual_seed(own_seed)
+        seed = own_seed(seed, swarm.shard, Group().rank, swarm.steps)
+        seed_host_generators(seed)
+        torch.manual_seed(seed)
     return swarm
 
 

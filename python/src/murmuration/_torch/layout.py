@@ -4,22 +4,14 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 import torch
 from torch import Tensor
 
+from .._core.concatenation import Slice
 from .group import Group
 from .tracked_model import TrackedModel
 from .views import storage_indices, storage_of, views
-
-
-class Slice(NamedTuple):
-    """The elements `low` to `high` of a whole tensor, in row-major order."""
-
-    name: str
-    low: int
-    high: int
 
 
 def size_of(slices: Sequence[Slice]) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -58,6 +59,19 @@ def owner_of_weights(module: nn.Module, wrapper: nn.Module | None) -> nn.Module:
     """Returns a trainer's wrapper around a module if that has taken over the weights, as DeepSpeed and FSDP1 do."""
     names = {base.__name__ for base in type(wrapper).__mro__}
     return wrapper if wrapper is not None and (is_engine(wrapper) or names & UNSUPPORTED.keys()) else module
+
+
+@contextlib.contextmanager
+def evaluating(model: nn.Module) -> Iterator[tuple[()]]:
+    """Dropout would add noise to a comparison, and batch norm would record the statistics of other weights."""
+    modes = [(module, module.training) for module in model.modules()]
+    model.eval()
+    try:
+        with torch.no_grad():
+            yield ()
+    finally:
+        for module, is_training in modes:
+            module.training = is_training
 
 
 def is_optimizer(value: object) -> bool:

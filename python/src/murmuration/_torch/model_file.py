@@ -14,11 +14,12 @@ from typing import IO, Any, cast
 import torch
 from torch import Tensor, nn
 
+from .._core.concatenation import Slice
 from .._core.errors import MurmurationError
 from .._core.node import start_script
 from .boxes import overlaps
 from .group import Group
-from .layout import Layout, Slice
+from .layout import Layout
 from .model import tensors_of
 from .model_tensor import ModelTensor
 from .shards import ShardedLayout

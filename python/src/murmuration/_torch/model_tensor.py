@@ -9,11 +9,11 @@ from typing import Any, Literal, cast
 import torch
 from torch import Tensor, nn
 
+from .._core.samples import PROBE_VALUES, probe_positions
 from .boxes import Box
 from .quantized_base import describe_4bit, is_4bit
 from .samples import checksum
 
-PROBE_VALUES = 8
 PRECISIONS = {torch.bfloat16: "bfloat16", torch.float16: "float16"}
 
 
@@ -79,9 +79,9 @@ class ModelTensor:
         return self.shape, self.data.dtype
 
     @property
-    def probe_positions(self) -> list[int]:
-        count = min(PROBE_VALUES, self.size)
-        return [k * self.size // count for k in range(count)]
+    def words(self) -> int:
+        """The size in a region, where an integer takes two words."""
+        return self.size * (1 if self.is_float else 2)
 
     def describe(self, probe: list[float] | None = None) -> dict[str, Any]:
         """The `probe` of a sharded tensor that is not trainable has to be read from all ranks."""
@@ -105,7 +105,7 @@ class ModelTensor:
             return []
         if not self.is_float:
             return [checksum(self.data)]
-        indices = torch.tensor(self.probe_positions, dtype=torch.long, device=self.data.device)
+        indices = torch.tensor(probe_positions(self.size), dtype=torch.long, device=self.data.device)
         values: list[float] = self.data.reshape(-1)[indices].float().nan_to_num(0, 0, 0).tolist()
         return values
 

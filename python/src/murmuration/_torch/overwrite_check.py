@@ -8,16 +8,13 @@ from collections.abc import Iterator
 import torch
 from torch import Tensor
 
-from .._core.errors import MurmurationError
+from .._core.samples import spread
+from .._core.undone_syncs import UndoneSyncs
 from .device import Readback
-from .samples import sample, spread
+from .samples import sample
 from .tracked_model import TrackedModel
 from .views import storage_of
 
-# With fewer entries, a step can undo a sync by chance.
-MIN_MOVED = 32
-# A step has undone a sync if it ends this many times closer to the weights before it than the sync moved them.
-FACTOR = 8
 # A copy drifts further from the swarm with every sync, so checking the join and then a few syncs is enough.
 CHECK_EVERY = 8
 
@@ -29,7 +26,7 @@ class OverwriteCheck:
         self._sync: tuple[Tensor, Tensor] | None = None
         self._readback = Readback(3, self._sample().device)
         self._is_reading = False
-        self._furthest = 0.0
+        self._undone = UndoneSyncs("keep master weights inside the optimizer, and load checkpoints before joining")
         self._syncs = 0
 
     @contextlib.contextmanager
@@ -50,14 +47,7 @@ class OverwriteCheck:
         if not self._is_reading or not (waits or self._readback.has_arrived):
             return
         self._is_reading = False
-        distance, moved_norm, moved_count = self._readback.result()
-        self._furthest = max(self._furthest, distance)
-        if moved_count >= MIN_MOVED and moved_norm > FACTOR * self._furthest:
-            raise MurmurationError(
-                "CONFIG_INVALID",
-                "optimizer: the loop restored the weights from before the last sync, which would undo the training of "
-                "other peers; keep master weights inside the optimizer, and load checkpoints before joining",
-            )
+        self._undone.check(*self._readback.result())
 
     def _sample(self) -> Tensor:
         return sample([storage_of(each.data) for each in spread(self._model.trainable)])

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import bisect
 import itertools
 from collections.abc import Iterator, Sequence
 
 import torch
 from torch import Tensor
 
-from .layout import Layout, Slice
+from .._core.concatenation import Concatenation, Slice
+from .layout import Layout
 from .model_tensor import ModelTensor
 from .views import views
 
@@ -18,26 +18,15 @@ def _tensor_of(words: memoryview, dtype: torch.dtype = torch.float32) -> Tensor:
     return torch.frombuffer(words, dtype=dtype)
 
 
-class Concatenation:
-    """Finds the slices of tensors that make up a range of their words."""
-
-    def __init__(self, tensors: Sequence[ModelTensor]) -> None:
-        self.names = [each.name for each in tensors]
-        self._starts = [0, *itertools.accumulate(each.size * (1 if each.is_float else 2) for each in tensors)]
-        self.size = self._starts[-1]
-
-    def slices(self, low: int, high: int) -> Iterator[Slice]:
-        for index in range(bisect.bisect_right(self._starts, low) - 1, bisect.bisect_left(self._starts, high)):
-            start, end = self._starts[index : index + 2]
-            if start < end:
-                yield Slice(self.names[index], max(low, start) - start, min(high, end) - start)
+def concatenate(tensors: Sequence[ModelTensor]) -> Concatenation:
+    return Concatenation({each.name: each.words for each in tensors})
 
 
 class ModelRegion:
     """Tensors of the model. Only the leader uses it."""
 
     def __init__(self, tensors: Sequence[ModelTensor], layout: Layout) -> None:
-        self._words = Concatenation(tensors)
+        self._words = concatenate(tensors)
         self._integers = {each.name: each for each in tensors if not each.is_float}
         self._layout = layout
         self.size = self._words.size

@@ -12,6 +12,8 @@ from typing import Any
 import torch
 from torch.utils.data import Sampler
 
+from .._core.seeds import seed_python
+
 # A custom sampler runs this far ahead, so that switching the random state costs little.
 BLOCK_INDICES = 1024
 
@@ -139,10 +141,8 @@ def _with_global_seed(sampler: Any, seed: int) -> Iterator[Any]:
 
 def seed_host_generators(seed: int) -> None:
     """Seeds the global generators of Python, of PyTorch on the CPU, and of NumPy if it is in use."""
-    random.seed(seed)
+    seed_python(seed)
     torch.default_generator.manual_seed(seed)
-    if numpy := sys.modules.get("numpy"):
-        numpy.random.seed(seed)
 
 
 @contextlib.contextmanager

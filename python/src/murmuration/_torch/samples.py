@@ -4,27 +4,16 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from typing import TypeVar
 
 import torch
 from torch import Tensor
 
+from .._core.samples import SAMPLED_VALUES, sample_positions
 from .views import views
 
-T = TypeVar("T")
-
-# About a thousand values show how a model has moved, and cost little next to a sync.
-SAMPLED_TENSORS = 8
-SAMPLED_VALUES = 128
 # A chunk is widened to 64 bits, which takes 2 MiB.
 CHECKSUM_CHUNK = 2**18
-_GOLDEN_RATIO = (5**0.5 - 1) / 2
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
-
-
-def spread(items: Sequence[T], count: int = SAMPLED_TENSORS) -> Sequence[T]:
-    """Returns a few of the tensors, from the first to the last."""
-    return items[:: -(-len(items) // count) or 1]
 
 
 def sample(tensors: Sequence[Tensor]) -> Tensor:
@@ -43,9 +32,7 @@ def _distinct_positions(length: int, device: torch.device) -> Tensor:
 
 @functools.lru_cache(maxsize=256)
 def positions(length: int, device: torch.device) -> Tensor:
-    """Returns `SAMPLED_VALUES` indices, which repeat in a short tensor."""
-    # A fixed stride could stay in one column of a matrix.
-    return torch.tensor([int(k * _GOLDEN_RATIO % 1 * length) for k in range(SAMPLED_VALUES)], device=device)
+    return torch.tensor(sample_positions(length), device=device)
 
 
 def checksum(tensor: Tensor) -> int:

@@ -9,10 +9,11 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from .._core.concatenation import Slice
 from .._core.errors import MurmurationError
 from .boxes import Box, Overlap, local_entries, overlaps
 from .group import Group
-from .layout import Layout, Slice, size_of
+from .layout import Layout, size_of
 from .model_tensor import ModelTensor
 from .tracked_model import TrackedModel
 from .views import storage_of

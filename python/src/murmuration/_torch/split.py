@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import importlib
 import itertools
-import numbers
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
 from typing import Any
@@ -17,10 +16,10 @@ from torch.utils.data import (
     Dataset,
     DistributedSampler,
     IterableDataset,
-    RandomSampler,
     get_worker_info,
 )
 
+from .._core.share import Share
 from .group import Group
 from .sampler import CyclingShardSampler, ShardSampler, is_builtin
 
@@ -83,36 +82,9 @@ def split_stream(loader: Any, shard: int, peers: int, unit: int = 1) -> None:
     vars(base).update(dataset=_share_of_stream(base.dataset, shard, peers, unit), _iterator=None)
 
 
-class DatasetShare(Dataset[Any]):
-    """One peer's random share of a map-style dataset. Each iteration over it, or `set_epoch`, draws a new one."""
-
-    def __init__(self, dataset: Any, shard: int, peers: int, seed: int) -> None:
-        self.dataset = dataset
-        shuffled = RandomSampler(range(len(dataset))) if len(dataset) > 0 else ()
-        self._sampler = ShardSampler(shuffled, shard, peers, seed)
-        self._indices = list(self._sampler)
-        self._is_iterated = False
-
-    def __len__(self) -> int:
-        return len(self._indices)
-
-    def __getitem__(self, index: Any) -> Any:
-        if isinstance(index, numbers.Integral):
-            return self.dataset[self._indices[int(index)]]
-        indices = torch.tensor(self._indices, dtype=torch.int64)[index].tolist()
-        is_python_sequence = isinstance(indices, list) and isinstance(self.dataset, (list, tuple, range))
-        return [self.dataset[each] for each in indices] if is_python_sequence else self.dataset[indices]
-
-    def __iter__(self) -> Iterator[Any]:
-        if self._is_iterated:
-            self._indices = list(self._sampler)
-        self._is_iterated = True
-        return (self.dataset[index] for index in self._indices)
-
-    def set_epoch(self, epoch: int) -> None:
-        self._sampler.set_epoch(epoch)
-        self._indices = list(self._sampler)
-        self._is_iterated = False
+class DatasetShare(Share, Dataset[Any]):
+    def _select(self, index: Any) -> Any:
+        return torch.tensor(self._indices, dtype=torch.int64)[index].tolist()
 
 
 class StreamShare(IterableDataset[Any]):

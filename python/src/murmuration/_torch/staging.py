@@ -7,9 +7,10 @@ from collections.abc import Iterable, Iterator, Sequence
 import torch
 from torch import Tensor
 
+from .._core.concatenation import Slice
 from .._core.weights import Region
 from .device import CPU, Readback, host_buffer, link_to
-from .layout import Layout, Slice, size_of
+from .layout import Layout, size_of
 from .regions import CorrectionRegion, VectorRegion
 
 

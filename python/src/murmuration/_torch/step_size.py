@@ -7,15 +7,11 @@ from collections.abc import Sequence
 import torch
 from torch import Tensor
 
+from .._core.samples import MEASURED_TENSORS, MIN_WEIGHT_SCALE, SAMPLED_VALUES, spread
 from .model_tensor import ModelTensor
-from .samples import SAMPLED_VALUES, positions, spread
+from .samples import positions
 from .tracked_model import TrackedModel
 from .views import storage_of
-
-# Weights that start at zero count as having this root mean square. peer/replica/guards/step-size.ts agrees.
-MIN_WEIGHT_SCALE = 0.01
-# A bad batch reaches nearly all tensors, and each one costs two small kernels per step.
-MEASURED_TENSORS = 4
 
 
 class StepSize:

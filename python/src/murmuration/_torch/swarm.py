@@ -12,15 +12,17 @@ from torch.utils.data import DataLoader, Dataset
 
 from .._core.arguments import checked
 from .._core.errors import MurmurationError
+from .._core.loss_probe import LossProbe
 from .._core.membership import Membership
 from . import departures, model_file
+from .averages import MovingAverage
 from .group import Group
-from .loss_probe import LossProbe
 from .private_noise import PrivateNoise, shared_noise_error
 from .split import split
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
 from .uncounted_steps import watch_for_uncounted_steps
+from .weight_copies import following
 from .weights import TorchWeights
 
 T = TypeVar("T")
@@ -36,9 +38,10 @@ class Swarm(Membership):
         options: dict[str, Any],
         broadcast_buffers: bool,
         probe: LossProbe | None,
+        average: MovingAverage | None,
     ) -> None:
         self._module = model
-        self._model = TrackedModel(model, optimizers, broadcast_buffers)
+        self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
         if probe is not None and self._model.is_sharded:
             problem = "needs a rank that can run the whole model, so it does not work with a sharded one"
             raise MurmurationError("CONFIG_INVALID", f"untrusted: {problem}; use DistributedDataParallel instead")
@@ -50,7 +53,8 @@ class Swarm(Membership):
         )
         super().__init__(self._weights, group, probe, options.get("maxSteps"))
         parameters = [each.tensor for each in self._model.trainable]
-        self._join(parameters, options, broadcast_buffers)
+        with following([] if average is None else average.pairs()):
+            self._join(parameters, options, broadcast_buffers)
         departures.forget(parameters)
         self._counter.start()
         if group.is_leader:

@@ -8,7 +8,8 @@ import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
-from .._core.errors import MurmurationError
+from .._core.errors import changed_model_error, unfrozen_error
+from .averages import MovingAverage
 from .device import CPU
 from .model import extra_tensors, tensors_of
 from .model_tensor import ModelTensor
@@ -19,8 +20,11 @@ from .zero import shape_of
 class TrackedModel:
     """The tensors of a model by name. A tensor keeps the role that it had when the peer joined."""
 
-    def __init__(self, model: nn.Module, optimizers: Sequence[Optimizer], has_buffers: bool) -> None:
+    def __init__(
+        self, model: nn.Module, optimizers: Sequence[Optimizer], has_buffers: bool, average: MovingAverage | None = None
+    ) -> None:
         self._model = model
+        self._average = average
         self._has_buffers = has_buffers
         listed = self._list()
         self.tensors = {each.name: each for each in [*listed, *extra_tensors(listed, optimizers)]}
@@ -59,7 +63,7 @@ class TrackedModel:
         """Raises an error if one of these tensors has changed because it was unfrozen."""
         for each in self.named(changed):
             if each.role != "buffer" and each.tensor.requires_grad:
-                raise _unfrozen(each.name)
+                raise unfrozen_error(each.name)
 
     def refresh(self, is_last: bool) -> None:
         """Follows parameters that were replaced. Raises an error if the loop trains what the swarm cannot share."""
@@ -67,12 +71,14 @@ class TrackedModel:
             listed = self._list()
             for each in listed:
                 self._require_compatible(each, is_last)
-            self.tensors = {each.name: each for each in [*self.trainable, *listed]}
+            # Peers do not compare their averages when they join, so those appear only at the end.
+            averages = self._average.tensors(self._has_buffers) if is_last and self._average is not None else []
+            self.tensors = {each.name: each for each in [*self.trainable, *listed, *averages]}
             self._signature = self._current_signature()
             self._classify()
         for each in self._frozen:
             if each.tensor.grad is not None:
-                raise _unfrozen(each.name)
+                raise unfrozen_error(each.name)
 
     def _list(self) -> list[ModelTensor]:
         return [each for each in tensors_of(self._model) if self._has_buffers or each.role != "buffer"]
@@ -91,22 +97,13 @@ class TrackedModel:
     def _require_compatible(self, each: ModelTensor, is_last: bool) -> None:
         if each.name not in self._formats:
             if each.name not in self.tensors and each.role == "trainable":
-                raise _changed(f"{each.name} was added after this peer joined", "build the whole model")
+                raise changed_model_error(f"{each.name} was added after this peer joined", "build the whole model")
             return
         shape, dtype = self._formats[each.name]
         if each.shape != shape:
-            raise _changed(f"{each.name} was resized after this peer joined", "resize it")
+            raise changed_model_error(f"{each.name} was resized after this peer joined", "resize it")
         # Each sync would publish the rounding as if it were a step.
         if each.data.dtype != dtype and not is_last:
-            raise _changed(f"{each.name} was cast to {each.data.dtype} after this peer joined", "cast the model")
-
-
-def _unfrozen(name: str) -> MurmurationError:
-    problem = f"{name} was frozen when this peer joined, but is being trained now"
-    return MurmurationError(
-        "CONFIG_INVALID", f"model: {problem}; join before freezing it, or finish and join again after unfreezing it"
-    )
-
-
-def _changed(problem: str, fix: str) -> MurmurationError:
-    return MurmurationError("CONFIG_INVALID", f"model: {problem}; {fix} before joining, or finish and join again")
+            raise changed_model_error(
+                f"{each.name} was cast to {each.data.dtype} after this peer joined", "cast the model"
+            )

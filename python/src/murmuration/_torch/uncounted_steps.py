@@ -6,7 +6,8 @@ import threading
 from collections.abc import Callable
 
 from .._core.logging import warn
-from .samples import sample, spread
+from .._core.samples import spread
+from .samples import sample
 from .tracked_model import TrackedModel
 
 INTERVAL_SECONDS = 0.5

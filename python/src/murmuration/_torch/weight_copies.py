@@ -32,6 +32,18 @@ Path = tuple[Hashable, ...]
 Pairs = list[tuple[Tensor, Tensor]]
 
 
+@contextlib.contextmanager
+def following(pairs: Pairs) -> Iterator[None]:
+    """Adds the change of the weights in the `with` block to their copies. It needs no extra memory."""
+    for copy, weights in pairs:
+        copy.sub_(weights.to(copy.device))
+    try:
+        yield
+    finally:
+        for copy, weights in pairs:
+            copy.add_(weights.to(copy.device))
+
+
 class WeightCopies:
     """Finds copies by their values: master weights, the anchor of MADGRAD, Lookahead's slow weights, and the like."""
 
@@ -48,17 +60,8 @@ class WeightCopies:
         if optimizer not in self._searches:
             self._searches[optimizer] = _Search()
 
-    @contextlib.contextmanager
-    def following(self) -> Iterator[None]:
-        """Adds the change of the weights in the `with` block to their copies. It needs no extra memory."""
-        pairs = self._pairs()
-        for copy, weights in pairs:
-            copy.sub_(weights.to(copy.device))
-        try:
-            yield
-        finally:
-            for copy, weights in pairs:
-                copy.add_(weights.to(copy.device))
+    def following(self) -> contextlib.AbstractContextManager[None]:
+        return following(self._pairs())
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:

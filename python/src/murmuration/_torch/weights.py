@@ -10,15 +10,17 @@ import torch
 from torch import Tensor
 from torch.optim import Optimizer
 
+from .._core.concatenation import Slice
+from .._core.samples import PROBE_VALUES, probe_positions, spread
 from .._core.weights import Change, Partition, Region
 from .device import CPU, Readback, Stopwatch, stream_module
 from .group import Group
-from .layout import Layout, Slice
-from .model_tensor import PROBE_VALUES, ModelTensor, local
+from .layout import Layout
+from .model_tensor import ModelTensor, local
 from .momentum import clear_momentum
 from .overwrite_check import OverwriteCheck
-from .regions import Concatenation, ModelRegion
-from .samples import sample, spread
+from .regions import ModelRegion, concatenate
+from .samples import sample
 from .shards import ShardedLayout
 from .staging import Stage
 from .step_size import StepSize
@@ -46,7 +48,7 @@ class TorchWeights:
         self.stages = [Stage(self.layout, is_pinned) for _ in range(1 + self.is_accelerated)]
         self.stopwatch = Stopwatch(model.device)
         self._overwrites = OverwriteCheck(model)
-        self._trainable = Concatenation([])
+        self._trainable = concatenate([])
 
     def describe(self, is_end: bool) -> list[dict[str, Any]]:
         tensors = self._model.untrained if is_end else list(self._model.tensors.values())
@@ -75,7 +77,7 @@ class TorchWeights:
         return self._gradient.result
 
     def start(self, order: Sequence[str]) -> None:
-        self._trainable = Concatenation(self._model.named(order))
+        self._trainable = concatenate(self._model.named(order))
         self.layout.spread(list(self._model.tensors))
         self.layout.remember()
         self.step_size.start()
@@ -152,7 +154,7 @@ class TorchWeights:
 
     def _probes_of(self, tensors: Sequence[ModelTensor]) -> dict[str, list[float]]:
         """Reads the probes of frozen tensors that are spread over the ranks."""
-        slices = [Slice(each.name, at, at + 1) for each in tensors for at in each.probe_positions]
+        slices = [Slice(each.name, at, at + 1) for each in tensors for at in probe_positions(each.size)]
         values = torch.empty(len(slices), dtype=torch.float32, device=CPU)
         if slices:
             self.layout.fetch(slices, values)

@@ -1,0 +1,82 @@
+"""What the client needs from an array library, and from a model that is made of its arrays."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from typing import Any, Literal, Protocol
+
+import numpy as np
+from numpy.typing import NDArray
+
+Floats = NDArray[np.float32]
+Indices = NDArray[np.int32]
+Shape = tuple[int, ...]
+Pending = Callable[[], Floats]
+"""Waits for values that are on their way to the host. Any thread may call it."""
+
+Role = Literal["trainable", "frozen", "buffer", "average"]
+
+
+def block_at(start: Shape, shape: Shape) -> tuple[slice, ...]:
+    return tuple(slice(low, low + side) for low, side in zip(start, shape))
+
+
+class Backend(Protocol):
+    """An operation returns the array to go on with. It may reuse the memory of one that `is_private` to the client."""
+
+    name: str
+    compiles: bool
+    """Whether an operation takes long the first time that it meets a kind of array."""
+
+    def to_host(self, array: Any) -> Floats: ...
+
+    def from_host(self, values: Floats, like: Any) -> Any:
+        """Returns an array with the type and the device of `like`."""
+
+    def read(self, array: Any, start: Shape, shape: Shape) -> Pending:
+        """Begins to copy a block."""
+
+    def take(self, array: Any, indices: Indices) -> Pending:
+        """Begins to copy entries, by their row-major indices."""
+
+    def add(self, array: Any, start: Shape, values: Floats, is_private: bool) -> Any:
+        """Adds to a block in float32, and rounds the sum."""
+
+    def add_entries(self, array: Any, indices: Indices, values: Floats, is_private: bool) -> Any:
+        """Adds values of the array's precision at distinct row-major indices."""
+
+
+@dataclass(frozen=True)
+class Naming:
+    """How other peers see an array."""
+
+    name: str
+    axes: Shape
+    """The array's axes, in the order of the shared tensor."""
+    output_axis: int | None = None
+    """For the weights of a linear layer or a convolution, the array's axis of the outputs."""
+
+
+class Model(Protocol):
+    is_linear: bool
+    """Whether the optimizer's steps are proportional to the gradient."""
+    sync_hint: str
+    """How to fix a loop that undoes the syncs."""
+
+    def arrays(self) -> dict[str, tuple[Any, Role]]:
+        """Returns the current floating-point arrays, by keys that do not change."""
+
+    def naming(self, key: str, shape: Shape) -> Naming: ...
+
+    def store(self, arrays: Mapping[str, Any]) -> None:
+        """Replaces some of the arrays."""
+
+    def evaluating(self) -> AbstractContextManager[tuple[Any, ...]]:
+        """See `Evaluating`."""
+
+    def clear_momentum(self) -> None: ...
+
+    def seed(self, seed: int) -> None:
+        """Seeds the framework's global generators."""

@@ -1,0 +1,67 @@
+"""Presents arrays as the regions of 32-bit words that cross to the peer process."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .._core.concatenation import Concatenation
+from .backend import Floats
+from .tensor import SharedTensor
+
+
+class ModelRegion:
+    """It must be read and written in ascending order. It keeps one tensor on the host for each of the two."""
+
+    def __init__(self, tensors: Sequence[SharedTensor]) -> None:
+        self._tensors = {each.name: each for each in tensors}
+        self._words = Concatenation({each.name: each.size for each in tensors})
+        self._read = self._written = np.empty(0, np.float32)
+        self.size = self._words.size
+
+    def read(self, offset: int, into: memoryview) -> None:
+        vector: Floats = np.frombuffer(into, np.float32)
+        for name, low, high in self._words.slices(offset, offset + len(vector)):
+            if low == 0:
+                self._read = self._tensors[name].to_host()
+            vector[: high - low] = self._read[low:high]
+            vector = vector[high - low :]
+
+    def write(self, offset: int, words: memoryview) -> None:
+        vector: Floats = np.frombuffer(words, np.float32)
+        for name, low, high in self._words.slices(offset, offset + len(vector)):
+            tensor = self._tensors[name]
+            if low == 0:
+                self._written = np.empty(tensor.size, np.float32)
+            self._written[low:high] = vector[: high - low]
+            vector = vector[high - low :]
+            if high == tensor.size:
+                tensor.from_host(self._written)
+
+
+class VectorRegion:
+    """A vector of float32 or int32."""
+
+    def __init__(self, vector: NDArray[Any]) -> None:
+        self.vector = vector
+        self.size = len(vector)
+
+    def read(self, offset: int, into: memoryview) -> None:
+        words = np.frombuffer(into, self.vector.dtype)
+        words[:] = self.vector[offset : offset + len(words)]
+
+    def write(self, offset: int, words: memoryview) -> None:
+        values = np.frombuffer(words, self.vector.dtype)
+        self.vector[offset : offset + len(values)] = values
+
+
+class CorrectionRegion(VectorRegion):
+    """A snapshot that is replaced with the difference between the written values and its own."""
+
+    def write(self, offset: int, words: memoryview) -> None:
+        values = np.frombuffer(words, np.float32)
+        part = self.vector[offset : offset + len(values)]
+        np.subtract(values, part, out=part)

@@ -1,0 +1,82 @@
+"""Samples the weights around each step, to measure its size and to notice a loop that undoes the syncs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from .._core.samples import MEASURED_TENSORS, MIN_WEIGHT_SCALE, SAMPLED_VALUES, sample_positions, spread
+from .._core.undone_syncs import UndoneSyncs
+from .backend import Floats, Pending
+from .tensor import SharedTensor
+
+
+@dataclass(frozen=True)
+class _Step:
+    before_sync: Pending
+    start: Pending
+    end: Pending
+
+    def size(self) -> float:
+        start = self.start()
+        weights = np.maximum(np.linalg.norm(start, axis=1), MIN_WEIGHT_SCALE * SAMPLED_VALUES**0.5)
+        # The peer finds weights that are not finite by itself, and names their tensor.
+        with np.errstate(all="ignore"):
+            return float(np.nan_to_num(np.linalg.norm(self.end() - start, axis=1) / weights).max())
+
+
+class StepMonitor:
+    """It reads a step's samples only after the next one, so that the device always has a step in its queue."""
+
+    def __init__(self, trainable: Sequence[SharedTensor], hint: str) -> None:
+        """`hint` tells the user how to keep the loop from undoing the syncs."""
+        tensors = [each for each in trainable if each.size > 0]
+        # A bias hardly reacts to the scale of the inputs, and a rare row of an embedding takes rare, large steps.
+        layers = [each for each in tensors if each.output_axis is not None]
+        chosen = spread(layers or [each for each in tensors if len(each.shape) > 1] or tensors, MEASURED_TENSORS)
+        self._positions = {each: np.array(sample_positions(each.size), np.int32) for each in chosen}
+        self._undone = UndoneSyncs(hint)
+        self._before_sync = self._start = self._sample()
+        self._latest: _Step | None = None
+        self._is_latest_taken = True
+        self._largest = 0.0
+
+    def after_sync(self) -> None:
+        self._start = self._sample()
+
+    def after_step(self) -> None:
+        """Raises an error if the loop keeps going on from the weights that it had before a sync."""
+        step = _Step(self._before_sync, self._start, self._sample())
+        self._before_sync = self._start = step.end
+        earlier, self._latest = self._latest, step
+        if earlier is not None:
+            size = earlier.size()
+            self._largest = 0.0 if self._is_latest_taken else max(self._largest, size)
+        self._is_latest_taken = False
+        # The first step must not be published if it has undone the join.
+        self._check(earlier or step)
+
+    def take(self) -> Callable[[], float] | None:
+        """Returns what waits for the largest step since the last call, relative to the weights, if there was one."""
+        step, largest = self._latest, self._largest
+        if step is None or self._is_latest_taken:
+            return None
+        self._is_latest_taken = True
+        return lambda: max(largest, step.size())
+
+    def _check(self, step: _Step) -> None:
+        before = step.before_sync()
+        with np.errstate(all="ignore"):
+            moved, distance = step.start() - before, np.linalg.norm(step.end() - before)
+        if np.isfinite(distance):
+            self._undone.check(float(distance), float(np.linalg.norm(moved)), int(np.count_nonzero(moved)))
+
+    def _sample(self) -> Pending:
+        parts = [each.take(positions) for each, positions in self._positions.items()]
+
+        def stacked() -> Floats:
+            return np.stack([part() for part in parts])
+
+        return stacked

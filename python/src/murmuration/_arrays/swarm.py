@@ -1,0 +1,80 @@
+"""What the handles for JAX, MLX and Keras have in common."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, TypeVar
+
+from .._core.arguments import checked, options_of, require_known
+from .._core.loss_probe import LossProbe
+from .._core.membership import Membership
+from .._core.seeds import own_seed, seed_python
+from .backend import Backend, Model
+from .layout import Layout
+from .split import split
+from .weights import ArrayWeights
+
+T = TypeVar("T")
+
+
+class SingleProcess:
+    """Implements `Site`."""
+
+    is_distributed = False
+    is_leader = True
+
+    def lead(self, action: Callable[[], T]) -> T:
+        return action()
+
+    def keep_waiting(self) -> None:
+        pass
+
+
+class ArraySwarm(Membership):
+    """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
+
+    def __init__(
+        self,
+        backend: Backend,
+        model: Model,
+        layout: Layout | None,
+        given: Mapping[str, Any],
+        held: Iterable[object] = (),
+    ) -> None:
+        """An earlier peer of this process leaves if it has any of the objects in `held`."""
+        require_known(given)
+        given = dict(given)
+        has_buffers, untrusted = bool(given.pop("broadcast_buffers", True)), given.pop("untrusted", None)
+        options = {**options_of(**given), "untrusted": untrusted is not None}
+        seed = options.pop("seed", None)
+        self._model = model
+        self._weights = ArrayWeights(backend, model, layout, has_buffers)
+        probe = None if untrusted is None else LossProbe(untrusted, self._evaluating)
+        super().__init__(self._weights, SingleProcess(), probe, options.get("maxSteps"))
+        self._join(held, options, has_buffers)
+        if seed is not None:
+            seed = own_seed(seed, self.shard, 0, self.steps)
+            seed_python(seed)
+            model.seed(seed)
+
+    def split(self, data: Any, seed: int = 0) -> Any:
+        """Returns this peer's share of data that all peers have. Each iteration over it is an epoch, with a new share.
+
+        Args:
+            data: An array, a sequence or a dataset, which are shuffled, or any other iterable. The shares of arrays of
+                one length match. A loop that slices a share calls its `set_epoch` instead of iterating.
+            seed: The seed of the shuffle, which must be the same on all peers.
+        """
+        return split(data, self.shard, self.peers, checked("seed", seed))
+
+    def _step(self, steps: int = 1) -> None:
+        with self._requesting():
+            self._weights.after_step()
+        self._count(steps)
+
+    @contextlib.contextmanager
+    def _evaluating(self) -> Iterator[tuple[Any, ...]]:
+        self._weights.store()
+        with self._model.evaluating() as arguments:
+            yield arguments

@@ -1,0 +1,176 @@
+"""The arrays of a model, as the core of the client sees them."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from .._core.concatenation import Concatenation, Slice
+from .._core.errors import changed_model_error, unfrozen_error
+from .._core.weights import Change, Partition, Region
+from .backend import Backend, Model, Role
+from .layout import Layout, laid_out
+from .regions import ModelRegion
+from .staging import Stage
+from .step_monitor import StepMonitor
+from .tensor import SharedTensor, format_of
+
+
+class HostStopwatch:
+    def __init__(self) -> None:
+        self._seconds = 0.0
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        began = time.perf_counter()
+        yield
+        self._seconds += time.perf_counter() - began
+
+    def catch_up(self) -> None:
+        pass
+
+    def take(self) -> float:
+        seconds, self._seconds = self._seconds, 0.0
+        return seconds
+
+
+class ArrayWeights:
+    """Implements `Weights`, which documents the methods. A tensor keeps the role that it had when the peer joined."""
+
+    is_accelerated = False
+
+    def __init__(self, backend: Backend, model: Model, layout: Layout | None, has_buffers: bool) -> None:
+        self.framework = backend.name
+        self.stages = [Stage()]
+        self.stopwatch = HostStopwatch()
+        self._backend = backend
+        self._model = model
+        self._needs_warm_up = backend.compiles
+        self._layout = layout
+        self._has_buffers = has_buffers
+        # Peers do not compare their averages when they join, so those appear only at the end.
+        self._by_key = {key: self._share(key, *each) for key, each in self._arrays().items() if each[1] != "average"}
+        self._trainable = Concatenation({})
+        self._by_name = {each.name: each for each in self.trainable}
+        self._checksums: dict[str, int] = {}
+        self._monitor = StepMonitor(self.trainable, model.sync_hint)
+
+    @property
+    def trainable(self) -> list[SharedTensor]:
+        return [each for each in self._by_key.values() if each.role == "trainable"]
+
+    def after_step(self) -> None:
+        self._rebind(is_last=False)
+        # Only now do the arrays have the placement that the loop's step gives them.
+        if self._needs_warm_up:
+            self._needs_warm_up = False
+            for each in self.trainable:
+                if each.size > 0:
+                    each.warm_up()
+        self._monitor.after_step()
+
+    def store(self) -> None:
+        """Gives the model the arrays that have changed. They are no longer private then."""
+        modified = [each for each in self._by_key.values() if each.is_modified]
+        if modified:
+            self._model.store({each.key: each.array for each in modified})
+        for each in modified:
+            each.is_modified = False
+
+    def describe(self, is_end: bool) -> list[dict[str, Any]]:
+        return [each.describe() for each in (self._untrained if is_end else self._by_key.values())]
+
+    def changed(self) -> list[str]:
+        return [each.name for each in self._untrained if each.checksum() != self._checksums.get(each.name)]
+
+    def region(self, names: Sequence[str]) -> Region:
+        by_name = {each.name: each for each in self._by_key.values()}
+        return ModelRegion([by_name[name] for name in names])
+
+    def first_gradient(self) -> Callable[[], list[float]]:
+        """The peer compares the first steps instead."""
+        return list
+
+    def start(self, order: Sequence[str]) -> None:
+        self._trainable = Concatenation({name: self._by_name[name].size for name in order})
+        self._checksums = {each.name: each.checksum() for each in self._untrained}
+
+    def check(self, is_last: bool, waits: bool) -> None:
+        if is_last:
+            self._rebind(is_last)
+
+    @contextlib.contextmanager
+    def changing(self, is_last: bool) -> Iterator[None]:
+        try:
+            yield
+            self._monitor.after_sync()
+        finally:
+            self.store()
+
+    def spread(self, names: Sequence[str]) -> None:
+        pass
+
+    def snapshot(self, stage: int, partition: Partition | None) -> bool:
+        parts = [part for name, low, high in self._slices_of(partition) for part in self._by_name[name].read(low, high)]
+        step_size = None if partition is None else self._monitor.take()
+        self.stages[stage].snapshot(parts, step_size or float)
+        return step_size is not None
+
+    def apply(self, stage: int, change: Change) -> None:
+        staged, slices = self.stages[stage], self._slices_of(change["partition"])
+        correction = staged.dense(sum(each.high - each.low for each in slices)).vector
+        for name, low, high in slices:
+            self._by_name[name].add(low, correction[: high - low])
+            correction = correction[high - low :]
+        indices, values = staged.indices.vector, staged.values.vector
+        for index, count in change["pieces"]:
+            self._by_name[self._trainable.names[index]].add_entries(indices[:count], values[:count])
+            indices, values = indices[count:], values[count:]
+
+    def take_step_size(self) -> float | None:
+        step_size = self._monitor.take()
+        return None if step_size is None else step_size()
+
+    def take_optimizer_kind(self) -> str:
+        return "linear" if self._model.is_linear else "adaptive"
+
+    def clear_momentum(self) -> None:
+        self._model.clear_momentum()
+
+    @property
+    def _untrained(self) -> list[SharedTensor]:
+        return [each for each in self._by_key.values() if each.role != "trainable"]
+
+    def _arrays(self) -> dict[str, tuple[Any, Role]]:
+        return {key: each for key, each in self._model.arrays().items() if self._has_buffers or each[1] != "buffer"}
+
+    def _share(self, key: str, array: Any, role: Role) -> SharedTensor:
+        shape = tuple(array.shape)
+        naming = laid_out(self._model.naming(key, shape), shape, self._layout)
+        return SharedTensor(self._backend, key, array, role, naming)
+
+    def _rebind(self, is_last: bool) -> None:
+        """Takes the loop's current arrays. Raises an error if the loop trains what the swarm cannot share."""
+        arrays = self._arrays()
+        for key in self._by_key.keys() - arrays.keys():
+            raise changed_model_error(f"{key} was removed after this peer joined", "build the final model")
+        for key, (array, role) in arrays.items():
+            if (tensor := self._by_key.get(key)) is None:
+                if role == "trainable":
+                    raise changed_model_error(f"{key} was added after this peer joined", "build the whole model")
+                if is_last:
+                    self._by_key[key] = self._share(key, array, role)
+            elif role == "trainable" and tensor.role != "trainable":
+                raise unfrozen_error(key)
+            elif (now := format_of(array))[0] != tensor.format[0]:
+                raise changed_model_error(f"{key} was resized after this peer joined", "resize it")
+            # Each sync would publish the rounding as if it were a step.
+            elif now != tensor.format and tensor.role == "trainable" and not is_last:
+                raise changed_model_error(f"{key} was cast to {now[1]} after this peer joined", "cast the model")
+            else:
+                tensor.rebind(array)
+
+    def _slices_of(self, partition: Partition | None) -> list[Slice]:
+        return [] if partition is None else list(self._trainable.slices(partition["low"], partition["high"]))

@@ -1,0 +1,196 @@
+"""Trains any pytree of JAX arrays in a swarm.
+
+swarm = murmuration.jax.join(params)
+params = swarm.params
+for batch in swarm.split(batches):
+    params, opt_state = train_step(params, opt_state, batch)
+    params = swarm.step(params)
+swarm.finish()
+params = swarm.params
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fnmatch
+import functools
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+
+import jax
+import jax.numpy as jnp
+import numpy as np
+
+from ._arrays.backend import Naming, Role, Shape
+from ._arrays.jax_backend import JaxBackend, require_supported
+from ._arrays.layout import Layout
+from ._arrays.swarm import ArraySwarm
+from ._core.arguments import JoinOptions, checked
+from ._core.errors import MurmurationError
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+__all__ = ["Swarm", "flax_to_pytorch", "join"]
+
+Params = TypeVar("Params")
+
+_EMA = "ema:"
+
+
+def join(
+    params: Params,
+    *,
+    optimizer: Literal["adaptive", "linear"] = "adaptive",
+    frozen: str | Sequence[str] = (),
+    buffers: str | Sequence[str] = (),
+    layout: Layout | None = None,
+    **options: Unpack[JoinOptions],
+) -> Swarm[Params]:
+    """Joins a swarm, and waits for the other peers. Go on with `Swarm.params`, which are the swarm's weights.
+
+    Args:
+        params: Any pytree. Its floating-point arrays are named by their paths, such as `Dense_0.kernel`. Other leaves
+            stay local.
+        optimizer: "linear" if the steps are proportional to the gradient, as with SGD, and "adaptive" for Adam and the
+            like.
+        frozen: The names of arrays that do not train, and so are only compared. `*` matches any text.
+        buffers: The names of arrays that change without a gradient, and are copied from one peer at the end. Flax's
+            `batch_stats` always are.
+        layout: Renames and transposes arrays to match the peers of another framework, as `flax_to_pytorch` does.
+        **options: The options of `murmuration.join`. The loss function of `untrusted` takes the params and a batch.
+    """
+    if optimizer not in ("adaptive", "linear"):
+        raise TypeError(f"optimizer must be 'adaptive' or 'linear', but got {type(optimizer).__name__}")
+    tree = _Tree(params, optimizer == "linear", checked("frozen", frozen), checked("buffers", buffers))
+    return Swarm(tree, layout, options)
+
+
+def flax_to_pytorch(name: str, shape: Shape) -> str | tuple[str, Shape]:
+    """A `layout` that gives Flax's dense, convolutional, embedding and normalization layers the tensors of PyTorch."""
+    module, dot, leaf = name.removeprefix("params.").removeprefix("batch_stats.").rpartition(".")
+    if leaf == "kernel":
+        return f"{module}{dot}weight", (len(shape) - 1, len(shape) - 2, *range(len(shape) - 2))
+    renamed = {"scale": "weight", "embedding": "weight", "mean": "running_mean", "var": "running_var"}
+    return module + dot + renamed.get(leaf, leaf)
+
+
+class Swarm(ArraySwarm, Generic[Params]):
+    """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
+
+    def __init__(self, tree: _Tree, layout: Layout | None, options: Mapping[str, Any]) -> None:
+        self._tree = tree
+        super().__init__(JaxBackend(), tree, layout, options)
+
+    @property
+    def params(self) -> Params:
+        """The weights after `join`, the last `step` or `finish`. Set it to finish with other ones."""
+        params: Params = self._tree.trees[""]
+        return params
+
+    @params.setter
+    def params(self, params: Params) -> None:
+        self._tree.trees[""] = params
+
+    @property
+    def ema(self) -> Any:
+        """Set it to a moving average of the weights before `finish`. Afterward, it is equal on all peers."""
+        return self._tree.trees[_EMA]
+
+    @ema.setter
+    def ema(self, ema: Any) -> None:
+        self._tree.trees[_EMA] = ema
+
+    def step(self, params: Params) -> Params:
+        """Takes the weights after an optimizer step, and returns those to go on with. Call it outside of `jax.jit`."""
+        self.params = params
+        self._step()
+        return self.params
+
+
+class _Tree:
+    """Implements `Model`."""
+
+    sync_hint = "go on with swarm.params after join, and with the result of swarm.step(params)"
+
+    def __init__(self, params: Any, is_linear: bool, frozen: Sequence[str], buffers: Sequence[str]) -> None:
+        self.is_linear = is_linear
+        self.trees: dict[str, Any] = {"": jax.tree.map(_on_device, params), _EMA: None}
+        """By the prefix of their keys."""
+        self._patterns: dict[Role, Sequence[str]] = {"frozen": frozen, "buffer": [*buffers, "batch_stats.*"]}
+        self._role_of = functools.cache(self._find_role)
+        keys = self.arrays().keys()
+        for option, patterns in {"frozen": frozen, "buffers": buffers}.items():
+            for pattern in (each for each in patterns if not fnmatch.filter(keys, each)):
+                problem = f"{pattern!r} matches no array; use * for any text in a name such as {next(iter(keys), '')}"
+                raise MurmurationError("CONFIG_INVALID", f"{option}: {problem}")
+
+    def arrays(self) -> dict[str, tuple[Any, Role]]:
+        found: dict[str, tuple[Any, Role]] = {}
+        for prefix, tree in self.trees.items():
+            leaves, structure = jax.tree.flatten(tree)
+            for key, leaf in zip(_keys_of(structure, prefix), map(_on_device, leaves)):
+                if _is_shared(key, leaf):
+                    require_supported(key, leaf)
+                    found[key] = leaf, self._role_of(key)
+        return found
+
+    def naming(self, key: str, shape: Shape) -> Naming:
+        # Flax and Haiku keep the outputs last, and Equinox first.
+        axis = {"kernel": len(shape) - 1, "w": len(shape) - 1, "weight": 0}.get(key.rpartition(".")[2])
+        is_layer = len(shape) > 1 and "embed" not in key.lower()
+        return Naming(key, tuple(range(len(shape))), axis if is_layer else None)
+
+    def store(self, arrays: Mapping[str, Any]) -> None:
+        for prefix, tree in self.trees.items():
+            leaves, structure = jax.tree.flatten(tree)
+            self.trees[prefix] = structure.unflatten(map(arrays.get, _keys_of(structure, prefix), leaves))
+
+    def evaluating(self) -> contextlib.AbstractContextManager[tuple[Any, ...]]:
+        return contextlib.nullcontext((self.trees[""],))
+
+    def clear_momentum(self) -> None:
+        """The optimizer's state is out of reach. The peer discards the steps that its momentum spoils."""
+
+    def seed(self, seed: int) -> None:
+        """JAX has no global generator."""
+
+    def _find_role(self, key: str) -> Role:
+        if key.startswith(_EMA):
+            return "average"
+        matches = (
+            role
+            for role, patterns in self._patterns.items()
+            if any(fnmatch.fnmatchcase(key, each) for each in patterns)
+        )
+        return next(matches, "trainable")
+
+
+def _on_device(leaf: Any) -> Any:
+    """A checkpoint may have been loaded as NumPy arrays."""
+    return jnp.asarray(leaf) if isinstance(leaf, np.ndarray) and jnp.issubdtype(leaf.dtype, jnp.inexact) else leaf
+
+
+def _is_shared(key: str, leaf: Any) -> bool:
+    if isinstance(leaf, jax.Array) and jnp.issubdtype(leaf.dtype, jnp.complexfloating):
+        raise MurmurationError("CONFIG_INVALID", f"model: {key} is complex; keep its two parts as real arrays")
+    return isinstance(leaf, jax.Array) and bool(jnp.issubdtype(leaf.dtype, jnp.floating))
+
+
+@functools.lru_cache(maxsize=8)
+def _keys_of(structure: Any, prefix: str) -> list[str]:
+    paths = jax.tree_util.tree_leaves_with_path(structure.unflatten(range(structure.num_leaves)))
+    keys = [prefix + ".".join(map(_name_of, _without_box(path))) for path, _ in paths]
+    if len(set(keys)) < len(keys):
+        repeated = next(key for key in keys if keys.count(key) > 1)
+        raise MurmurationError("CONFIG_INVALID", f"model: two arrays are named {repeated}; avoid dots in their keys")
+    return keys
+
+
+def _without_box(path: Sequence[Any]) -> Sequence[Any]:
+    """Flax wraps an array in an object that holds it as `value`."""
+    return path[:-1] if len(path) > 1 and path[-1] == jax.tree_util.GetAttrKey("value") else path
+
+
+def _name_of(entry: Any) -> str:
+    return str(next((getattr(entry, field) for field in ("key", "name", "idx") if hasattr(entry, field)), entry))

@@ -1,0 +1,138 @@
+"""Trains in a swarm with Keras 3, on its JAX or PyTorch backend."""
+
+from __future__ import annotations
+
+import math
+import warnings
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+import keras
+
+from ._arrays.layout import Layout
+from ._arrays.swarm import ArraySwarm
+from ._core.arguments import JoinOptions, require_known
+from ._core.logging import warn
+from ._core.membership import Summary
+from ._keras import batches
+from ._keras.variables import Variables, backend_of_keras
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+__all__ = ["SwarmCallback"]
+
+
+class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
+    """Makes a model a peer of a swarm: `model.fit(..., callbacks=[SwarmCallback()])`.
+
+    The peer joins when training begins. After its last step, all peers hold the same weights, so the last validation
+    and checkpoint are those of the shared model. Early stopping on one peer stops all of them.
+
+    Each peer takes as many steps as it would alone, so the swarm passes over the data `peers` times per epoch. A peer
+    that joins late or restarts takes only the remaining steps.
+
+    Args:
+        split: Whether to deal the batches to the peers. By default, that is done for arrays only.
+        scheduler: A schedule, such as `CosineDecay(...)`, that sets the learning rate from the swarm's progress. Give
+            the optimizer itself a constant one.
+        layout: Renames and transposes the weights to match the peers of another framework.
+        **options: The options of `murmuration.join`. With `max_steps`, give `fit` enough epochs for the fastest peer.
+    """
+
+    swarm: ArraySwarm | None = None
+    """This peer's membership, once training has begun."""
+    summary: Summary | None = None
+    """The result of `finish`, once training has ended."""
+
+    def __init__(
+        self,
+        *,
+        split: bool | None = None,
+        scheduler: Callable[[int], Any] | None = None,
+        layout: Layout | None = None,
+        **options: Unpack[JoinOptions],
+    ) -> None:
+        super().__init__()
+        # Report a misspelled option now, not after the data has loaded.
+        require_known(options)
+        self._backend = backend_of_keras()
+        self._split, self._scheduler, self._layout, self._options = split, scheduler, layout, options
+        self._first_batch = self._accumulated = 0
+        self._remaining_batches = math.inf
+
+    def on_train_begin(self, logs: Any = None) -> None:
+        if self.swarm is not None:
+            self.swarm._leave("the model is being fitted again")
+        self.swarm = self.summary = None
+
+    def on_epoch_begin(self, epoch: int, logs: Any = None) -> None:
+        # Only now has another callback restored its checkpoint, and is the first epoch known.
+        if self.swarm is None:
+            self.swarm = self._join(epoch)
+            self._follow(self.swarm)
+
+    def on_train_batch_begin(self, batch: int, logs: Any = None) -> None:
+        self._first_batch = batch
+
+    def on_train_batch_end(self, batch: int, logs: Any = None) -> None:
+        # Reading `model` also makes the JAX backend put the arrays back into their variables.
+        swarm, model = self.swarm, self.model
+        if swarm is None or self.summary is not None:
+            return
+        last = min(batch, (self.params["steps"] or math.inf) - 1)
+        count = int(last) - self._first_batch + 1
+        steps, self._accumulated = divmod(self._accumulated + count, self._accumulation)
+        self._remaining_batches -= count
+        if steps > 0:
+            swarm._step(steps)
+            self._follow(swarm)
+        if swarm.done or self._remaining_batches <= 0:
+            model.stop_training = True
+            self.summary = swarm._finish(None)
+
+    def on_epoch_end(self, epoch: int, logs: Any = None) -> None:
+        if self.swarm is None or self.swarm._has_left:
+            return
+        self.swarm.log(**{name: each for name, each in (logs or {}).items() if isinstance(each, (int, float))})
+        if self.summary is None and epoch + 1 == self.params["epochs"]:
+            self.summary = self.swarm._finish(None)
+
+    def on_train_end(self, logs: Any = None) -> None:
+        if self.swarm is None:
+            return
+        if self.summary is None and self.model.stop_training:
+            self.swarm.stop()
+        self.summary = self.swarm.finish()
+
+    def _join(self, epoch: int) -> ArraySwarm:
+        variables = Variables(self.model)
+        self._optimizer = variables.optimizer
+        self._accumulation, self._accumulated = self._optimizer.gradient_accumulation_steps or 1, 0
+        per_epoch = self.params["steps"]
+        options: dict[str, Any] = {"step": epoch * (per_epoch or 0) // self._accumulation, **self._options}
+        swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
+        missed = max(0, swarm.steps - options["step"]) * self._accumulation
+        is_shared = options.get("max_steps") is not None
+        is_planned = per_epoch is not None and not is_shared
+        self._remaining_batches = (self.params["epochs"] - epoch) * per_epoch - missed if is_planned else math.inf
+        if (is_shared or missed > 0) and isinstance(self._optimizer.get_config()["learning_rate"], dict):
+            warn("the optimizer's schedule counts only this peer's steps; pass it as the callback's scheduler instead")
+        if swarm.peers > 1 and self._split is not False:
+            self._deal(swarm)
+        return swarm
+
+    def _deal(self, swarm: ArraySwarm) -> None:
+        source = batches.epoch_iterator_of_fit()
+        if source is not None and (self._split or batches.holds_arrays(source)):
+            batches.deal(source, swarm.shard, swarm.peers)
+        else:
+            warnings.warn(
+                "SwarmCallback has not split the training data. Pass split=True if all peers read the same batches, "
+                "or split=False if each reads its own data or shuffles it with its own seed.",
+                stacklevel=1,
+            )
+
+    def _follow(self, swarm: ArraySwarm) -> None:
+        if self._scheduler is not None:
+            self._optimizer.learning_rate = self._scheduler(swarm.progress)

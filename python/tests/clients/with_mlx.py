@@ -1,0 +1,61 @@
+import functools
+import itertools
+
+import mlx.core as mx
+from mlx import nn, optimizers
+from mlx.utils import tree_flatten, tree_map
+
+import murmuration.mlx
+
+from . import task
+
+
+def build():
+    linears = [nn.Linear(*pair) for pair in itertools.pairwise(task.WIDTHS)]
+    model = nn.Sequential(linears[0], nn.Tanh(), linears[1], nn.Tanh(), linears[2])
+    model.ballast = mx.zeros(task.BALLAST)
+    return model
+
+
+def without_list_name(name, _):
+    return name.removeprefix("layers.")
+
+
+def train(options, plan):
+    model, ema, inputs, targets = build(), build(), mx.array(task.INPUTS), mx.array(task.TARGETS)
+    ema.update(model.parameters())
+    optimizer = optimizers.SGD(task.LEARNING_RATE, task.MOMENTUM)
+    optimizer.init(model.trainable_parameters())
+    state = [model.state, optimizer.state]
+
+    @functools.partial(mx.compile, inputs=state, outputs=state)
+    def train_step(batch, scale):
+        loss, gradients = nn.value_and_grad(
+            model, lambda: scale * nn.losses.mse_loss(model(inputs[batch]), targets[batch])
+        )()
+        optimizer.update(model, gradients)
+        return loss
+
+    swarm = murmuration.mlx.join(
+        model, optimizer, scheduler=plan.learning_rate, ema=ema, layout=without_list_name, **options
+    )
+    first_step, seen = swarm.steps, []
+    for step, batch in enumerate(task.epochs(swarm.split(range(task.SAMPLES)))):
+        loss = train_step(mx.array(batch), mx.array(plan.scale(step)))
+        swarm.step()
+        ema.update(tree_map(lambda old, new: new + task.EMA_DECAY * (old - new), ema.parameters(), model.parameters()))
+        mx.eval(ema.parameters(), state)
+        swarm.log(loss=loss)
+        seen += list(batch)
+        if swarm.progress >= plan.steps:
+            break
+    return task.result(
+        swarm,
+        swarm.finish(),
+        first_step=first_step,
+        seen=seen,
+        weights=[each for _, each in tree_flatten(model.parameters())],
+        ema=[each for _, each in tree_flatten(ema.parameters())],
+        loss=nn.losses.mse_loss(model(inputs), targets) / targets.var(),
+        learning_rate=optimizer.learning_rate,
+    )

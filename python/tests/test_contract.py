@@ -1,0 +1,111 @@
+"""What every client promises, with a streamed model. Each pair of peers runs three times in its two processes."""
+
+import importlib
+import os
+
+import numpy as np
+import pytest
+
+from clients import task
+from support import assert_agree, events_in, in_process, places
+
+STEPS, BAD_STEP = 64, 24
+
+
+def run_peer(send, client, runs):
+    module, _, backend = client.partition("-")
+    os.environ["KERAS_BACKEND"] = backend
+    train = importlib.import_module(f"clients.with_{module}").train
+    for options, plan in runs:
+        send(train(options, plan))
+
+
+def runs_of(shard, all_places, folder):
+    shared, resumed, compressed = ({**each[shard], "shard": shard} for each in all_places)
+    state = folder / f"state-{shard}"
+    unequal = {"pause": 0.3} if shard == 1 else {"bad_step": BAD_STEP}
+    compression = {"sparsity": 0.5, "bits": 4} if shard == 1 else {}
+    return [
+        ({**shared, "max_steps": STEPS, "state": state}, task.Plan(STEPS, folder, **unequal)),
+        ({**resumed, "state": state}, task.Plan(2 * STEPS, folder)),
+        ({**compressed, "max_steps": STEPS, **compression}, task.Plan(STEPS, folder)),
+    ]
+
+
+@pytest.fixture(
+    scope="module",
+    params=[
+        ("pytorch", "pytorch"),
+        ("jax", "jax"),
+        ("mlx", "mlx"),
+        ("keras-jax", "keras-torch"),
+        pytest.param(("keras-torch", "keras-jax"), marks=pytest.mark.long),
+        pytest.param(("ultralytics", "ultralytics"), marks=pytest.mark.long),
+    ],
+    ids="+".join,
+)
+def runs(request, tmp_path_factory):
+    """The first run shares its work, and its fast peer has a bad batch. The second resumes it. The third compresses."""
+    folder, all_places = tmp_path_factory.mktemp("contract"), [places(2) for _ in range(3)]
+    first, second = request.param
+    with (
+        in_process(run_peer, first, runs_of(0, all_places, folder)) as (_, receive_first),
+        in_process(run_peer, second, runs_of(1, all_places, folder)) as (_, receive_second),
+    ):
+        results = {name: (receive_first(), receive_second()) for name in ("shared", "resumed", "compressed")}
+    return {**results, "folder": folder, "is_detector": first == "ultralytics"}
+
+
+def are_equal(first, second):
+    return len(first) == len(second) > 0 and all(map(np.array_equal, first, second))
+
+
+@pytest.mark.parametrize("run", ["shared", "resumed"])
+def test_peers_learn_and_end_with_equal_weights_and_averages(runs, run):
+    first, second = runs[run]
+    assert_agree(runs[run])
+    assert are_equal(first["weights"], second["weights"])
+    assert are_equal(first["ema"], second["ema"])
+    assert not are_equal(first["ema"], first["weights"])
+    assert first["loss"] < (1.1 if runs["is_detector"] else 0.05)
+
+
+def test_the_shares_of_the_data_are_disjoint_and_cover_it(runs):
+    first, second = (each["first_share"] for each in runs["compressed"])
+    assert len(first) == len(second) > 0
+    assert sorted([*first, *second]) == list(range(2 * len(first)))
+
+
+def test_the_fast_peer_does_more_of_the_work_and_both_reach_the_end_of_the_schedule(runs):
+    fast, slow = runs["shared"]
+    assert fast["steps"] > STEPS > slow["steps"]
+    for peer in runs["shared"]:
+        assert peer["progress"] == STEPS
+        assert peer["learning_rate"] == pytest.approx(task.LEARNING_RATE / 2, rel=0.6 if runs["is_detector"] else 0.05)
+
+
+def test_a_bad_step_is_discarded(runs):
+    assert ["UPDATE_DISCARDED" in each["warnings"] for each in runs["shared"]] == [True, False]
+
+
+def test_scores_are_logged(runs):
+    events = events_in(runs["folder"] / "state-0/events.jsonl", "logged")
+    assert any("loss" in name for event in events for name in event["values"])
+
+
+def test_peers_resume_from_their_state_and_take_only_the_remaining_steps(runs):
+    for peer in runs["resumed"]:
+        assert peer["first_step"] > 0
+        assert peer["first_step"] + peer["steps"] == pytest.approx(2 * STEPS, abs=16 * runs["is_detector"])
+
+
+def test_one_peer_prunes_and_quantizes_its_replica(runs):
+    dense, compressed = runs["compressed"]
+    assert_agree(runs["compressed"])
+    assert dense["replica_fingerprint"] == dense["fingerprint"] != compressed["replica_fingerprint"]
+    ours, theirs = (
+        max((each for each in peer["weights"] if each.ndim > 1), key=np.size) for peer in (compressed, dense)
+    )
+    assert np.mean(ours == 0) >= 0.5 > np.mean(theirs == 0)
+    assert len(np.unique(ours)) < ours.size / 4
+    assert compressed["loss"] < (1.1 if runs["is_detector"] else 0.3)
