@@ -1,4 +1,5 @@
 import gzip
+import json
 import os
 import re
 import runpy
@@ -88,6 +89,7 @@ def test_mlx_lora(tmp_path):
     save_tokenizer_and_text(tmp_path)
     output = run_two_peers(tmp_path, "mlx_lora.py", "--model=model", "--text=text.txt", "--steps=5", "--output=out")
     assert output.count("saved out") == 1
+    assert json.loads(next(tmp_path.glob("runs/*/summary.json")).read_text())["backend"] == "mlx"
     assert load_file(tmp_path / "out/adapters.safetensors")["model.layers.0.mlp.up_proj.lora_b"].any()
 
 

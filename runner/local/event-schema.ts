@@ -102,7 +102,7 @@ const report = z.object({
 export const ownLoopRunSchema = z.object({ name: text, peers: z.int().min(1).max(MAX_PEERS), parameters: total });
 
 /** The frameworks that a user's own training loop reports as its backend. */
-const ownLoopBackends = ['pytorch', 'typescript'] as const;
+const ownLoopBackends = ['pytorch', 'jax', 'mlx', 'typescript'] as const;
 
 const loggedValues = z
   .record(
