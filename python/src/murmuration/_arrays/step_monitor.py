@@ -28,7 +28,7 @@ class _Step:
 
 
 class StepMonitor:
-    """It reads a step's samples only after the next one, so that the device always has a step in its queue."""
+    """It reads a step's samples only after the next one, so that a step without a sync does not wait."""
 
     def __init__(self, trainable: Sequence[SharedTensor], hint: str) -> None:
         """`hint` tells the user how to keep the loop from undoing the syncs."""
@@ -57,6 +57,11 @@ class StepMonitor:
         self._is_latest_taken = False
         # The first step must not be published if it has undone the join.
         self._check(earlier or step)
+
+    def wait(self) -> None:
+        """Waits until the device has taken the latest step."""
+        if self._latest is not None:
+            self._latest.end()
 
     def take(self) -> Callable[[], float] | None:
         """Returns what waits for the largest step since the last call, relative to the weights, if there was one."""

@@ -122,8 +122,13 @@ class SharedTensor:
     def _own_indices(self, positions: Indices) -> Indices:
         if self._axes == tuple(sorted(self._axes)):
             return positions
-        coordinates = np.unravel_index(positions, self.shape)
-        return np.asarray(np.ravel_multi_index([coordinates[axis] for axis in self._inverse], self.format[0]), np.int32)
+        # This is several times as fast as `unravel_index`, because NumPy vectorizes a division by a scalar.
+        own_shape, indices, rest = self.format[0], np.zeros_like(positions), positions
+        for axis in reversed(self._axes):
+            quotient = rest // own_shape[axis]
+            indices += (rest - quotient * own_shape[axis]) * math.prod(own_shape[axis + 1 :])
+            rest = quotient
+        return indices
 
 
 def format_of(array: Any) -> tuple[Shape, str]:

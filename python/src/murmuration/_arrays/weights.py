@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -15,25 +14,8 @@ from .layout import Layout, laid_out
 from .regions import ModelRegion
 from .staging import Stage
 from .step_monitor import StepMonitor
+from .stopwatch import Stopwatch
 from .tensor import SharedTensor, format_of
-
-
-class HostStopwatch:
-    def __init__(self) -> None:
-        self._seconds = 0.0
-
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        began = time.perf_counter()
-        yield
-        self._seconds += time.perf_counter() - began
-
-    def catch_up(self) -> None:
-        pass
-
-    def take(self) -> float:
-        seconds, self._seconds = self._seconds, 0.0
-        return seconds
 
 
 class ArrayWeights:
@@ -44,7 +26,6 @@ class ArrayWeights:
     def __init__(self, backend: Backend, model: Model, layout: Layout | None, has_buffers: bool) -> None:
         self.framework = backend.name
         self.stages = [Stage()]
-        self.stopwatch = HostStopwatch()
         self._backend = backend
         self._model = model
         self._needs_warm_up = backend.compiles
@@ -56,6 +37,7 @@ class ArrayWeights:
         self._by_name = {each.name: each for each in self.trainable}
         self._checksums: dict[str, int] = {}
         self._monitor = StepMonitor(self.trainable, model.sync_hint)
+        self.stopwatch = Stopwatch(self._monitor.wait)
 
     @property
     def trainable(self) -> list[SharedTensor]:

@@ -51,7 +51,7 @@ class Summary(TypedDict):
 
 
 class Membership:
-    """A framework's `Swarm` derives from this, and calls `_join` once and `_count` after each step."""
+    """What the `Swarm` of every framework has."""
 
     shard: int
     """The data shard that this peer should train on, counted from 0."""
@@ -66,6 +66,7 @@ class Membership:
     is_main: bool
     """True in the one process that should save: on shard 0, or after `finish` on the lowest shard that finished."""
 
+    # A subclass calls `_join` once, and `_count` after each step.
     def __init__(self, weights: Weights, site: Site, probe: LossProbe | None, max_steps: int | None) -> None:
         self.peers = 1
         self._site = site
