@@ -35,7 +35,7 @@ const common = {
   tags: [
     {
       name: 'long',
-      description: 'Slow tests of the built-in trainer and its packaging. Only `npm run test:long` runs them.',
+      description: 'Slow tests, mostly of the built-in trainer and its packaging. Only `npm run test:long` runs them.',
     },
   ],
   setupFiles: ['src/support/polyfill.ts', 'test/support/property-seed.ts'],

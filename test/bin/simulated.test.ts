@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -86,7 +87,7 @@ test('a simulated run writes identical files for the same seed, and different on
   for (const file of ['summary.json', 'events.jsonl', replicas[0]!]) expect(other.files[file]).not.toBe(files[file]);
 });
 
-test('a measured step time is recorded, and reproduces the run when set explicitly', { tags: 'long' }, async () => {
+test('a measured step time is recorded, and reproduces the run when set explicitly', async () => {
   const simulated = ['--mode', 'simulated'];
   const { shown, summary, files, text } = await run(
     'small.mjs',

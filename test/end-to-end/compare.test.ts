@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { spawnSync } from 'node:child_process';
 import { access, readFile, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -68,7 +69,6 @@ test('a system that misses the target twice skips its remaining seeds', async ()
 });
 
 test('results of synchronous strategies are extrapolated from one link speed to the others', {
-  tags: 'long',
   timeout: MANY_RUNS_TIMEOUT_MS,
 }, async () => {
   const compare = async (folder: string, strategies: string, links: string) => {
@@ -105,7 +105,6 @@ test('results of synchronous strategies are extrapolated from one link speed to 
 
 test.each(['simulated', 'real'])(
   '%s peers that diverge miss the target, and the others are still compared',
-  { tags: 'long' },
   async (mode) => {
     const flags = [
       '--strategies',
@@ -157,21 +156,17 @@ describeOnHosts('peers on separate hosts', () => {
   const python = process.env['MURMUR_PYTHON'] ?? 'python3';
   const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
 
-  test.skipIf(!hasTorch)(
-    'are compared with PyTorch over the same links, including bytes sent',
-    { tags: 'long' },
-    async () => {
-      const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1'];
-      const lines = ['--mode', 'hosts', '--links', '100mbit'];
-      const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');
-      expect([status, stderr]).toEqual([0, expect.stringContaining('small, 100mbit links, hosts')]);
-      const { mode, systems: results } = JSON.parse(stdout);
-      const [partial, ddp] = results;
-      expect([mode, partial.name, partial.missed, ddp.name, ddp.missed]).toEqual(['hosts', 'partial', 0, 'ddp', 0]);
-      // Dense gradients of 19,090 entries, summed by a ring all-reduce over three peers.
-      const steps = ddp.samplesToTarget.mean / 96;
-      expect(ddp.bytesToTarget.mean / steps).toBeGreaterThan(3 * (4 / 3) * 4 * 19_090);
-      expect(ddp.bytesToTarget.mean).toBeGreaterThan(5 * partial.bytesToTarget.mean);
-    },
-  );
+  test.skipIf(!hasTorch)('are compared with PyTorch over the same links, including bytes sent', async () => {
+    const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1'];
+    const lines = ['--mode', 'hosts', '--links', '100mbit'];
+    const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');
+    expect([status, stderr]).toEqual([0, expect.stringContaining('small, 100mbit links, hosts')]);
+    const { mode, systems: results } = JSON.parse(stdout);
+    const [partial, ddp] = results;
+    expect([mode, partial.name, partial.missed, ddp.name, ddp.missed]).toEqual(['hosts', 'partial', 0, 'ddp', 0]);
+    // Dense gradients of 19,090 entries, summed by a ring all-reduce over three peers.
+    const steps = ddp.samplesToTarget.mean / 96;
+    expect(ddp.bytesToTarget.mean / steps).toBeGreaterThan(3 * (4 / 3) * 4 * 19_090);
+    expect(ddp.bytesToTarget.mean).toBeGreaterThan(5 * partial.bytesToTarget.mean);
+  });
 });

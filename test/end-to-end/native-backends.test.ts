@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { afterEach, expect, test, vi } from 'vitest';
 import type { Summary } from '../../runner/summary/summary.ts';
 import { bestBackend, presentBackends } from '../support/backends.ts';

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { beforeAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';

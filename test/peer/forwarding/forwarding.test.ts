@@ -36,7 +36,7 @@ async function expectOneModel(loops: readonly SimulatedLoop[]) {
   return results.map(({ report }) => report);
 }
 
-test('eight homes upload each update once, and it is five times as large', async () => {
+test('eight homes upload each update once, and it is five times as large', { tags: 'long' }, async () => {
   const noise = { parameters: 100_000, steps: 120 };
   const homes = { peers: 8, stepMs: 200, latencyMs: 10, uplinkMbits: 0.4, downlinkMbits: 4 };
   const direct = await simulateNoisyLoops(noise, homes);
