@@ -63,6 +63,7 @@ class Run:
     bits: float | None = None
     seed: int = SEEDS[0]
     outer_rate: float | None = None
+    batch_factor: float = 1
 
     def neighbors(self) -> list["Run"]:
         others = [replace(self, outer_rate=each) for each in OUTER_RATES.get(self.system, ())]
@@ -165,6 +166,7 @@ class Benchmark:
         if run.system == "real":
             return _train_real_peers(run, data)
         workload = _load(run.workload, data, run.peers)
+        workload = replace(workload, batch=round(run.batch_factor * workload.batch))
         sources = [workload.batches(shard, run.seed) for shard in range(run.peers)]
         count = 1 if run.system == "ddp" else run.peers
         workers = [Worker(workload, run.rate, run.steps, run.seed) for _ in range(count)]
