@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ownPeerCommand } from '../../runner/local/peer-process.ts';
 import { formatBytes } from '../../src/support/format.ts';
-import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
+import { type Benchmark, type BenchmarkOptions, DETAILS_PAGE } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, readCachedOutput } from './commands.ts';
 import { ALLOCATOR_SETTINGS, FINETUNE_SCRIPT, type FinetuneResult } from './finetune-script.ts';
@@ -14,6 +14,7 @@ const DISTILGPT2_PARAMETERS = 81_912_576;
 /** Fine-tunes all weights of distilgpt2 under `murmur exec` with a budget. */
 export const fineTuning: Benchmark = {
   name: 'fine-tuning',
+  page: DETAILS_PAGE,
   minutes: 15,
   async run(options) {
     if (!options.cachedOnly) await measure(options);

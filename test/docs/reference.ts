@@ -9,6 +9,7 @@ import { zooNames } from '../../src/models/zoo.ts';
 import { type Failure, MurmurError } from '../../src/support/errors.ts';
 import { markdownTable, withBlock } from '../benchmarks/blocks.ts';
 import { declarationOf, reExportsOf } from './declarations.ts';
+import { pythonSections } from './python-declarations.ts';
 
 export const REFERENCE_PAGE = new URL('../../docs/reference.md', import.meta.url);
 
@@ -34,6 +35,7 @@ export async function generateReference(): Promise<string> {
     commands: commands.map(commandSection).join('\n\n'),
     'scenario-fields': scenarioSection(),
     errors: errorTable(),
+    python: pythonSections(),
     api: apiSections(),
   };
   let page = readFileSync(REFERENCE_PAGE, 'utf8');
