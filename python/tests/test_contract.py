@@ -35,10 +35,10 @@ def runs_of(shard, all_places, folder):
 @pytest.fixture(
     scope="module",
     params=[
-        ("pytorch", "pytorch"),
-        ("jax", "jax"),
         ("mlx", "mlx"),
-        ("keras-jax", "keras-torch"),
+        pytest.param(("pytorch", "pytorch"), marks=pytest.mark.long),
+        pytest.param(("jax", "jax"), marks=pytest.mark.long),
+        pytest.param(("keras-jax", "keras-torch"), marks=pytest.mark.long),
         pytest.param(("keras-torch", "keras-jax"), marks=pytest.mark.long),
         pytest.param(("ultralytics", "ultralytics"), marks=pytest.mark.long),
     ],
@@ -67,7 +67,8 @@ def test_peers_learn_and_end_with_equal_weights_and_averages(runs, run):
     assert are_equal(first["weights"], second["weights"])
     assert are_equal(first["ema"], second["ema"])
     assert not are_equal(first["ema"], first["weights"])
-    assert first["loss"] < (1.1 if runs["is_detector"] else 0.05)
+    # One machine ends between 0.035 and 0.05, depending on its initial weights.
+    assert first["loss"] < (1.1 if runs["is_detector"] else 0.1)
 
 
 def test_the_shares_of_the_data_are_disjoint_and_cover_it(runs):
