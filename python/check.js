@@ -38,7 +38,9 @@ function obstacle() {
 }
 
 async function passes(cwd, ...args) {
-  const [status] = await once(spawn(python, ['-m', ...args], { cwd, stdio: 'inherit' }), 'close');
+  // Without huge pages, a step of a streamed model spends most of its time on page faults.
+  const env = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1', ...process.env };
+  const [status] = await once(spawn(python, ['-m', ...args], { cwd, env, stdio: 'inherit' }), 'close');
   return status === 0;
 }
 

@@ -179,6 +179,7 @@ def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dt
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["t5", "mixtral"])
 def test_an_export_keeps_the_config_and_lists_the_spared_layers(kind, tmp_path):
     import transformers

@@ -6,6 +6,7 @@ import runpy
 import subprocess
 import sys
 
+import pytest
 import torch
 from peft import PeftModel
 from safetensors.torch import load_file
@@ -55,12 +56,14 @@ def test_mnist(tmp_path):
     assert len(re.findall(r"accuracy: 1\.0000", output)) == 2, output
 
 
+@pytest.mark.long
 def test_compressed(tmp_path):
     output = run_on_bars(tmp_path, "compressed.py", "--steps", "600")
     assert len(re.findall(r"accuracy 1\.0000", output)) == 2, output
     assert (tmp_path / "runs/lenet.mur").stat().st_size < 20_000
 
 
+@pytest.mark.long
 def test_fsdp(tmp_path):
     (tmp_path / "text.txt").write_text("the quick brown fox " * 100)
 

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { mkdir } from 'node:fs/promises';
 import { encode } from 'fast-png';
 import Papa from 'papaparse';

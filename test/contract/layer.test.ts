@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { type Tensor, tensor } from '@tensorflow/tfjs-core';
 import { describe, expect, test } from 'vitest';
 import { onBackend } from '../../src/compute/backends.ts';

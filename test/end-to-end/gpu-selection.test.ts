@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { delimiter } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { expect, test } from 'vitest';
 import type { Manifest } from '../../src/manifest.ts';
 import { drawSwarm } from '../campaign/draw-swarm.ts';

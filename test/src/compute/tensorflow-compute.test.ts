@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { getBackend, memory } from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BackendName, Compute } from '../../../src/compute/compute.ts';

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import {
   backend_util,
   Conv2DBackpropFilter,
