@@ -1,4 +1,4 @@
-"""Samples the weights around each step, to measure its size and to notice a loop that undoes the syncs."""
+"""Samples the weights around each step, to measure its size and to detect a loop that overwrites the synced weights."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class StepMonitor:
     """It reads a step's samples only after the next one, so that a step without a sync does not wait."""
 
     def __init__(self, trainable: Sequence[SharedTensor], hint: str) -> None:
-        """`hint` tells the user how to keep the loop from undoing the syncs."""
+        """`hint` is appended to the error that is raised if the loop overwrites the synced weights."""
         tensors = [each for each in trainable if each.size > 0]
         # A bias hardly reacts to the scale of the inputs, and a rare row of an embedding takes rare, large steps.
         layers = [each for each in tensors if each.output_axis is not None]
