@@ -81,17 +81,15 @@ export class StreamRule {
   factors(tensor: number, overlap: number, conditions: StreamConditions): StreamFactors {
     const { members, scaling, mayDecay, conflict } = conditions;
     const agreement = scaling === 'linear' ? 1 : this.#agreement;
-    const synchronousAmong = (peers: number) => 1 / Math.sqrt(peers * (1 + (peers - 1) * agreement));
-    if (members === 1 || !mayDecay) {
-      const contribution = synchronousAmong(members);
-      return { decay: 1, contribution, lookahead: 1 / contribution };
-    }
+    const peers = 1 + (members - 1) * overlap;
+    const synchronous = 1 / Math.sqrt(peers * (1 + (peers - 1) * agreement));
+    if (members === 1 || !mayDecay) return { decay: 1, contribution: synchronous, lookahead: 1 / synchronous };
     const { left } = this.#captures[tensor]!;
     const published = this.#publishedShare(tensor);
     // Only what other peers learn too may be forgotten.
     const forgettable = overlap * left;
     // The second factor restores what a lasting direction loses to the decay.
-    const contribution = synchronousAmong(1 + (members - 1) * overlap) * (1 + forgettable * (1 - published));
+    const contribution = synchronous * (1 + forgettable * (1 - published));
     // Where peers agree, the others hold the same steps, and will publish them.
     const agreed = Math.min(1, 1 - overlap + published ** 3 + (members - 1) * this.#agreement);
     const kept = agreed + conflict * overlap * this.recency(tensor) * (KEPT_IN_CONFLICT - agreed);

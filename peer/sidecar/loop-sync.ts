@@ -341,9 +341,11 @@ export class LoopSync {
     this.timer.begin();
     monitor.beginSync(stepSize);
     // The first change may turn out to be a jump, which is averaged, and has to be published in full.
-    const scaling = this.#jumps.hasBaseline ? this.#optimizer : 'linear';
-    const mayDecay = this.#jumps.hasClassifiedFirst && !engine.rounds.hasJump(this.#range);
-    this.factors.beginSync({ scaling, isSingleStep, mayDecay });
+    const isFirstChange = !this.#cursor.hasSynced(this.#range);
+    const scaling = this.#jumps.hasBaseline && !isFirstChange ? this.#optimizer : 'linear';
+    const hasJump = engine.rounds.hasJump(this.#range);
+    const mayDecay = this.#jumps.hasClassifiedFirst && !hasJump;
+    this.factors.beginSync({ scaling, isSingleStep, mayDecay, isAveraged: hasJump || isFirstChange });
   }
 
   /** Applies the guard to a chunk, sketches the first step, and returns the jumps in it. */

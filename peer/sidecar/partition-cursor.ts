@@ -46,6 +46,11 @@ export class PartitionCursor {
     return this.#steps - Math.min(...this.#syncedAt.subarray(this.#bucketOf(low), this.#bucketOf(high - 1) + 1));
   }
 
+  /** Whether all parts of a range have been synced after a step. */
+  hasSynced(range: Range): boolean {
+    return this.stepsSince(range) < this.#steps;
+  }
+
   /** Records the sync of a range, and returns whether it has ended a pass. */
   advance({ low, high }: Range, steps: number): boolean {
     this.#steps += steps;

@@ -18,6 +18,8 @@ export interface SyncConditions {
   readonly isSingleStep: boolean;
   /** See `StreamConditions`. */
   readonly mayDecay: boolean;
+  /** Whether the change may be an edit that all peers have made. It is then averaged, whatever the overlap is. */
+  readonly isAveraged: boolean;
 }
 
 /** See `StreamFactors`. */
@@ -42,7 +44,7 @@ export class SyncFactors {
   readonly #fairness: LoopFairness;
   readonly #layout: TensorLayout;
   /** Null unless the sync is streamed. */
-  #streamed: (StreamConditions & { readonly weight: number }) | null = null;
+  #streamed: (StreamConditions & { readonly weight: number; readonly isAveraged: boolean }) | null = null;
   /** The factors of the current sync by tensor. They must not change between its upload and its download. */
   readonly #byTensor = new Map<number, TensorFactors>();
 
@@ -55,7 +57,7 @@ export class SyncFactors {
     this.#core = core;
   }
 
-  beginSync({ scaling, isSingleStep, mayDecay }: SyncConditions): void {
+  beginSync({ scaling, isSingleStep, mayDecay, isAveraged }: SyncConditions): void {
     const { localSteps, rate = 0, waits, passRounds } = this.#engine.rounds.plan;
     const members = this.#engine.node.split.contributing();
     const { history } = this.#core;
@@ -67,7 +69,7 @@ export class SyncFactors {
     const weight = mayDecay ? this.#fairness.weight(scaling) : 1;
     this.#byTensor.clear();
     const { conflict } = this.#fairness;
-    this.#streamed = passRounds > 1 ? { members, scaling, mayDecay, conflict, weight } : null;
+    this.#streamed = passRounds > 1 ? { members, scaling, mayDecay, conflict, weight, isAveraged } : null;
     if (this.#streamed !== null) return;
     const rule = scaling === 'linear' ? 'mean' : 'sqrt';
     const contribution = contributionOf({ rule, scaling, members, localSteps, waits, history: this.history });
@@ -85,8 +87,9 @@ export class SyncFactors {
   #ofTensorAt(position: number): TensorFactors {
     const tensor = tensorIndexAt(this.#layout, position);
     if (!this.#byTensor.has(tensor)) {
-      const { weight, ...conditions } = this.#streamed!;
-      const { decay, contribution, lookahead } = this.stream.factors(tensor, this.overlap.of(tensor), conditions);
+      const { weight, isAveraged, ...conditions } = this.#streamed!;
+      const overlap = isAveraged ? 1 : this.overlap.of(tensor);
+      const { decay, contribution, lookahead } = this.stream.factors(tensor, overlap, conditions);
       const weighted = { contribution: weight * contribution, lookahead: { residual: lookahead / weight, steps: 0 } };
       this.#byTensor.set(tensor, { decay, ...weighted });
     }
