@@ -61,11 +61,16 @@ def train(gpu, options, devices):
     model.half_matrix = torch.nn.Parameter(model.half_matrix.data.cpu().to(devices[-1]))
     model.matrix.grad = torch.ones(2500, 2500).to(devices[0])
     optimizer = Pull(model, options.get("shard", 0))
+
+    def take_steps(count):
+        for _ in range(count):
+            optimizer.step()
+
     with murmuration.join(model, optimizer, **options) as swarm:
         gpu.counts.clear()
-        for _ in range(100):
-            optimizer.step()
+        take_steps(100)
         counts, operators = dict(gpu.counts), {name.partition(".")[0] for name in gpu.operators}
+        _doctor.train_to_target(swarm, model, take_steps)
         others_rows = model.matrix.data.cpu()[1 - swarm.shard :: 16].std().item()
         (sidecar,) = psutil.Process().children()
         counts["nice"] = sidecar.nice()
@@ -75,7 +80,7 @@ def train(gpu, options, devices):
 
 @pytest.fixture(scope="module")
 def peers():
-    """One peer has its model on the second GPU, and the other on both. Neither loop ever reads a value."""
+    """One peer has its model on the second GPU, and the other on both. Neither reads a value in its counted steps."""
     first, second = places(2)
     with (
         in_process(_install_and_run, train, (first, ["sim:1"])) as (_, receive_first),

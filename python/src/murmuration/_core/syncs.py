@@ -22,6 +22,8 @@ class Syncs:
         self.unsynced_steps = 0
         self.streaming_steps = 0
         """The steps of the streamed syncs whose responses have not been read."""
+        self.streamed_entries = 0
+        """The total size of the partitions whose syncs have begun."""
         self.has_jobs = False
         self._weights = weights
         self._site = site
@@ -88,6 +90,7 @@ class Syncs:
             if peer is not None:
                 peer.stream.start_collecting(stage)
             return
+        self.streamed_entries += partition["high"] - partition["low"]
         steps, self.unsynced_steps = self.unsynced_steps, 0
         kind, blocked = weights.take_optimizer_kind(), 1000 * weights.stopwatch.take()
         if peer is not None:

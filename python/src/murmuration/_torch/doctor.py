@@ -13,7 +13,7 @@ import secrets
 import socket
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import torch
@@ -23,11 +23,13 @@ from .device import CPU
 from .group import Group
 from .join import join
 from .model import tensors_of
+from .swarm import Swarm
 from .tracked_model import TrackedModel
 from .weights import TorchWeights
 
 STEP_SECONDS = 0.1
 STEPS, WARM_UP_STEPS, STEPS_ALONE = 80, 20, 20
+MAX_EXTRA_STEPS, STEPS_PER_CHECK = 400, 20
 LEARNING_RATE = 0.2
 # The error that may remain, as a fraction of the way to the target.
 TOLERANCE = 0.1
@@ -128,11 +130,25 @@ def run_peer(device: str, shard: int, port: int) -> dict[str, Any]:
     with join(model, workload.optimizer, peers=2, shard=shard, listen=listen, join=address) as swarm:
         workload.run(WARM_UP_STEPS)
         in_swarm = workload.run(STEPS)
+        train_to_target(swarm, model, workload.run)
     summary = swarm.finish()
     errors = _errors_of(model)
     # Both peers share the device now too.
     alone = workload.run(STEPS_ALONE)
     return {"is_exact": is_exact, "in_swarm": in_swarm, "alone": alone, **errors, **summary}
+
+
+def train_to_target(swarm: Swarm, model: Model, train: Callable[[int], object]) -> None:
+    """Takes more steps until this peer has synced the model twice, and its replica holds the rows of both peers.
+
+    The first sync of a partition averages its change, so the loop has to learn half of it again. On a busy machine,
+    the first pass may take most of a fixed number of steps.
+    """
+    size = sum(each.numel() for each in model.parameters())
+    for _ in range(MAX_EXTRA_STEPS // STEPS_PER_CHECK):
+        if swarm._syncs.streamed_entries >= 2 * size and _errors_of(model)["error"] < TOLERANCE / 2:
+            return
+        train(STEPS_PER_CHECK)
 
 
 def _errors_of(model: Model) -> dict[str, float]:
