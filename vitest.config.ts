@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
@@ -26,12 +27,21 @@ const onRealTime = [
  * each file would take longer than the tests.
  */
 const sharing = [
-  'test/{protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
-  'test/peer/!(replica|trainer)/**/*.test.ts',
+  'test/{bin,docs,examples,protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
+  'test/contract/!(compute|layer).test.ts',
+  'test/peer/!(trainer)/**/*.test.ts',
   'test/src/!(compute|optimizers|inference)/**/*.test.ts',
 ];
 
+/** The files that the tag filter skips as a whole. Vitest would import each of them first, which takes seconds. */
+const skipped = process.argv.includes('--tagsFilter=!long')
+  ? readdirSync('test', { recursive: true, encoding: 'utf8' })
+      .map((path) => `test/${path.replaceAll('\\', '/')}`)
+      .filter((path) => path.endsWith('.test.ts') && readFileSync(path, 'utf8').includes('@module-tag long'))
+  : [];
+
 const common = {
+  exclude: skipped,
   tags: [
     {
       name: 'long',
@@ -60,7 +70,7 @@ export default defineConfig({
           ...common,
           name: 'isolated',
           include: ['test/**/*.test.ts'],
-          exclude: [...waiting, ...onVirtualTime, ...onRealTime, ...sharing],
+          exclude: [...skipped, ...waiting, ...onVirtualTime, ...onRealTime, ...sharing],
           sequence: { groupOrder: 0 },
         },
       },
@@ -69,7 +79,7 @@ export default defineConfig({
           ...common,
           name: 'shared',
           include: sharing,
-          exclude: [...onVirtualTime, ...onRealTime],
+          exclude: [...skipped, ...onVirtualTime, ...onRealTime],
           isolate: false,
           sequence: { groupOrder: 0 },
         },
@@ -79,7 +89,7 @@ export default defineConfig({
           ...common,
           name: 'real-time',
           include: onRealTime,
-          exclude: waiting,
+          exclude: [...skipped, ...waiting],
           maxWorkers: 2,
           sequence: { groupOrder: 1 },
         },

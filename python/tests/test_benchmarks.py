@@ -30,6 +30,7 @@ def test_the_references_are_cached_and_ddp_gains_at_least_two(speed_up, monkeypa
         assert speed_up.speed_up(ddp["loss"], losses) >= 2, workload
 
 
+@pytest.mark.long
 def test_a_simulated_swarm_learns_within_its_budget_and_repeats_exactly(speed_up, tmp_path):
     run = speed_up.Run("recommender", "swarm", steps=400, rate=0.04, peers=2, bits=0.1)
     first, second = (speed_up.Benchmark(Path(), Path(), Path(), tmp_path / name).result(run) for name in "ab")

@@ -86,6 +86,7 @@ def save_tokenizer_and_text(tmp_path):
     (tmp_path / "text.txt").write_text(" ".join(words * 300))
 
 
+@pytest.mark.long
 def test_mlx_lora(tmp_path):
     sizes = {"hidden_size": 16, "intermediate_size": 16, "num_attention_heads": 2, "num_hidden_layers": 1}
     LlamaForCausalLM(LlamaConfig(vocab_size=4, **sizes)).save_pretrained(tmp_path / "model")

@@ -119,7 +119,9 @@ async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerRepor
 const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
   peer.events().findIndex((event) => event.type === type);
 
-test('when one of four peers is killed permanently, the others keep training and finish with equal weights', async () => {
+test('when one of four peers is killed permanently, the others keep training and finish with equal weights', {
+  tags: 'long',
+}, async () => {
   const peers = await startFour('lost', withDefaultExchange);
   const survivors = peers.slice(0, 3);
   peers[3]!.kill('SIGKILL');
@@ -245,7 +247,7 @@ test('an unusable state folder fails at startup with a one-line explanation', as
   );
 });
 
-test('a killed process of several gossiping peers leaves the others with one model', async () => {
+test('a killed process of several gossiping peers leaves the others with one model', { tags: 'long' }, async () => {
   const run = testManifest({
     peers: 6,
     exchange: { topology: 'gossip', feeds: 3, density: 0.05 },

@@ -84,7 +84,7 @@ describe('a training peer stops gracefully and saves its model', () => {
   });
 });
 
-test('a run whose output pipe closes still writes its summary and report', async () => {
+test('a run whose output pipe closes still writes its summary and report', { tags: 'long' }, async () => {
   const set = ['target.value=1', 'limits.samples=100000000', 'limits.seconds=300'].map((to) => `--set ${to}`);
   await shell(`{ murmur run small.mjs --out left ${set.join(' ')} 2> run.err; echo $? > run.status; } | head -n 4`);
   await until(() => existsSync(workplace.path('run.status')));

@@ -19,7 +19,9 @@ async function startRelay(): Promise<string> {
   return `127.0.0.1:${/tcp\/(\d+)/.exec(relay.stdout)![1]}`;
 }
 
-test('an invited peer fetches the manifest and the initial weights, and an outdated invitation is refused', async () => {
+test('an invited peer fetches the manifest and the initial weights, and an outdated invitation is refused', {
+  tags: 'long',
+}, async () => {
   await workplace.run('plan', 'small.mjs', '--peers', '1', '--out', 'alone.json');
   await workplace.run('peer', '--run', 'alone.json', '--models', 'pretrained', ...LOOPBACK);
   const flags = ['--key', 'swarm.key', '--relay', await startRelay()];

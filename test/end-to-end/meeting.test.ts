@@ -67,7 +67,9 @@ test('two peers with the same shard warn about each other and name the unassigne
   ]);
 });
 
-test('a process with a copied state folder exits with a one-line error, and the others keep training', async () => {
+test('a process with a copied state folder exits with a one-line error, and the others keep training', {
+  tags: 'long',
+}, async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
   const state = (name: string) => ['--state', workplace.path(name), '--checkpoint-seconds', '1'];
   const peers = [

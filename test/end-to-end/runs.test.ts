@@ -128,7 +128,7 @@ describe('three real peers', () => {
     expect(report).not.toMatch(/(src|href|url|@import)\s*[=("' ]+(https?:)?\/\//i);
   });
 
-  test.each(['dense', 'all-reduce'])('also train with the %s strategy', async (strategy) => {
+  test.each(['dense', 'all-reduce'])('also train with the %s strategy', { tags: 'long' }, async (strategy) => {
     const { ended, summary } = await run('small.mjs', strategy, '--set', `exchange.strategy=${strategy}`);
     expect(ended.status, ended.stderr).toBe(0);
     expect(summary).toMatchObject({ strategy, converged: true, vectorsEqual: true, fingerprintsEqual: true });
@@ -165,7 +165,9 @@ test('four peers in two processes finish with equal weights, and report memory o
   expect(shards.sort()).toEqual([0, 1, 2, 3].map((index) => [index, 375]));
 });
 
-test('eight peers in two processes reach their target by gossip, within their feed limit', async () => {
+test('eight peers in two processes reach their target by gossip, within their feed limit', {
+  tags: 'long',
+}, async () => {
   const gossip = ['--set', 'exchange.topology=gossip', '--set', 'exchange.feeds=3', '--set', 'training.batchSize=16'];
   const { ended, summary } = await run('small.mjs', 'gossip', '--peers', '8', '--processes', '2', ...gossip);
   expect(ended.status, ended.stderr).toBe(0);
@@ -179,7 +181,7 @@ test('eight peers in two processes reach their target by gossip, within their fe
   }
 });
 
-test('two peers train on the cpu backend when it is requested', async () => {
+test('two peers train on the cpu backend when it is requested', { tags: 'long' }, async () => {
   const limits = ['--set', 'target.value=0.2', '--set', 'limits.samples=6000'];
   const { ended, summary } = await run('small.mjs', 'cpu', '--backend', 'cpu', '--peers', '2', ...limits);
   expect(ended.status, ended.stderr).toBe(0);

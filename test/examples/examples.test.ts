@@ -20,7 +20,7 @@ const outputs: Record<string, RegExp> = {
   'compare.ts': /^partial: [\d.]+ s, \d+ bytes\ndense: [\d.]+ s, \d+ bytes\n$/,
 };
 
-const LONG = ['text.ts', 'compare.ts'];
+const LONG = ['table.ts', 'image-folder.ts', 'text.ts', 'compare.ts'];
 
 for (const [name, output] of Object.entries(outputs)) {
   const options = { timeout: 600_000, tags: LONG.includes(name) ? ['long'] : [] };

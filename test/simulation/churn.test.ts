@@ -54,7 +54,9 @@ describeBothExchanges(pinned, (manifest) => {
   });
 
   describe('a peer that restarts after a crash', () => {
-    test('does not set the others back with its old weights, and a new peer starts as accurate as the others', async () => {
+    test('does not set the others back with its old weights, and a new peer starts as accurate as the others', {
+      tags: 'long',
+    }, async () => {
       // At this learning rate, the shared weights do not get worse on their own.
       const calm = {
         ...manifest,
@@ -144,7 +146,9 @@ describeBothExchanges(pinned, (manifest) => {
     expect(ofType(outcome.events, 'adopted').filter(({ peer }) => peer === 'peer-4')).toHaveLength(1);
   });
 
-  test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', async () => {
+  test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', {
+    tags: 'long',
+  }, async () => {
     const outcome = await swarm([{ kind: 'start', peer: 4, atMs: 16_330 }]);
     expectOneModel(outcome, 5);
     expect(outcome.reports[4]!.rounds).toBe(0);
@@ -152,7 +156,9 @@ describeBothExchanges(pinned, (manifest) => {
       if (peer === 'peer-4') expect(accuracy).toBeGreaterThan(outcome.reports[0]!.accuracy! - 0.05);
   });
 
-  test('peers prune their replicas identically whether they stayed, restarted or joined late', async () => {
+  test('peers prune their replicas identically whether they stayed, restarted or joined late', {
+    tags: 'long',
+  }, async () => {
     const small = { ...manifest, compression: { enabled: true, density: 0.1, levels: 8 } };
     // The masks are final after 9.6 s, and codebooks exist after 11.2 s.
     const outcome = await swarm(

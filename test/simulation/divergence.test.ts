@@ -40,7 +40,7 @@ test.each([
   { topology: 'gossip' },
   { untrusted: true },
   { control: 'auto' },
-] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {
+] as const)('with the exchange %j, a diverging peer stops alone', { tags: 'long' }, async (exchange) => {
   const definition = { exchange, training: { learningRate: 0.03 }, limits: { samples: 16_000 } };
   const { reports, survivors, files } = await runWithFault(definition, { kind: 'another unit', peers: [0], from: 0.3 });
   expect(survivors).toEqual(['peer-1', 'peer-2', 'peer-3']);
@@ -61,6 +61,7 @@ test('when every peer diverges, the run fails and each peer leaves its last good
 
 test.each(['partial', 'local-sgd', 'none'] as const)(
   'with %s, the large updates of skewed shards are not mistaken for divergence',
+  { tags: 'long' },
   async (strategy) => {
     const definition = { data: { labelsPerPeer: 3 }, exchange: { strategy }, limits: { samples: 8_000 } };
     const { survivors, warnings } = await runWithFault(definition, null);
@@ -69,7 +70,7 @@ test.each(['partial', 'local-sgd', 'none'] as const)(
   },
 );
 
-test('with ad-psgd, skewed shards may lose an early round but stop no peer', async () => {
+test('with ad-psgd, skewed shards may lose an early round but stop no peer', { tags: 'long' }, async () => {
   const definition = {
     data: { labelsPerPeer: 3 },
     exchange: { strategy: 'ad-psgd' as const },

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { shareEvaluations } from '../../runner/simulator/trainer/shared-evaluation.ts';

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { existsSync } from 'node:fs';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { adaptiveSignsCodec } from '../../../src/codecs/adaptive-signs.ts';

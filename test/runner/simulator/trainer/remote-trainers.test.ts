@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { existsSync } from 'node:fs';
 import { afterEach, describe, expect, test } from 'vitest';
 import { swarmConfigOf } from '../../../../peer/trainer/swarm-config-of.ts';

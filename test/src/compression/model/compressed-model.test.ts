@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { describe, expect, test } from 'vitest';
 import { type CodedTensor, restoreTensors } from '../../../../src/compression/model/coded-tensor.ts';
 import { CompressedModel } from '../../../../src/compression/model/compressed-model.ts';
