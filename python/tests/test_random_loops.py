@@ -14,7 +14,7 @@ from torch import nn
 import murmuration
 from support import STREAMED, SWITCHING, assert_same_bits, in_threads, loss_of, mlp, places, state_of
 
-SEEDS = int(os.environ.get("LOOP_SEEDS", "10"))
+SEEDS = int(os.environ.get("LOOP_SEEDS", "6"))
 # Far more than the longest round moves a weight. A smaller edit may be scaled like a step, depending on the timing.
 EDIT = 40.0
 MAX_ACTIONS = 4

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { expect, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';

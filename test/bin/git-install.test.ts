@@ -67,7 +67,7 @@ test('npm install --global git+URL installs a command and a library that work', 
   await expectApiToWork(join(prefix, 'lib'));
 });
 
-test('a failed build prints the commands that install from a clone', async () => {
+test('a failed build prints the commands that install from a clone', { tags: 'long' }, async () => {
   await rm(join(repository, 'tsconfig.build.json'));
   await symlink(join(checkout, 'node_modules'), join(repository, 'node_modules'));
   // This is where npm clones a git URL.

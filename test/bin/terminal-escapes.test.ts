@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { readdir } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { Workplace } from '../end-to-end/workplace.ts';

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';
@@ -119,9 +120,7 @@ async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerRepor
 const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
   peer.events().findIndex((event) => event.type === type);
 
-test('when one of four peers is killed permanently, the others keep training and finish with equal weights', {
-  tags: 'long',
-}, async () => {
+test('when one of four peers is killed permanently, the others keep training and finish with equal weights', async () => {
   const peers = await startFour('lost', withDefaultExchange);
   const survivors = peers.slice(0, 3);
   peers[3]!.kill('SIGKILL');
@@ -147,9 +146,7 @@ test('a killed peer resumes from its checkpoint, and all four finish with equal 
   expect(ofType(back, 'adopted')).toEqual([]);
 });
 
-test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a snapshot first', {
-  tags: 'long',
-}, async () => {
+test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a snapshot first', async () => {
   const peers = await startFour('old', calm, TINY_LOG);
   const victim = peers[3]!;
   const survivors = peers.slice(0, 3);
@@ -180,9 +177,7 @@ test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a
   await endEqual([...survivors, back, late]);
 });
 
-test('two pairs converge to one model after a network split that outlasts their update logs', {
-  tags: 'long',
-}, async () => {
+test('two pairs converge to one model after a network split that outlasts their update logs', async () => {
   const wires: SeverableWire[] = [];
   onTestFinished(async () => {
     for (const wire of wires) await wire.close();
@@ -247,7 +242,7 @@ test('an unusable state folder fails at startup with a one-line explanation', as
   );
 });
 
-test('a killed process of several gossiping peers leaves the others with one model', { tags: 'long' }, async () => {
+test('a killed process of several gossiping peers leaves the others with one model', async () => {
   const run = testManifest({
     peers: 6,
     exchange: { topology: 'gossip', feeds: 3, density: 0.05 },

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -84,7 +85,7 @@ describe('a training peer stops gracefully and saves its model', () => {
   });
 });
 
-test('a run whose output pipe closes still writes its summary and report', { tags: 'long' }, async () => {
+test('a run whose output pipe closes still writes its summary and report', async () => {
   const set = ['target.value=1', 'limits.samples=100000000', 'limits.seconds=300'].map((to) => `--set ${to}`);
   await shell(`{ murmur run small.mjs --out left ${set.join(' ')} 2> run.err; echo $? > run.status; } | head -n 4`);
   await until(() => existsSync(workplace.path('run.status')));

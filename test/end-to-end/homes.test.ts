@@ -168,7 +168,9 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
   });
 
   // This test mostly waits, so the others run beside it.
-  test('warn when the only relay is gone for a minute, and end with equal models after its return', async (context) => {
+  test('warn when the only relay is gone for a minute, and end with equal models after its return', {
+    tags: 'long',
+  }, async (context) => {
     const lab = await Lab.start('random-port', context);
     const relay = await lab.relay(0);
     await lab.train('short', ['--relay', RELAYS[0]!]);
@@ -183,14 +185,18 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
   });
 
   describe.sequential('one after another', () => {
-    test.for<Nat>(['port-preserving', 'random-port'])('reach the target behind %s NATs', async (nat, context) => {
-      const lab = await Lab.start(nat, context);
-      await lab.relay(0);
-      const invitation = await lab.train('quick', ['--relay', RELAYS[0]!]);
-      context.expect(await lab.outcome()).toEqual(equalModels(0));
-      for (const { stdout, stderr } of lab.peers)
-        context.expect(stdout + stderr).not.toContain(invitation.slice(8, 40));
-    });
+    test.for<Nat>(['port-preserving', 'random-port'])(
+      'reach the target behind %s NATs',
+      { tags: 'long' },
+      async (nat, context) => {
+        const lab = await Lab.start(nat, context);
+        await lab.relay(0);
+        const invitation = await lab.train('quick', ['--relay', RELAYS[0]!]);
+        context.expect(await lab.outcome()).toEqual(equalModels(0));
+        for (const { stdout, stderr } of lab.peers)
+          context.expect(stdout + stderr).not.toContain(invitation.slice(8, 40));
+      },
+    );
 
     test('connect directly, contact only given addresses, survive a move, and outlive the relay', async (context) => {
       const { expect } = context;
@@ -221,7 +227,9 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       expect(await lab.outcome()).toEqual(equalModels(3));
     });
 
-    test('fail over to a second relay, and claim no shared result if that is lost too', async (context) => {
+    test('fail over to a second relay, and claim no shared result if that is lost too', {
+      tags: 'long',
+    }, async (context) => {
       const { expect } = context;
       const lab = await Lab.start('random-port', context);
       const relays = await Promise.all([lab.relay(0), lab.relay(1)]);
@@ -261,7 +269,9 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       context.expect(summaries).toEqual(Array(3).fill({ ...summaries[0], complete: true, hasLearned: true }));
     });
 
-    test('upload each update once, and end with one model after the forwarder is killed', async (context) => {
+    test('upload each update once, and end with one model after the forwarder is killed', {
+      tags: 'long',
+    }, async (context) => {
       const lab = await Lab.start('port-preserving', context);
       lab.homes.limit(1, 20);
       const relay = await lab.relay(0);
@@ -280,7 +290,7 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       context.expect(summaries).toEqual(Array(3).fill({ ...summaries[0], complete: true, hasLearned: true }));
     });
 
-    test('use a public peer as their relay, and go on when it dies', async (context) => {
+    test('use a public peer as their relay, and go on when it dies', { tags: 'long' }, async (context) => {
       const lab = await Lab.start('port-preserving', context);
       await lab.train('endless', ['--join', RELAYS[0]!], 'public0');
       await lab.connected('direct');

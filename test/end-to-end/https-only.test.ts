@@ -100,7 +100,7 @@ describe.skipIf(lack)(`an office whose only way out is an HTTP proxy ${lack ?? '
     expect(relay.stdout).not.toContain('connected');
   });
 
-  test('trains with a home through a relay behind nginx', async () => {
+  test('trains with a home through a relay behind nginx', { tags: 'long' }, async () => {
     await workplace.run('plan', 'small.mjs', '--peers', '2');
     const run = ['manifest.json', '--key', 'swarm.key', '--relay'];
     const common = ['--json', '--threads', '1', '--models', 'out'];

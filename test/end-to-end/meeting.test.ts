@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { cp, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
@@ -67,9 +68,7 @@ test('two peers with the same shard warn about each other and name the unassigne
   ]);
 });
 
-test('a process with a copied state folder exits with a one-line error, and the others keep training', {
-  tags: 'long',
-}, async () => {
+test('a process with a copied state folder exits with a one-line error, and the others keep training', async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
   const state = (name: string) => ['--state', workplace.path(name), '--checkpoint-seconds', '1'];
   const peers = [

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';

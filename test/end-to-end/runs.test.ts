@@ -140,7 +140,7 @@ describe('three real peers', () => {
     }
   });
 
-  test('exit with status 3 if they miss their target', async () => {
+  test('exit with status 3 if they miss their target', { tags: 'long' }, async () => {
     const limits = ['--set', 'target.value=1', '--set', 'limits.samples=3000'];
     const { ended, summary } = await run('small.mjs', 'missed', ...limits);
     expect(ended.status, ended.stderr).toBe(3);
@@ -149,7 +149,9 @@ describe('three real peers', () => {
   });
 });
 
-test('four peers in two processes finish with equal weights, and report memory once per process', async () => {
+test('four peers in two processes finish with equal weights, and report memory once per process', {
+  tags: 'long',
+}, async () => {
   const { ended, summary, folder } = await run('small.mjs', 'hosted', '--peers', '4', '--processes', '2');
   expect(ended.status, ended.stderr).toBe(0);
   expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
@@ -189,7 +191,9 @@ test('two peers train on the cpu backend when it is requested', { tags: 'long' }
   expect(summary.peers).toHaveLength(2);
 });
 
-test('quickstart prints a summary that includes the accuracy of each peer training alone', async () => {
+test('quickstart prints a summary that includes the accuracy of each peer training alone', {
+  tags: 'long',
+}, async () => {
   const limits = ['--set', 'target.value=0.5', '--set', 'data.train=2000', '--set', 'data.test=500'];
   const { status, stdout, stderr } = await workplace.run('run', 'quickstart', '--peers', '2', ...limits);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });

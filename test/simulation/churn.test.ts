@@ -116,7 +116,7 @@ describeBothExchanges(pinned, (manifest) => {
       expect(adopted.at(-1)!.atMs).toBeLessThanOrEqual(started[1]!.atMs);
     });
 
-    test('resumes even if all other peers crashed too', async () => {
+    test('resumes even if all other peers crashed too', { tags: 'long' }, async () => {
       const all = [0, 1, 2, 3];
       const outcome = await swarm([
         ...all.map((peer): Fault => ({ kind: 'crash', peer, atMs: 4_500 + 7 * peer })),
@@ -127,7 +127,9 @@ describeBothExchanges(pinned, (manifest) => {
     });
   });
 
-  test('a peer that joins late immediately gets all updates, including those of peers that have left', async () => {
+  test('a peer that joins late immediately gets all updates, including those of peers that have left', {
+    tags: 'long',
+  }, async () => {
     const outcome = await swarm(
       [
         { kind: 'crash', peer: 1, atMs: 3_000 },
@@ -179,7 +181,9 @@ describeBothExchanges(pinned, (manifest) => {
   });
 
   describe('two pairs after a network split', () => {
-    test('converge to one model without losing updates if the update logs cover the split', async () => {
+    test('converge to one model without losing updates if the update logs cover the split', {
+      tags: 'long',
+    }, async () => {
       const outcome = await swarm([
         { kind: 'part', peers: [0, 1], atMs: 3_000 },
         { kind: 'part', peers: [], atMs: 6_000 },

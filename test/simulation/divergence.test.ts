@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { parametersOf } from '../../src/formats/mur/container.ts';
@@ -10,7 +11,6 @@ const SEEDS = Number(process.env['MURMUR_DIVERGENCE_SEEDS'] ?? 4);
 
 test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
   'seed %i: when one of four peers gets bad numbers, the others end within two points of a run of three',
-  { tags: 'long' },
   async (seed) => {
     const random = seededRandom(seed);
     const faulty = random.below(4);
@@ -40,7 +40,7 @@ test.each([
   { topology: 'gossip' },
   { untrusted: true },
   { control: 'auto' },
-] as const)('with the exchange %j, a diverging peer stops alone', { tags: 'long' }, async (exchange) => {
+] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {
   const definition = { exchange, training: { learningRate: 0.03 }, limits: { samples: 16_000 } };
   const { reports, survivors, files } = await runWithFault(definition, { kind: 'another unit', peers: [0], from: 0.3 });
   expect(survivors).toEqual(['peer-1', 'peer-2', 'peer-3']);
@@ -61,7 +61,6 @@ test('when every peer diverges, the run fails and each peer leaves its last good
 
 test.each(['partial', 'local-sgd', 'none'] as const)(
   'with %s, the large updates of skewed shards are not mistaken for divergence',
-  { tags: 'long' },
   async (strategy) => {
     const definition = { data: { labelsPerPeer: 3 }, exchange: { strategy }, limits: { samples: 8_000 } };
     const { survivors, warnings } = await runWithFault(definition, null);
@@ -70,7 +69,7 @@ test.each(['partial', 'local-sgd', 'none'] as const)(
   },
 );
 
-test('with ad-psgd, skewed shards may lose an early round but stop no peer', { tags: 'long' }, async () => {
+test('with ad-psgd, skewed shards may lose an early round but stop no peer', async () => {
   const definition = {
     data: { labelsPerPeer: 3 },
     exchange: { strategy: 'ad-psgd' as const },

@@ -35,25 +35,29 @@ test('the same seed gives byte-identical event logs and replicas, and another se
   expect(other.replicas[0]).not.toEqual(first.replicas[0]);
 });
 
-test.each([...strategies.keys()])('%s trains, and all peers finish with equal shared weights', async (strategy) => {
-  const { fixed, isShared } = strategyOf({ strategy });
-  const { reports, replicas, events } = await swarm({
-    exchange: { ...fourPeers.exchange, ...fixed, strategy: strategy as StrategyName },
-  });
-  for (const report of reports) {
-    expect(report.fingerprintHolds).toBe(true);
-    // Ako sends one partition per step, so it has made little progress by now.
-    expect(report.accuracy).toBeGreaterThan(strategy === 'ako' ? 0.2 : 0.4);
-    expect(report.invalidMessages).toBe(0);
-  }
-  expect(events.filter(({ type }) => type === 'warning')).toEqual([]);
-  for (const [k, replica] of replicas.entries()) {
-    if (k > 0)
-      expect(Buffer.compare(Buffer.from(replica.buffer), Buffer.from(replicas[0]!.buffer)) === 0).toBe(isShared);
-    if (isShared) expect(reports[k]!.vector).toEqual(reports[0]!.vector);
-    expect(reports[k]!.published > 0).toBe(isShared);
-  }
-});
+test.each([...strategies.keys()])(
+  '%s trains, and all peers finish with equal shared weights',
+  { tags: 'long' },
+  async (strategy) => {
+    const { fixed, isShared } = strategyOf({ strategy });
+    const { reports, replicas, events } = await swarm({
+      exchange: { ...fourPeers.exchange, ...fixed, strategy: strategy as StrategyName },
+    });
+    for (const report of reports) {
+      expect(report.fingerprintHolds).toBe(true);
+      // Ako sends one partition per step, so it has made little progress by now.
+      expect(report.accuracy).toBeGreaterThan(strategy === 'ako' ? 0.2 : 0.4);
+      expect(report.invalidMessages).toBe(0);
+    }
+    expect(events.filter(({ type }) => type === 'warning')).toEqual([]);
+    for (const [k, replica] of replicas.entries()) {
+      if (k > 0)
+        expect(Buffer.compare(Buffer.from(replica.buffer), Buffer.from(replicas[0]!.buffer)) === 0).toBe(isShared);
+      if (isShared) expect(reports[k]!.vector).toEqual(reports[0]!.vector);
+      expect(reports[k]!.published > 0).toBe(isShared);
+    }
+  },
+);
 
 test('updates that a crashed peer sent to only some peers reach all of them through the update logs', async () => {
   const { reports, replicas, events } = await swarm({ seed: 3 }, [{ kind: 'crash', peer: 3, atMs: 700 }]);

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { afterAll, expect, test, vi } from 'vitest';
 import { allReduce } from '../../peer/baselines/synchronous.ts';
 import type { AllReduceResult } from '../../protocols/reduce/all-reduce.ts';
@@ -31,7 +32,6 @@ test.each(['all-reduce', 'parameter-server'] as const)('peers train in lockstep 
 
 test.each([0.6, 0.65, 0.7])(
   'peers reach a target of %d in the same round, and none keeps training alone',
-  { tags: 'long' },
   async (value) => {
     // The first peer stops before the others have evaluated.
     const slower = [1, 2, 3].map((peer) => ({ kind: 'slow', peer, slowness: 3, atMs: 0 }) as const);

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { once } from 'node:events';
 import { existsSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
