@@ -35,6 +35,12 @@ test('the locked packages support this version of Node and are not tied to one r
   expect(Object.values(lock.packages).filter(({ resolved }) => resolved !== undefined)).toEqual([]);
 });
 
+test('the packed package bundles every dependency that is not pinned', async () => {
+  const { dependencies, bundleDependencies } = JSON.parse(await readFile(join(checkout, 'package.json'), 'utf8'));
+  const unpinned = Object.keys(dependencies).filter((name) => dependencies[name].startsWith('^'));
+  expect(bundleDependencies).toEqual(unpinned);
+});
+
 test('a container installs the tested dependency versions from the packed package, and runs it', {
   tags: 'long',
   timeout: TIMEOUT_MS,
