@@ -152,8 +152,8 @@ def in_process(function, *arguments, context=processes):
     process.start()
     writer.close()
 
-    def receive():
-        assert reader.poll(TIMEOUT), "timed out"
+    def receive(timeout=TIMEOUT):
+        assert reader.poll(timeout), "timed out"
         return reader.recv()
 
     try:

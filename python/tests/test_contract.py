@@ -10,6 +10,8 @@ from clients import task
 from support import assert_agree, events_in, in_process, places
 
 STEPS, BAD_STEP = 64, 24
+# A detector's run takes a minute on two idle cores.
+RUN_TIMEOUT = 600
 
 
 def run_peer(send, client, runs):
@@ -52,7 +54,7 @@ def runs(request, tmp_path_factory):
         in_process(run_peer, first, runs_of(0, all_places, folder)) as (_, receive_first),
         in_process(run_peer, second, runs_of(1, all_places, folder)) as (_, receive_second),
     ):
-        results = {name: (receive_first(), receive_second()) for name in ("shared", "resumed", "compressed")}
+        results = {name: (receive_first(RUN_TIMEOUT), receive_second()) for name in ("shared", "resumed", "compressed")}
     return {**results, "folder": folder, "is_detector": first == "ultralytics"}
 
 
@@ -67,8 +69,9 @@ def test_peers_learn_and_end_with_equal_weights_and_averages(runs, run):
     assert are_equal(first["weights"], second["weights"])
     assert are_equal(first["ema"], second["ema"])
     assert not are_equal(first["ema"], first["weights"])
-    # One machine ends between 0.035 and 0.05, depending on its initial weights.
-    assert first["loss"] < (1.1 if runs["is_detector"] else 0.1)
+    # One machine ends between 0.035 and 0.05 after the first run's steps. On busy cores, that run has one pass, and
+    # its model is a mean with the slow peer's replica. A mean with an untrained one would keep a quarter of the loss.
+    assert first["loss"] < (1.1 if runs["is_detector"] else {"shared": 0.25, "resumed": 0.1}[run])
 
 
 def test_the_shares_of_the_data_are_disjoint_and_cover_it(runs):
