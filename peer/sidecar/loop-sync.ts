@@ -340,7 +340,7 @@ export class LoopSync {
     if (this.#partition === null) this.#adoptions = core.adoptions;
     this.timer.begin();
     monitor.beginSync(stepSize);
-    // The first change may turn out to be a jump, which is averaged, and has to be published in full.
+    // The first change of a range may turn out to be a jump, which is averaged, and has to be published in full.
     const isFirstChange = !this.#cursor.hasSynced(this.#range);
     const scaling = this.#jumps.hasBaseline && !isFirstChange ? this.#optimizer : 'linear';
     const hasJump = engine.rounds.hasJump(this.#range);

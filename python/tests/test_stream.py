@@ -152,7 +152,7 @@ def test_a_sidecar_with_worker_threads_agrees_with_one_without(monkeypatch):
     threads = [psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms]
 
     def train(model, swarm):
-        # The first pass averages the changes, and its steps depend on the machine's speed.
+        # The first pass averages the changes, and it takes more steps on a busy machine.
         while swarm.steps < STEPS or min(each._syncs.streamed_entries for each in swarms) < 2 * model[0].numel():
             model[0].data[swarm.shard :: 64].mul_(0.9)
             time.sleep(0.2)

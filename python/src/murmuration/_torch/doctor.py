@@ -29,6 +29,7 @@ from .weights import TorchWeights
 
 STEP_SECONDS = 0.1
 STEPS, WARM_UP_STEPS, STEPS_ALONE = 80, 20, 20
+# A faulty device never reaches the target, so the extra training stops after at most about 40 seconds.
 MAX_EXTRA_STEPS, STEPS_PER_CHECK = 400, 20
 LEARNING_RATE = 0.2
 # The error that may remain, as a fraction of the way to the target.
