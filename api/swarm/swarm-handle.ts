@@ -217,9 +217,9 @@ export class Swarm {
 
   async #sync(weights: readonly LoopTensor[]): Promise<void> {
     const { client, transfer, optimizer, probe } = this.#parts;
-    const { waits, partition } = this.#next;
+    const { partition } = this.#next;
     const commit = async () => {
-      const synced = { steps: this.#unsyncedSteps, waits, optimizer: optimizer(), gradient: [] };
+      const synced = { steps: this.#unsyncedSteps, optimizer: optimizer(), gradient: [] };
       const { next, done, progress, probes } = await client.request({ op: 'sync', ...synced });
       this.#next = next;
       this.#isDone ||= done;
@@ -229,9 +229,9 @@ export class Swarm {
       return probes;
     };
     if (partition !== null) return transfer.stream(weights, partition, commit);
-    await (waits ? transfer.upload('weights', weights) : transfer.exchange(weights));
+    await transfer.upload('weights', weights);
     const probes = await commit();
-    if (waits) await transfer.download('weights', weights);
+    await transfer.download('weights', weights);
     if (probes) await probe!.run(client, transfer, weights);
   }
 

@@ -69,28 +69,6 @@ export class TensorTransfer {
     }
   }
 
-  /** Uploads the trainable tensors and downloads their next values, in one pass. */
-  async exchange(tensors: readonly LoopTensor[]): Promise<void> {
-    let position = 0;
-    for (const tensor of tensors) {
-      const current = await tensor.read();
-      await tensor.write(async (next) => {
-        const inFlight: Promise<void>[] = [];
-        for (let at = 0, index = 0; at < current.length; at += this.#chunkValues, index++) {
-          const slot = index % this.#slots;
-          const piece = next.subarray(at, at + this.#chunkValues);
-          await inFlight[slot];
-          this.#buffer.write(slot, current.subarray(at, at + piece.length));
-          const chunk = { slot, offset: position + at, count: piece.length };
-          const response = this.#client.request({ op: 'exchange', region: 'weights', ...chunk });
-          inFlight[slot] = handled(response.then(() => this.#buffer.read(slot, piece)));
-        }
-        await Promise.all(inFlight);
-      });
-      position += current.length;
-    }
-  }
-
   /** Collects the received updates, and syncs one partition. `commit` ends the upload. */
   async stream(tensors: readonly LoopTensor[], partition: Range, commit: () => Promise<unknown>): Promise<void> {
     await this.collect(tensors);

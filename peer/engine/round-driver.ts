@@ -33,7 +33,7 @@ export interface WaitOptions {
 
 /**
  * Drives the rounds of every kind of peer. A client calls `begin`, takes the planned steps, calls `end`, and then `wait`.
- * The replica either publishes the steps with the round, or leaves them for `run` to publish while the client trains on.
+ * The replica either publishes the steps with the round, or leaves them for `stream`.
  */
 export class RoundDriver {
   /** Notified after updates have been applied, and after each round that is published in the background. */
@@ -72,9 +72,9 @@ export class RoundDriver {
     return this.#plan;
   }
 
-  /** The number of rounds of steps that are waiting for the background task. */
-  get unpublishedRounds(): number {
-    return this.#publisher.work.rounds;
+  /** See `RoundPublisher.isStalled`. */
+  get isStalled(): boolean {
+    return this.#publisher.isStalled(this.#plan.partitions, this.#plan.passRounds);
   }
 
   /** Whether `stop` has ended the background exchange. */
@@ -109,7 +109,7 @@ export class RoundDriver {
     return { ...this.#conditions(), ...(expelled && { expelled }) };
   }
 
-  /** Records the steps of the current round, and sends their update or schedules it. */
+  /** Records the steps of the current round, and sends their update if it has one. */
   end(round: TrainedRound): void {
     const { node, clock, planner } = this.#components;
     const { swarm, delays, counters } = node.metrics;
@@ -126,18 +126,25 @@ export class RoundDriver {
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
     this.#waitedMs = 0;
     this.#endedPlan = this.#plan;
-    const isStreamed = this.#plan.passRounds > 1;
-    this.#publisher.work.addSteps(published !== undefined || isStreamed);
-    if (published === undefined) this.#wake.notify();
-    else this.#publisher.sendRound(published, this.#plan, round.codecMs);
+    this.#publisher.work.addSteps();
+    if (published !== undefined) this.#publisher.sendRound(published, this.#plan, round.codecMs);
   }
 
   /**
    * Publishes the partition of a streamed round, after `end`. An earlier plan may have chosen the number of partitions.
-   * Throws TRAINING_DIVERGED.
+   * Returns the time that the encoding took. Throws TRAINING_DIVERGED.
    */
-  stream({ index, count }: { readonly index: number; readonly count: number }): Promise<void> {
-    return this.#publisher.stream(this.#conditions(), index, count, this.#plan.rate! * this.#plan.passRounds);
+  async stream({ index, count }: { readonly index: number; readonly count: number }): Promise<number> {
+    const { rate, passRounds } = this.#plan;
+    const encodingMs = await this.#publisher.stream(
+      this.#conditions(),
+      index,
+      count,
+      rate! * Math.min(count, passRounds),
+    );
+    // An update may have been clipped.
+    if (!this.isIdle) this.#wake.notify();
+    return encodingMs;
   }
 
   /** Records time that the client has spent on decoding or applying updates. */
@@ -195,12 +202,12 @@ export class RoundDriver {
   }
 
   /**
-   * Publishes the closing rounds, or as many as it can before `signal` aborts. A pinned plan has none. Nor has a stream,
-   * whose rounds are far too small for that, unless the peer is alone.
+   * Publishes the closing rounds, or as many as it can before `signal` aborts. A pinned plan has none. Nor has an own loop,
+   * which has closing passes instead, unless the peer is alone.
    */
   async close(signal: AbortSignal): Promise<void> {
     if (this.#components.planner.isPinned) return;
-    this.#publisher.work.close(this.#plan.passRounds === 1 || this.#components.node.members.live().length === 0);
+    this.#publisher.work.close(this.#background === null || this.#components.node.members.live().length === 0);
     this.#wake.notify();
     if (this.#background === null) await this.#exchangeUntil(() => this.isIdle, signal);
     else await waitUntil(() => this.isIdle, this.changes, signal);

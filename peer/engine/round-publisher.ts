@@ -88,37 +88,49 @@ export class RoundPublisher {
    * keep up, or the replica is busy, it stays in the residual until the next pass, because the sync is waiting.
    *
    * @param plannedRate In bits per entry of the partition.
+   * @returns The time that the encoding took.
    */
-  async stream(conditions: RoundConditions, partition: number, passRounds: number, plannedRate: number): Promise<void> {
+  async stream(
+    conditions: RoundConditions,
+    partition: number,
+    passRounds: number,
+    plannedRate: number,
+  ): Promise<number> {
     const { node, clock, replica, planner, allowance, betweenPartitions } = this.#components;
     const { exchange } = node;
     const { size } = this.#layout;
     const updates = Math.ceil(conditions.setting.partitions / passRounds);
     const wanted = (plannedRate * size) / passRounds / 8;
     const available = this.#available(wanted);
-    if (exchange.catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * updates || available <= 0) return;
+    if (this.isStalled(conditions.setting.partitions, passRounds) || available <= 0) return 0;
     const rate = (8 * available * passRounds) / size;
     const rangeOf = (index: number) => partitionRange(partition * updates + index, passRounds * updates, size);
     const ranges = Array.from({ length: updates }, (_, index) => rangeOf(index));
-    const stream = { peers: node.split.contributing(), ranges };
+    const stream = { ranges };
     const split = { ...conditions, setting: { ...conditions.setting, partitions: passRounds * updates, stream } };
     let bytes = 0;
     let sentMs: number | null = null;
     const encodedMs = this.#encodingMs;
     for (let index = 0; index < updates && !replica.isBusy; index++) {
-      bytes += await this.#publish(split, partition * updates + index, rate);
+      // Only the last frame carries the new sample count, so that receivers know when they have the whole round.
+      const ownSamples = index === updates - 1 ? conditions.ownSamples : this.#publishedSamples;
+      bytes += await this.#publish({ ...split, ownSamples }, partition * updates + index, rate);
       sentMs ??= clock.nowMs();
       if (index < updates - 1) await betweenPartitions();
     }
-    if (sentMs === null) return;
+    if (sentMs === null) return 0;
     this.#publishedSamples = conditions.ownSamples;
     planner.link.sent(exchange.published, bytes, sentMs);
     allowance.spend(bytes);
     const encodingMs = this.#encodingMs - encodedMs;
     planner.streamCosts.encoded(encodingMs, rate, 1 / passRounds);
-    planner.streamCosts.received(this.#codingMs - encodingMs, clock.nowMs());
-    planner.recordCoding(this.#codingMs, rate, 1 / passRounds);
-    this.#codingMs = 0;
+    return encodingMs;
+  }
+
+  /** Whether this peer or a receiver is too far behind for another streamed round, in a pass of this many updates. */
+  isStalled(passUpdates: number, passRounds: number): boolean {
+    const { catchUp } = this.#components.node.exchange;
+    return catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * Math.ceil(passUpdates / passRounds);
   }
 
   /** Returns whether the budget allows another update, and at most this many are still in flight. */
@@ -170,7 +182,7 @@ export class RoundPublisher {
   /** Returns the bits per parameter of the next round, or null if no round should start now. */
   #allowedRate({ rate = MIN_DENSE_RATE, partitions }: ExchangeSetting, receivers: number): number | null {
     const { size, tensors } = this.#layout;
-    if (receivers === 0 && !this.work.hasSteps) return Number.POSITIVE_INFINITY;
+    if (receivers === 0) return Number.POSITIVE_INFINITY;
     // One round may be in flight while the next is encoded.
     if (this.backlog() > partitions) return null;
     const wanted = (rate * size) / 8;

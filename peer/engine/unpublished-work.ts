@@ -8,8 +8,6 @@ const JUMP_BITS = 8;
 
 /** Keeps track of what a peer's residual holds that still has to be published. */
 export class UnpublishedWork {
-  /** The number of rounds of steps that no update has covered yet. */
-  rounds = 0;
   #hasChanged = false;
   #isClosing = false;
   #closingRounds = 0;
@@ -26,20 +24,11 @@ export class UnpublishedWork {
     this.#partitions = partitions;
   }
 
-  get hasSteps(): boolean {
-    return this.rounds > 0;
-  }
-
-  get hasRound(): boolean {
-    return this.hasSteps || this.#closingRounds > 0;
-  }
-
   get isEmpty(): boolean {
-    return !this.hasRound && this.#clipped.size === 0 && !(this.#isClosing && this.#jumpBits.size > 0);
+    return this.#closingRounds === 0 && this.#clipped.size === 0 && !(this.#isClosing && this.#jumpBits.size > 0);
   }
 
-  addSteps(isPublished: boolean): void {
-    if (!isPublished) this.rounds++;
+  addSteps(): void {
     this.#hasChanged = true;
     this.#isClosing = false;
   }
@@ -57,7 +46,7 @@ export class UnpublishedWork {
   /** Schedules the rest of all jumps and then the closing rounds, if this peer has changed the weights at all. */
   close(hasClosingRounds: boolean): void {
     this.#isClosing = true;
-    if (this.#hasChanged && hasClosingRounds) this.#closingRounds = CLOSING_ROUNDS - Number(this.hasSteps);
+    if (this.#hasChanged && hasClosingRounds) this.#closingRounds = CLOSING_ROUNDS;
   }
 
   /** Returns a partition to publish at the highest rate. Without receivers, the closing rounds are exact anyway. */
@@ -67,8 +56,7 @@ export class UnpublishedWork {
   }
 
   beginRound(): void {
-    if (!this.hasSteps) this.#closingRounds = Math.max(0, this.#closingRounds - 1);
-    this.rounds = 0;
+    this.#closingRounds = Math.max(0, this.#closingRounds - 1);
   }
 
   /** Records an update of a range with `rate` bits per parameter. */
@@ -83,7 +71,11 @@ export class UnpublishedWork {
 
   /** Records that an update could not carry the largest values of a range. */
   addClipped(range: Range): void {
-    for (const { partition } of this.#overlaps(range)) this.#clipped.add(partition);
+    for (const { partition } of this.#overlaps(range)) {
+      this.#clipped.add(partition);
+      // No later round refines values this large, whose quantization error is large too.
+      if (this.#isClosing) this.#jumpBits.set(partition, 2 * JUMP_BITS);
+    }
   }
 
   /** Returns the partitions that a range touches, each with the fraction of it that the range covers. */

@@ -17,6 +17,8 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
 const MEASURED_PEERS = 4;
 /** With fewer bits than this, several of the measured workloads are slower than on one machine. */
 const LEAST_BITS = 0.025;
+/** The same for non-IID shards. */
+const LEAST_SKEWED_BITS = 0.15;
 
 /** What a link allows, and what the measured curve suggests for it. */
 export interface ExchangeEstimate {
@@ -38,7 +40,7 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
   // A busy sidecar may send less than the link allows.
   const planned = ((MEASURED_PEERS - 1) * plan.rate) / plan.steps / LINK_SHARE;
   const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, receivers + 1);
-  return { bits, plan, speedUp, isTooSlow: comparable < LEAST_BITS };
+  return { bits, plan, speedUp, isTooSlow: comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS : LEAST_BITS) };
 }
 
 export const TOO_SLOW_MESSAGE =

@@ -7,7 +7,7 @@ export const LINK_SHARE = 0.75;
 /** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
 export const BUDGET_SHARE = 0.9;
 /** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
-const WAITING_SHARE = 0.09;
+export const WAITING_SHARE = 0.09;
 /** A round that waits must be dense. Link estimates are noisy, so it may need this many times the estimated time. */
 const WAITING_TOLERANCE = 1.3;
 /** Rounds of fewer steps than this learn best. Beyond it, a lower rate costs less accuracy than a longer round. */
@@ -40,8 +40,6 @@ export interface StreamCosts {
   readonly copyMs: number;
   /** The time to encode and publish it, for a `relativeCodingCost` of 1. */
   readonly encodingMs: number;
-  /** The fraction of the time that goes to the updates of other peers. */
-  readonly receivingShare: number;
 }
 
 /** The measurements and limits from which a round is planned. */
@@ -65,8 +63,6 @@ export interface PlanningConditions {
   readonly streamCosts?: StreamCosts;
   /** Whether the steps run on an accelerator, and so leave the processor to the coding. */
   readonly isAccelerated?: boolean;
-  /** Whether the coding stops training. Otherwise it runs beside it. */
-  readonly isCodingBlocking: boolean;
   readonly mayWait: boolean;
   /** Whether the shards are non-IID. */
   readonly isSkewed?: boolean;
@@ -91,7 +87,7 @@ export interface RoundPlan {
   readonly isSidecarBound?: boolean | undefined;
 }
 
-/** Chooses the fewest local steps and the largest updates that the link, the budget and the processor allow. */
+/** For a learner, chooses the fewest local steps and the largest updates that the link, the budget and the processor allow. */
 export function planRound(conditions: PlanningConditions): RoundPlan {
   const { parameters, link, stepMs, mayWait } = conditions;
   let steps = 1;
@@ -116,7 +112,7 @@ export function relativeCodingCost(rate: number): number {
 }
 
 function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
-  const { link, stepMs, fixedMs, denseCodingMs, isCodingBlocking } = conditions;
+  const { link, stepMs, fixedMs, denseCodingMs } = conditions;
   if (isCutShort(steps, conditions)) return true;
   const rate = linkRate(steps, conditions);
   const roundMs = steps * stepMs;
@@ -128,8 +124,7 @@ function isLongEnough(steps: number, conditions: PlanningConditions): boolean {
   // Short rounds must afford the whole rate. Longer ones lower the rate first.
   const codingMs = denseCodingMs * Math.min(1, relativeCodingCost(isShort ? rate : LEAST_CODED_RATE));
   const overheadMs = (isShort ? SMALL_OVERHEAD : LARGE_OVERHEAD) * roundMs;
-  if (isCodingBlocking) return fixedMs + codingMs <= (isShort ? overheadMs : 2 * overheadMs);
-  return fixedMs <= overheadMs && codingMs <= codingLimitMs(steps, conditions);
+  return fixedMs + codingMs <= (isShort ? overheadMs : 2 * overheadMs);
 }
 
 /**
@@ -173,9 +168,8 @@ function affordableRate(wanted: number, steps: number, conditions: PlanningCondi
   return rate >= MIN_DENSE_RATE ? rate : Math.min(rate, MAX_SPARSE_RATE);
 }
 
-/** Coding beside the training may take longer, but is not free either, because the two may share processor cores. */
-function codingLimitMs(steps: number, { stepMs, isCodingBlocking }: PlanningConditions): number {
-  return (isCodingBlocking ? 1 : 2) * (steps < FEW_STEPS ? SMALL_OVERHEAD : LARGE_OVERHEAD) * steps * stepMs;
+function codingLimitMs(steps: number, { stepMs }: PlanningConditions): number {
+  return (steps < FEW_STEPS ? SMALL_OVERHEAD : LARGE_OVERHEAD) * steps * stepMs;
 }
 
 function rateOf(bytes: number, parameters: number): number {

@@ -18,12 +18,13 @@ import {
   isLinkBound,
   LINK_SHARE,
   type PlanningConditions,
+  planRound,
   ROUND_OVERHEAD_BYTES,
   type RoundPlan,
   relativeCodingCost,
 } from './round-plan.ts';
 import { StreamCostMeter } from './stream-cost-meter.ts';
-import { StreamChoice, type Streaming } from './stream-plan.ts';
+import { planStream, type Streaming } from './stream-plan.ts';
 import { WaitingLimit } from './waiting-limit.ts';
 
 /** Weight of the latest measurement in the moving averages. */
@@ -46,8 +47,7 @@ export interface RoundPlannerComponents {
   readonly budget: () => number | null;
 }
 
-export interface RoundPlannerInit
-  extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isCodingBlocking' | 'isAccelerated'> {
+export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isAccelerated'> {
   /** Returns a round's settings from the swarm's sample count. If set, nothing is measured. */
   readonly pinned: ((swarmSamples: number) => ExchangeSetting) | null;
   /** The number of updates that a planned round is split into. */
@@ -56,7 +56,8 @@ export interface RoundPlannerInit
   readonly maxRate: number;
   /** Whether a peer may ever wait for the others between rounds. */
   readonly mayWait: boolean;
-  readonly streaming: Streaming;
+  /** Null for a learner, whose rounds cover the whole model. */
+  readonly streaming: Streaming | null;
   readonly isGossip: boolean;
 }
 
@@ -77,7 +78,6 @@ export class RoundPlanner {
   readonly #stepMs = new MovingAverage(SMOOTHING);
   readonly #fixedMs = new MovingAverage(SMOOTHING);
   readonly #denseCodingMs = new MovingAverage(SMOOTHING);
-  readonly #choice: StreamChoice;
   readonly #waitingLimit = new WaitingLimit();
   /** Null in the direct topology, and with a pinned plan. */
   readonly #window: GossipWindow | null;
@@ -105,7 +105,6 @@ export class RoundPlanner {
     this.#components = components;
     this.#init = init;
     this.#window = init.isGossip && init.pinned === null ? new GossipWindow(clock) : null;
-    this.#choice = new StreamChoice(init.streaming);
   }
 
   get isPinned(): boolean {
@@ -114,11 +113,6 @@ export class RoundPlanner {
 
   get stepMs(): number {
     return this.#stepMs.value ?? FIRST_STEP_MS;
-  }
-
-  /** Whether all further rounds are streamed. */
-  get keepsStreaming(): boolean {
-    return this.#choice.isFinal;
   }
 
   /** How often this peer uploads each of its updates. */
@@ -166,18 +160,14 @@ export class RoundPlanner {
     this.#fixedMs.add(fixedMs);
   }
 
-  /**
-   * Records the time spent on encoding a round at this rate, and on decoding the updates that arrived meanwhile.
-   *
-   * @param share The fraction of the model that the round covered.
-   */
-  recordCoding(codingMs: number, rate: number, share = 1): void {
-    this.#denseCodingMs.add(codingMs / share / relativeCodingCost(rate));
+  /** Records the time spent on encoding a round at this rate, and on decoding the updates that arrived meanwhile. */
+  recordCoding(codingMs: number, rate: number): void {
+    this.#denseCodingMs.add(codingMs / relativeCodingCost(rate));
   }
 
-  /** See `WaitingLimit.recordRound`. Where coding runs beside the training, the wait includes it and says little. */
+  /** See `WaitingLimit.recordRound`. */
   recordWait(waitedShare: number | null): void {
-    if (this.#init.isCodingBlocking) this.#waitingLimit.recordRound(waitedShare);
+    this.#waitingLimit.recordRound(waitedShare);
   }
 
   /** @param limit A temporary limit on the published bytes per second, apart from the budget. */
@@ -227,7 +217,12 @@ export class RoundPlanner {
       budget,
       mayWait: mayWait && receivers > 0,
     };
-    const plan = this.#choice.plan(conditions, swarmSamples / (receivers + 1));
+    const { streaming } = this.#init;
+    const takenSteps = swarmSamples / (receivers + 1);
+    const plan =
+      streaming === null
+        ? planRound(conditions)
+        : planStream({ ...conditions, streaming, takenSteps }, this.estimate?.plan);
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
     const budgeted = { ...conditions, link: NO_LINK, budget: this.#components.budget() };
     this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;

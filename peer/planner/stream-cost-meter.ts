@@ -10,14 +10,11 @@ const MAX_OUTLIER = 2;
 export class StreamCostMeter {
   readonly #copyMs = new MovingAverage(SMOOTHING);
   readonly #encodingMs = new MovingAverage(SMOOTHING);
-  readonly #receivingShare = new MovingAverage(SMOOTHING);
-  #receivedAtMs: number | null = null;
 
   get value(): StreamCosts {
     return {
       copyMs: this.#copyMs.value ?? 0,
       encodingMs: this.#encodingMs.value ?? 0,
-      receivingShare: this.#receivingShare.value ?? 0,
     };
   }
 
@@ -27,13 +24,6 @@ export class StreamCostMeter {
 
   encoded(ms: number, rate: number, share: number): void {
     addBounded(this.#encodingMs, ms / share / relativeCodingCost(rate));
-  }
-
-  /** Records the time that the updates of other peers have taken since the last call. */
-  received(ms: number, nowMs: number): void {
-    const elapsedMs = nowMs - (this.#receivedAtMs ?? nowMs);
-    this.#receivedAtMs = nowMs;
-    if (elapsedMs > 0) this.#receivingShare.add(ms / elapsedMs);
   }
 }
 

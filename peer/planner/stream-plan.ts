@@ -1,118 +1,60 @@
-import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import {
   linkRate,
   MAX_ROUND_MS,
   MAX_STEPS,
   type PlanningConditions,
-  planRound,
   type RoundPlan,
   relativeCodingCost,
   type StreamCosts,
+  WAITING_SHARE,
 } from './round-plan.ts';
 
-/** With fewer bits per parameter and step, top-k over the whole model would spend most of them on positions. */
-const WHOLE_MODEL_RATE = 0.125;
-/** Peers agree most in their first steps, where dense rounds and short passes learn the most. */
-const EARLY_STEPS = 100;
-/** The fewest partitions of a model that is always streamed, and of any other. */
-const MIN_PASS_ROUNDS = { always: 8, auto: 2 };
-/**
- * Slow coding lowers the bits per entry, but not below this times the square root of the steps per pass. A longer pass
- * changes more entries, and needs more bits.
- */
-const LEAST_PASS_RATE = 0.05;
-/** A pass has this many rounds at 0.0005 bits per receiver, which is less than a swarm gains from. */
-const MAX_PASS_ROUNDS = 64;
-/** Rounds are lengthened until an update has this many bytes, so that it is not mostly headers. */
-const LEAST_BYTES = 600;
-/** The fraction of the time for which syncs may block the loop, and for which coding may compete with it for the processor. */
-const PAUSE_SHARE = 0.1;
-/** A sidecar that is busy for more than the first fraction of the time lowers the rate, and beyond the second lengthens the pass. */
-const BUSY_SHARES = { rate: 0.5, pass: 0.75 };
-/** A busy sidecar gains nothing from partitions smaller than this, because each sync also has a fixed cost. */
-const LEAST_PARTITION = 2 ** 20;
+/** A pass of this many steps doubles the steps that a swarm needs, and so does a code of this many bits per entry. */
+const DOUBLING_PASS = 50;
+const DOUBLING_RATE = 0.1;
+/** The change in a shorter pass has so low a rank that too much of it is averaged. */
+const BEST_PASS = 6;
+/** Non-IID shards learn more in longer passes, in which a smaller part of each change only undoes those of the others. */
+const BEST_SKEWED_PASS = 12;
+/** The choices for the partitions in a pass, and for the bits per entry. Only the whole model gets a dense code. */
+const PARTITION_COUNTS = [1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
+const SPARSE_RATES = [2, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
+/** The fewest partitions of a model that is always streamed. */
+const MIN_STREAMED_PARTITIONS = 8;
 /** The loop holds a partition as float32, on a GPU even two. Up to 2^33 parameters, none is larger than this. */
 const MAX_PARTITION = 2 ** 27;
-/** A sidecar counts as the limit if it makes a pass this many times as long as the link asks for. */
-const LATE_PASS = 1.5;
-const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0, receivingShare: 0 };
+/** A streamed round is lengthened until its update has this many bytes, so that it is not mostly headers. */
+const LEAST_BYTES = 600;
+/** The fraction of the time that the loop's own part in the syncs may take, unless the shards are non-IID. */
+const PAUSE_SHARE = 0.1;
+/** A sidecar that is busy for more than this fraction of the time falls behind. */
+const MAX_BUSY_SHARE = 0.75;
+/** Other partitions disturb the order of a pass, so a new plan has to be faster by this factor. */
+const HYSTERESIS = 1.01;
+/** A sidecar counts as the limit if a run takes this many times as long as it would with free syncs. */
+const SIDECAR_BOUND = 1.5;
+const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0 };
 
-/** Whether a client syncs one partition per round. With `auto`, it does unless whole rounds of one step are affordable. */
+/** Whether a client may, or has to, split its model into partitions. */
 export type Streaming = 'never' | 'auto' | 'always';
 
-/** Chooses between whole and streamed rounds. See docs/algorithm.md. */
-export class StreamChoice {
-  readonly #streaming: Streaming;
-  /** Streaming does not end after the early steps, because dense rounds would publish all that it has held back at once. */
-  #isSettled = false;
-
-  constructor(streaming: Streaming) {
-    this.#streaming = streaming;
-  }
-
-  /** Whether all further rounds are streamed. */
-  get isFinal(): boolean {
-    return this.#streaming === 'always' || this.#isSettled;
-  }
-
-  /** @param steps The steps that each peer has taken so far. */
-  plan(conditions: PlanningConditions, steps: number): RoundPlan {
-    const streaming = this.#streaming;
-    if (streaming === 'never') return planRound(conditions);
-    const minPassSteps = steps < EARLY_STEPS ? 0 : stablePassSteps(conditions.receivers + 1);
-    const minPassRounds = Math.max(MIN_PASS_ROUNDS[streaming], Math.ceil(conditions.parameters / MAX_PARTITION));
-    if (this.isFinal) return planStream(conditions, Math.min(MAX_PASS_ROUNDS, minPassRounds), minPassSteps);
-    const whole = planRound(conditions);
-    if (conditions.receivers === 0) return whole;
-    const isSlow = linkRate(whole.steps, conditions) / whole.steps < WHOLE_MODEL_RATE;
-    this.#isSettled = steps >= EARLY_STEPS && (isSlow || whole.steps > 1);
-    return isSlow || this.#isSettled ? planStream(conditions, MIN_PASS_ROUNDS.auto, minPassSteps) : whole;
-  }
+export interface StreamConditions extends PlanningConditions {
+  readonly streaming: Streaming;
+  /** The steps that each peer has taken so far. */
+  readonly takenSteps: number;
 }
 
-/** Plans a round that syncs and publishes one of at least `minPassRounds` partitions. */
-function planStream(conditions: PlanningConditions, minPassRounds: number, minPassSteps: number): RoundPlan {
-  const { parameters, receivers, link, stepMs, isAccelerated = false } = conditions;
-  // Non-IID shards need dense updates and short passes, whatever those cost, because only common entries cancel.
-  const { fixedMs, streamCosts = NO_COSTS } = conditions.isSkewed ? { fixedMs: 0 } : conditions;
-  const { copyMs, encodingMs, receivingShare } = streamCosts;
-  const leastBytes = Math.min(LEAST_BYTES, (MAX_SPARSE_RATE * parameters) / minPassRounds / 8);
-  const isTooSmall = (steps: number) => (linkRate(steps, conditions) * parameters) / 8 < leastBytes;
-  const roundsAt = (steps: number) => {
-    const wanted = Math.round(Math.max(minPassSteps, passSteps(linkRate(steps, conditions) / steps)) / steps);
-    return Math.min(MAX_PASS_ROUNDS, Math.max(minPassRounds, wanted));
+/** Chooses the pass and the rate with which an own loop is expected to reach a result soonest. See README.md. */
+export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
+  const { plan, time } = fastestPlan(conditions, last);
+  const free = fastestPlan({ ...conditions, fixedMs: 0, streamCosts: NO_COSTS }, null);
+  return {
+    ...plan,
+    rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
+    isRateReduced: plan.rate < linkRate(plan.steps, conditions),
+    isSidecarBound: conditions.streaming !== 'never' && time > SIDECAR_BOUND * free.time,
   };
-  const codingMs = (rate: number) => passCodingMs(streamCosts, rate, receivers);
-  const rateAt = (rounds: number, steps: number) => {
-    // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
-    if (receivers === 0) return MAX_RATE;
-    const pass = rounds * steps;
-    const isTooCostly = (rate: number) =>
-      copyMs + codingMs(rate) > BUSY_SHARES.rate * pass * stepMs ||
-      (!isAccelerated && codingMs(rate) > PAUSE_SHARE * pass * stepMs);
-    let rate = MAX_SPARSE_RATE;
-    while (rate > LEAST_PASS_RATE * Math.sqrt(pass) && isTooCostly(rate)) rate *= 0.9;
-    return Math.min(rate, linkRate(steps, conditions) * rounds);
-  };
-  // A peer cannot slow down what it receives, so that takes at most half of its time from the pass.
-  const ownShare = Math.max(BUSY_SHARES.pass / 2, BUSY_SHARES.pass - receivingShare);
-  const isTooBusy = (rounds: number, steps: number) =>
-    copyMs + encodingMs * relativeCodingCost(rateAt(rounds, steps)) > ownShare * rounds * steps * stepMs;
-  const mostRounds = (steps: number) =>
-    Math.max(roundsAt(steps), Math.min(MAX_PASS_ROUNDS, Math.floor(parameters / LEAST_PARTITION)));
-
-  let steps = 1;
-  while (steps < MAX_STEPS && (fixedMs > PAUSE_SHARE * steps * stepMs || isTooBusy(mostRounds(steps), steps)))
-    steps *= 2;
-  const collectSteps = steps;
-  while (steps < MAX_STEPS && isTooSmall(steps) && 2 * steps * stepMs <= MAX_ROUND_MS) steps *= 2;
-  let passRounds = roundsAt(steps);
-  while (passRounds < mostRounds(steps) && isTooBusy(passRounds, steps)) passRounds++;
-  const isSidecarBound =
-    passRounds * steps > LATE_PASS * roundsAt(1) && (passRounds > roundsAt(steps) || steps === collectSteps);
-  const rate = Math.min(rateAt(passRounds, steps) / passRounds, (8 * link.maxRoundBytes) / parameters);
-  const isRateReduced = rateAt(passRounds, steps) < Math.min(MAX_SPARSE_RATE, linkRate(steps, conditions) * passRounds);
-  return { steps, rate, waits: false, passRounds, collectSteps, isRateReduced, isSidecarBound };
 }
 
 /**
@@ -121,21 +63,88 @@ function planStream(conditions: PlanningConditions, minPassRounds: number, minPa
  */
 export function passCodingMs({ encodingMs }: StreamCosts, rate: number, senders: number): number {
   const cost = relativeCodingCost(rate);
-  return encodingMs * (cost + (rate > MAX_SPARSE_RATE ? senders : senders * (cost - relativeCodingCost(0))));
+  return encodingMs * (cost + senders * (cost - relativeCodingCost(0)));
 }
 
-/**
- * Returns the fewest steps of a stable pass. In a shorter one, a peer's steps are taken back before those of the others
- * have arrived. The updates of more than four peers cover the model sooner.
- */
-function stablePassSteps(peers: number): number {
-  return Math.min(12, 24 / Math.sqrt(peers));
+function fastestPlan(conditions: StreamConditions, last: RoundPlan | null): { plan: RoundPlan; time: number } {
+  let best: { plan: RoundPlan; time: number } | null = null;
+  for (const plan of candidates(conditions)) {
+    const isLast = plan.steps === last?.steps && plan.passRounds === last.passRounds;
+    const time = (relativeSteps(plan, conditions) * relativeStepTime(plan, conditions)) / (isLast ? HYSTERESIS : 1);
+    if (best === null || time < best.time) best = { plan, time };
+  }
+  return best!;
 }
 
-/**
- * Returns the steps that a pass should take at a rate in bits per parameter and step. Peers drift apart in a long pass,
- * and a short one has sparse updates, so both give way equally.
- */
-function passSteps(rate: number): number {
-  return Math.sqrt(2 / rate);
+function candidates(conditions: StreamConditions): RoundPlan[] {
+  const { parameters, link, stepMs, fixedMs, mayWait } = conditions;
+  const counts = partitionCounts(conditions);
+  const plans: RoundPlan[] = [];
+  let fewest = 1;
+  // The first syncs are slow, and say little about later ones.
+  while (
+    2 * fewest <= Math.min(MAX_STEPS, conditions.takenSteps) &&
+    !conditions.isSkewed &&
+    fixedMs > PAUSE_SHARE * fewest * stepMs
+  )
+    fewest *= 2;
+  let most = fewest;
+  while (most < MAX_STEPS && 2 * most * stepMs <= MAX_ROUND_MS) most *= 2;
+  for (let steps = fewest; steps <= most; steps *= 2) {
+    const allowed = linkRate(steps, conditions);
+    for (const passRounds of counts) {
+      const isWhole = passRounds === 1;
+      if (isWhole && counts.length > 1 && allowed < MIN_DENSE_RATE) continue;
+      const leastBytes = Math.min(LEAST_BYTES, parameters / MIN_STREAMED_PARTITIONS / 8);
+      if (!isWhole && steps < most && (allowed * parameters) / 8 < leastBytes) continue;
+      for (const entryRate of entryRates(allowed * passRounds, isWhole, conditions)) {
+        const rate = entryRate / passRounds;
+        const deliveryMs = link.latencyMs + (rate * parameters) / 8 / link.bytesPerMs;
+        const waits = mayWait && isWhole && deliveryMs <= WAITING_SHARE * steps * stepMs;
+        // A streamed round may be long only to save headers. The loop then adds the received updates in between.
+        plans.push({ steps, rate, waits, passRounds, collectSteps: isWhole ? steps : fewest });
+      }
+    }
+  }
+  return plans;
+}
+
+function partitionCounts({ streaming, parameters, receivers }: StreamConditions): number[] {
+  if (streaming !== 'always') return streaming === 'never' || receivers === 0 ? [1] : PARTITION_COUNTS;
+  const fewest = Math.min(PARTITION_COUNTS.at(-1)!, Math.max(MIN_STREAMED_PARTITIONS, parameters / MAX_PARTITION));
+  return PARTITION_COUNTS.filter((count) => count >= fewest);
+}
+
+/** Returns the choices for the bits per entry of a partition. */
+function entryRates(allowed: number, isWhole: boolean, { receivers, maxRate = MAX_RATE }: StreamConditions): number[] {
+  // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
+  if (receivers === 0) return [maxRate];
+  const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, SPARSE_RATES[0]!);
+  return [highest, ...SPARSE_RATES.filter((rate) => rate < highest)];
+}
+
+/** Returns the steps that a swarm needs with a plan, relative to one with exact and immediate updates. */
+function relativeSteps(plan: RoundPlan, { takenSteps, receivers, isSkewed, streaming }: StreamConditions): number {
+  const { steps, rate, passRounds, waits, collectSteps = steps } = plan;
+  // A change waits for its partition's turn, for the link, and for the receiver to collect it.
+  const age = steps * passRounds + (waits ? 0 : (steps + collectSteps) / 2);
+  // A lone peer syncs only for its checkpoints and for a joiner.
+  if (receivers === 0) return 1 + age / DOUBLING_PASS ** 2;
+  // The run may be a short one, which a long pass would mostly miss.
+  const drift = 1 / DOUBLING_PASS + 1 / (DOUBLING_PASS / 4 + takenSteps);
+  // A model that is never split gets the updates of the others only when it syncs.
+  const shortfall =
+    streaming === 'never' ? 0 : Math.max(0, (isSkewed ? BEST_SKEWED_PASS : BEST_PASS) - steps * passRounds);
+  return 1 + drift * (age + 2 * shortfall) + DOUBLING_RATE / (rate * passRounds);
+}
+
+/** Returns the time of a step with a plan, relative to one without syncs. */
+function relativeStepTime({ steps, rate, passRounds }: RoundPlan, conditions: StreamConditions): number {
+  const { receivers, stepMs, fixedMs, streamCosts = NO_COSTS, isAccelerated = false } = conditions;
+  const computeMs = passRounds * steps * Math.max(stepMs, Number.EPSILON);
+  const sidecarMs = streamCosts.copyMs + passCodingMs(streamCosts, rate * passRounds, receivers);
+  const loopMs = computeMs + passRounds * fixedMs;
+  // A sync of the whole model blocks the loop, and a loop on the CPU shares its cores with the sidecar.
+  const overlaps = isAccelerated && passRounds > 1;
+  return (overlaps ? Math.max(loopMs, sidecarMs / MAX_BUSY_SHARE) : loopMs + sidecarMs) / computeMs;
 }

@@ -5,8 +5,6 @@ import type { StepHistory } from './step-history.ts';
 const IN_FLIGHT_SIMILARITY = 0.7;
 /** The same for residuals, which also hold older noise. */
 const RESIDUAL_SIMILARITY = 0.5;
-/** Once more rounds than this are unpublished, the residuals of all peers mostly hold the same progress. */
-const STALLED_ROUNDS = 4;
 /** A shard with at least this much label skew is treated as non-IID. */
 export const SKEWED_LABELS = 0.25;
 /** With IID shards and up to this many peers, the residual alone does at least as well as the recent steps. */
@@ -26,8 +24,6 @@ export interface LookaheadConditions {
   /** The number of rounds between publishing an update and other peers applying it. At least 1. */
   readonly delayRounds: number;
   readonly localSteps: number;
-  /** The number of rounds whose steps have not been published at all. Defaults to 0. */
-  readonly unpublishedRounds?: number;
   /** The factor by which this peer's steps are scaled. Defaults to 1. */
   readonly contribution?: number;
   /** The total variation distance, in [0, 1], between the labels of this peer's shard and of the whole data set. */
@@ -54,14 +50,7 @@ export function lookaheadOf(
   conditions: LookaheadConditions,
   history: Pick<StepHistory, 'extrapolation' | 'agreement'> | null,
 ): Lookahead {
-  const {
-    members,
-    missing = members - 1,
-    delayRounds,
-    contribution = 1,
-    labelSkew,
-    unpublishedRounds = 0,
-  } = conditions;
+  const { members, missing = members - 1, delayRounds, contribution = 1, labelSkew } = conditions;
   if (form !== 'in-flight') {
     const none = { residual: 0, inFlight: 1, step: 0, recent: 0 };
     if (typeof form === 'number') return { ...none, residual: form };
@@ -74,9 +63,7 @@ export function lookaheadOf(
   // Extrapolated updates already stand in for a part of what is undelivered.
   const reduced = (factor: number) => Math.min(factor, Math.max(Math.sqrt(members), factor / (1 + extrapolation)));
   // A peer never sees more than its own unscaled steps.
-  const usual = reduced(Math.min(1 / contribution, 1 + RESIDUAL_SIMILARITY * (members - 1) * (1 - labelSkew)));
-  const stalled = 1 - (STALLED_ROUNDS / Math.max(STALLED_ROUNDS, unpublishedRounds)) ** 2;
-  const residual = usual + stalled * (1 / contribution - usual);
+  const residual = reduced(Math.min(1 / contribution, 1 + RESIDUAL_SIMILARITY * (members - 1) * (1 - labelSkew)));
   const inFlight = reduced(1 + IN_FLIGHT_SIMILARITY * missing * (1 - labelSkew));
   return { residual, inFlight, step: inFlight * Math.max(-1, Math.min(0, missing * (agreement ?? 0))), recent: 0 };
 }

@@ -5,12 +5,17 @@ import { MovingAverage } from '../../src/support/moving-average.ts';
 /** About this many entries are watched, in runs of 2^RUN_BITS. */
 const SAMPLED_BITS = 15;
 const RUN_BITS = 6;
-/** A stream sends an entry only now and then, so its earlier windows fade by this factor instead of being dropped. */
-const STREAM_RETENTION = 0.7;
+/** Top-k sends an entry only now and then, so earlier windows fade by this factor instead of being dropped. */
+const RETENTION = 0.7;
 const SMOOTHING = 0.4;
-/** The measurements up to which shards count as mixed, and from which they count as fully in conflict. */
-const NOISE = 0.2;
-const FULL = 0.5;
+/**
+ * The measurement up to which shards count as mixed. From 1.5 times as much, they count as fully in conflict. A backlog and
+ * a decaying learning rate make even noise persist, so the lower threshold holds only early, and without a backlog.
+ */
+const NOISE = { early: 0.1, later: 0.25 };
+const EARLY_WINDOWS = 16;
+/** The level falls by at most this much per window. A high learning rate hides a conflict, but the shards stay the same. */
+const RELEASE = 0.002;
 
 interface Window {
   readonly own: Float32Array;
@@ -22,6 +27,8 @@ interface Window {
  * direction, and the others keep moving them back. Noise does not persist, and common progress is not undone.
  */
 export class ShardConflict {
+  /** From 0 for mixed shards to 1 for shards that pull the model apart. */
+  level = 0;
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
   readonly #length: number;
@@ -29,9 +36,10 @@ export class ShardConflict {
   #open: Window;
   /** This peer's updates in the last window. They are not compared, because momentum and the residual link adjacent ones. */
   #last: Float32Array;
-  /** This peer's updates in the window before that, and in a stream also in older ones. */
+  /** This peer's updates in the windows before that. */
   readonly #earlier: Float32Array;
   readonly #measured = new MovingAverage(SMOOTHING);
+  #windows = 0;
 
   constructor(parameters: number) {
     this.#periodBits = RUN_BITS + Math.max(0, Math.ceil(Math.log2(parameters)) - SAMPLED_BITS);
@@ -39,11 +47,6 @@ export class ShardConflict {
     this.#open = this.#emptyWindow();
     this.#last = new Float32Array(this.#length);
     this.#earlier = new Float32Array(this.#length);
-  }
-
-  /** From 0 for mixed shards to 1 for shards that pull the model apart. */
-  get level(): number {
-    return Math.max(0, Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE)));
   }
 
   published(delta: Delta): void {
@@ -55,14 +58,16 @@ export class ShardConflict {
   }
 
   /** Call after a dozen steps or more, in which every partition has been published. */
-  endWindow(isStreamed = false): void {
-    const retention = isStreamed ? STREAM_RETENTION : 0;
+  endWindow(isBacklog = false): void {
     const earlier = this.#earlier;
     const persistence = alignment(this.#open.own, earlier);
     const opposition = -alignment(this.#open.others, earlier);
     // A window without updates of the others measures nothing.
     if (!Number.isNaN(persistence + opposition)) this.#measured.add(Math.min(persistence, opposition));
-    for (let i = 0; i < earlier.length; i++) earlier[i] = retention * earlier[i]! + this.#last[i]!;
+    const isEarly = this.#windows++ < EARLY_WINDOWS && !isBacklog;
+    const level = (this.#measured.value ?? 0) / (isEarly ? NOISE.early : NOISE.later) - 1;
+    this.level = Math.max(0, this.level - RELEASE, Math.min(1, 2 * level));
+    for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + this.#last[i]!;
     this.#last = this.#open.own;
     this.#open = this.#emptyWindow();
   }

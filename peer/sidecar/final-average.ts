@@ -17,14 +17,13 @@ export interface FinalAverageComponents extends ArrivalComponents {
  * Once nobody trains, the peers with such jumps take turns. Each moves the shared weights toward its own by the fraction
  * that makes them the mean over all peers so far. Those without jumps count as holding the shared weights.
  *
- * In a stream, peers see an edit in different syncs, and may not all take it for a jump. Unless all of them have loaded
+ * Peers see an edit in different syncs, and may not all take it for a jump. Unless all of them have loaded
  * the whole model, each therefore publishes its share of the change in its turn.
  */
 export class FinalAverage {
   readonly #components: FinalAverageComponents;
   readonly #parameters: number;
-  #ranges: Range[] = [];
-  #isWholeModel = false;
+  readonly #ranges: Range[] = [];
 
   constructor(components: FinalAverageComponents, parameters: number) {
     this.#components = components;
@@ -38,17 +37,6 @@ export class FinalAverage {
 
   add(jump: Range): void {
     this.#ranges.push(jump);
-  }
-
-  /**
-   * Call after the last upload, so that peers that still train never see the jumps. They are taken out of the residual,
-   * except in a stream, which publishes nothing more before its turn.
-   */
-  withhold(): void {
-    const jumped = this.#ranges.reduce((sum, { low, high }) => sum + high - low, 0);
-    this.#isWholeModel = jumped >= WHOLE_MODEL_SHARE * this.#parameters;
-    if (this.#isWholeModel) this.#ranges = [{ low: 0, high: this.#parameters }];
-    if (!this.#isStreamed) for (const range of this.#ranges) this.#components.weights.clearResidual(range);
   }
 
   /** Waits for this peer's turn, and publishes its updates. Call it once all live peers are finishing. */
@@ -65,15 +53,12 @@ export class FinalAverage {
     // Peers that have left since this one finished are not counted, but their training is in the shared weights.
     const fraction = 1 / (1 + members.live().filter(precedes).length);
     const allAverage = members.everyLive(({ status }) => Boolean(status?.loop?.final?.averages));
-    const movesToValues = !this.#isStreamed || (this.#isWholeModel && allAverage);
-    for (const range of this.#ranges) {
-      if (movesToValues) weights.moveTowardLast(range, fraction);
+    const jumped = this.#ranges.reduce((sum, { low, high }) => sum + high - low, 0);
+    const isWholeModel = jumped >= WHOLE_MODEL_SHARE * this.#parameters;
+    for (const range of isWholeModel ? [{ low: 0, high: this.#parameters }] : this.#ranges) {
+      if (isWholeModel && allAverage) weights.moveTowardLast(range, fraction);
       rounds.addJump(range);
     }
     await rounds.close(signal);
-  }
-
-  get #isStreamed(): boolean {
-    return this.#components.rounds.plan.passRounds > 1;
   }
 }

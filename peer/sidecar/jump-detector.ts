@@ -21,8 +21,8 @@ const NO_CHANGE: Change = { largest: 0, perStep: 0 };
 
 /**
  * Finds *jumps*: changes of the weights that are far larger than the counted steps explain. They come from steps that
- * nobody counted, or from an edit such as `load_state_dict`. Unlike a step, a jump is averaged over the peers whatever
- * the optimizer, is not extrapolated, and must be published in full before the run ends.
+ * nobody counted, or from an edit such as `load_state_dict`. Unlike a step, a jump is averaged over the peers in all
+ * directions, does not decay, and must be published in full before the run ends.
  */
 export class JumpDetector {
   readonly #layout: TensorLayout;

@@ -112,8 +112,8 @@ export class LoopEnding {
     const { node, rounds } = engine;
     const { peers, layout, exchange } = this.#init.config;
     const { passRounds } = rounds.plan;
-    const isCurrent = (member: Member) => missingUpdates(node, member) <= passRounds;
-    if (passRounds === 1 || node.members.everyLive(isCurrent)) return;
+    const isCurrent = (member: Member) => missingUpdates(node, member) <= Math.max(passRounds, exchange.partitions);
+    if (node.members.everyLive(isCurrent)) return;
     await awaitUpdates({ node, clock, rounds }, isCurrent, peers, signal);
     for (let index = 0; index < exchange.partitions; index++) {
       const range = partitionRange(index, exchange.partitions, layout.size);

@@ -1,6 +1,7 @@
 import type { SwarmNode } from '../engine/swarm-node.ts';
+import type { PlannedRound } from '../planner/round-planner.ts';
 import { WorkMeter } from '../progress/work-meter.ts';
-import { fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
+import { conflictBoost, fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
 import { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
@@ -8,6 +9,8 @@ import type { LoopStatusBoard } from './loop-status.ts';
 /** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
+/** Up to this many bits per entry, updates are mostly a backlog. From twice as many, they carry the latest steps. */
+const BACKLOG_RATE = 0.3;
 
 /** How a loop's training has ended. */
 export interface Ending {
@@ -27,7 +30,6 @@ export class LoopFairness {
   /** The swarm's step count at which the open window may end. */
   #windowEnd = 0;
   #windowSteps = FIRST_WINDOW_STEPS;
-  #isStreamed = false;
 
   constructor(node: SwarmNode, parameters: number, status: LoopStatusBoard) {
     this.detector = new ShardConflict(parameters);
@@ -37,23 +39,30 @@ export class LoopFairness {
   }
 
   /**
-   * See `ShardConflict.level`. Streams agree on it, because a peer that reacted first would send far more than the others,
+   * See `ShardConflict.level`. Peers agree on it, because a peer that reacted first would send far more than the others,
    * and drown them.
    */
   get conflict(): number {
-    return this.#isStreamed ? this.#status.meanConflict : this.detector.level;
+    return this.#status.meanConflict;
+  }
+
+  /**
+   * Returns how far the shared weights swing toward whichever peer has published last, from 0 to 1. That takes conflicting
+   * shards, and updates that carry the latest steps instead of a backlog.
+   */
+  swing(plan: PlannedRound): number {
+    return this.conflict * recencyOf(plan);
   }
 
   /** Call when the loop has synced the whole model. */
-  endPass(isStreamed: boolean): void {
+  endPass(plan: PlannedRound): void {
     const { swarm, members } = this.#node.metrics;
     if (swarm.samples() < this.#windowEnd) return;
     this.#windowEnd = swarm.samples() + this.#windowSteps * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
-    this.detector.endWindow(isStreamed);
-    this.#isStreamed = isStreamed;
-    this.#status.announceConflict(isStreamed ? this.detector.level : 0);
+    this.detector.endWindow(recencyOf(plan) === 0);
+    this.#status.announceConflict(this.detector.level);
   }
 
   /**
@@ -70,13 +79,18 @@ export class LoopFairness {
   }
 
   /** Returns the factor on the contribution that equal peers with mixed shards would have. */
-  weight(scaling: StepScaling): number {
+  weight(scaling: StepScaling, plan: PlannedRound): number {
     const others = this.#work
       .speeds()
       .map(({ member, speed }) => ({ steps: speed, batchSize: member.status?.loop?.batchSize ?? null }));
     if (others.length === 0) return 1;
     const { conflict } = this;
     const own = { steps: 1, batchSize: this.#status.batchSize };
-    return fairWeight({ own, others, scaling, conflict });
+    // Of a backlog, only a part is ever published.
+    return conflictBoost(scaling, conflict - this.swing(plan)) * fairWeight({ own, others, scaling, conflict });
   }
+}
+
+function recencyOf({ rate = 0, passRounds }: PlannedRound): number {
+  return Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
 }

@@ -6,16 +6,16 @@ import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { RoundConditions } from '../replica/replica-host.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { FinalAverage } from './final-average.ts';
-import { FinalShare } from './final-share.ts';
 import { JumpDetector } from './jump-detector.ts';
 import { LoopFairness } from './loop-fairness.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import type { LoopProbe } from './loop-probe.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import { type Collected, isSame, type LoopWeights } from './loop-weights.ts';
+import type { ModelTensor } from './model-layout.ts';
 import { type Partition, PartitionCursor } from './partition-cursor.ts';
+import { LearningRule } from './rule/learning-rule.ts';
 import type { StepMonitor } from './step-monitor.ts';
-import { SyncFactors, type TensorFactors } from './sync-factors.ts';
 import { SyncQueue } from './sync-queue.ts';
 import { SyncTimer } from './sync-timer.ts';
 
@@ -54,8 +54,6 @@ export interface SyncedSteps {
 /** When and how the loop should sync next. */
 export interface SyncPlan {
   readonly steps: number;
-  /** Whether the sync waits for the other peers. If so, the loop uploads and downloads. If not, it exchanges. */
-  readonly waits: boolean;
   /** The only range to upload and download, after collecting the received updates. Null for the whole model. */
   readonly partition: Range | null;
   /** With a partition, the loop also collects the received updates at this interval of steps before the sync. */
@@ -67,13 +65,11 @@ export interface SyncPlan {
 }
 
 /**
- * Runs the syncs of the user's loop, chunk by chunk. A sync usually exchanges the weights in one pass and then commits.
- * One that waits for the other peers uploads all weights, commits and waits, and then downloads the next ones.
- * A streamed sync does the same with one partition, and waits only until that is published.
+ * Runs the syncs of the user's loop, chunk by chunk. A sync uploads a partition or the whole model, commits, which
+ * publishes it, and downloads its next weights.
  */
 export class LoopSync {
-  readonly finalShare: FinalShare;
-  readonly factors: SyncFactors;
+  readonly rule: LearningRule;
   readonly fairness: LoopFairness;
   readonly timer: SyncTimer;
   readonly #components: LoopSyncComponents;
@@ -85,43 +81,46 @@ export class LoopSync {
   #partition: Partition | null = null;
   /** The number of adopted snapshots when all weights were last handed out. */
   #adoptions = 0;
-  /** The kind of optimizer that took the latest steps. The first steps are averaged, whatever it is. */
+  /** The kind of optimizer that took the latest steps. */
   #optimizer: StepScaling = 'linear';
   /** The number of steps in the last upload of the run, once the loop has announced it. */
   #lastSteps: number | null = null;
+  /** See `SyncConditions`. */
+  #finalOthers: number | null = null;
+  /** The jumps in the current sync. */
+  #newJumps: Range[] = [];
   #beginsAtStart = false;
   #isFirstSync = true;
   #hasChanged = false;
 
-  constructor(components: LoopSyncComponents, layout: TensorLayout) {
+  constructor(components: LoopSyncComponents, layout: TensorLayout<ModelTensor>) {
     this.#components = components;
     this.#parameters = layout.size;
     const { counters } = components.engine.node.metrics;
     this.timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
     this.fairness = new LoopFairness(components.engine.node, layout.size, components.status);
     this.#jumps = new JumpDetector(layout);
-    this.factors = new SyncFactors(components.engine, components.core, this.fairness, layout);
-    this.finalShare = new FinalShare(layout, this.factors.overlap);
+    this.rule = new LearningRule(layout, components.weights);
     this.#cursor = new PartitionCursor(layout.size);
     this.#syncs = new SyncQueue(this.#cursor);
-    components.core.onPublished = (delta) => this.fairness.detector.published(delta);
+    components.core.onPublished = (delta) => {
+      this.fairness.detector.published(delta);
+      this.rule.published(delta);
+    };
     components.core.onReceived = (delta) => {
       this.fairness.detector.received(delta);
-      if (components.engine.rounds.plan.passRounds === 1) return;
-      components.weights.queue.add(delta);
-      this.factors.overlap.received(delta);
-      this.factors.stream.received(delta, components.core.replica.residual, components.core.replica.unit);
+      this.rule.received(delta);
+      if (components.engine.rounds.plan.passRounds > 1) components.weights.queue.add(delta);
     };
   }
 
   get plan(): SyncPlan {
     const { rounds, planner, node } = this.#components.engine;
-    const { localSteps, passRounds, waits, collectSteps = localSteps } = rounds.plan;
+    const { localSteps, passRounds, collectSteps = localSteps } = rounds.plan;
     const rangeOf = ({ low, high }: Range) => ({ low, high });
     const { next, later } = this.#syncs;
     return {
       steps: localSteps - (node.metrics.swarm.own % localSteps),
-      waits,
       partition: next && rangeOf(next),
       collectSteps,
       later: later.map(rangeOf),
@@ -142,25 +141,6 @@ export class LoopSync {
    */
   beginAtStart(): void {
     this.#beginsAtStart = true;
-  }
-
-  /**
-   * Takes a chunk of the loop's weights, and returns those to train on next. Throws TRAINING_DIVERGED.
-   *
-   * @param stepSize See `StepMonitor.beginSync`. It is read with the first chunk.
-   */
-  exchange(values: Float32Array, offset: number, stepSize: number | null): Float32Array {
-    const { weights, engine } = this.#components;
-    const { localSteps, passRounds } = engine.rounds.plan;
-    this.#beginChunk(offset, localSteps === 1 && passRounds === 1, stepSize);
-    this.#takeJumps(values, offset, this.#inspect(values, offset, this.plan.steps));
-    const next = weights.handedOut(offset, values.length);
-    this.factors.history?.record(next, values, offset, this.factors.contribution);
-    for (const { low, high, contribution, lookahead } of this.#factorsOf(offset, values.length)) {
-      weights.exchange(values.subarray(low - offset, high - offset), low, contribution, lookahead);
-    }
-    this.#endChunk(offset + values.length);
-    return next;
   }
 
   /**
@@ -186,25 +166,19 @@ export class LoopSync {
   /**
    * Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED.
    *
+   * @param stepSize See `StepMonitor.beginSync`. It is read with the first chunk.
    * @param steps The steps since the last sync. They exceed those of the plan if the sidecar has fallen behind.
    */
   upload(values: Float32Array, offset: number, stepSize: number | null, steps = this.plan.steps): void {
-    const { weights, engine } = this.#components;
-    const isStreamed = engine.rounds.plan.passRounds > 1;
-    const isLastOfStream = this.#lastSteps !== null && isStreamed;
-    this.#beginChunk(offset, false, stepSize);
-    const jumps = this.#inspect(values, offset, steps);
-    const parts = isLastOfStream ? [] : [...this.#factorsOf(offset, values.length)];
-    // A jump must not decay.
-    if (jumps.length > 0) for (const { low, high, decay } of parts) weights.scaleResidual(low, high - low, decay);
-    this.#takeJumps(values, offset, jumps);
-    if (isLastOfStream) this.finalShare.take(weights, values, offset, (range) => engine.rounds.hasJump(range));
-    for (const { low, high, decay, contribution } of parts) {
-      const part = values.subarray(low - offset, high - offset);
-      if (isStreamed) weights.accumulate(part, low, jumps.length > 0 ? 1 : decay, contribution);
-      else weights.takeSteps(part, low, contribution);
+    const { engine, priority, average } = this.#components;
+    priority.extend();
+    if (offset === (this.#syncs.next?.low ?? 0)) this.#beginSync(stepSize, steps);
+    for (const jump of this.#inspect(values, offset, steps)) {
+      this.#newJumps.push(jump);
+      if (this.#lastSteps === null) engine.rounds.addJump(jump);
+      else average.add(jump);
     }
-    if (this.#lastSteps !== null) weights.keepLast(values, offset);
+    this.rule.upload(values, offset);
   }
 
   /** Returns a chunk of the weights to train on next. */
@@ -213,9 +187,7 @@ export class LoopSync {
     priority.extend();
     const isStart = this.#beginsAtStart && !this.timer.hasBegun;
     if (isStart) weights.handOutStart(offset, count);
-    for (const { low, high, lookahead } of isStart ? [] : this.#factorsOf(offset, count)) {
-      weights.handOut(low, high - low, lookahead);
-    }
+    else this.rule.handOut(offset, count);
     this.#endChunk(offset + count);
     return weights.handedOut(offset, count);
   }
@@ -231,7 +203,7 @@ export class LoopSync {
       roundSteps: engine.rounds.plan.localSteps,
       isRunOver: status.isDone || status.schedule !== null,
     };
-    this.finalShare.others = this.fairness.weightOfOthers(ending);
+    this.#finalOthers = this.fairness.weightOfOthers(ending);
     this.#syncs.clear();
   }
 
@@ -241,11 +213,10 @@ export class LoopSync {
     const hadBaseline = this.#jumps.hasBaseline;
     const hasSteps = this.#lastSteps !== 0 || this.#cursor.stepsSince(this.#range) > 0;
     this.commit({ steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] }, loss);
-    this.#components.average.withhold();
     const hasStreamed = rounds.plan.passRounds > 1 && node.metrics.counters.rounds > 1;
     if (this.#hasChanged && !this.#jumps.hasClassifiedFirst && !hasStreamed)
       rounds.addJump({ low: 0, high: this.#parameters });
-    if (this.factors.members === 1) return;
+    if (node.split.contributing() === 1) return;
     if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) {
       const problem =
         'the weights changed without a counted step, so the peers trained apart and are only averaged now';
@@ -269,8 +240,7 @@ export class LoopSync {
     if (endsPass) this.#endPass();
     status.endSync(gradient, optimizer === 'adaptive');
     if (steps > 0) {
-      const [first] = this.factors.within(this.#range);
-      const lookahead = `${Number(first!.lookahead.residual.toFixed(1))} x residual`;
+      const lookahead = `${Number(this.rule.lookahead(this.#range.low, 1)[0]!.toFixed(1))} x residual`;
       const times = { ...this.timer.times, codecMs: 0 };
       const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
       supervise(engine.sync({ ...round, ...times, skew: this.fairness.conflict }));
@@ -278,13 +248,11 @@ export class LoopSync {
     return isDiscarded;
   }
 
-  /** Call after `commit`, unless the sync is the last one. It publishes a streamed partition, and plans the next sync. */
+  /** Call after `commit`, unless the sync is the last one. It publishes the synced range, and plans the next sync. */
   async conclude(steps: number, loss: number, isDiscarded: boolean): Promise<void> {
     const { engine, priority, probe, monitor } = this.#components;
-    if (this.#partition !== null) {
-      priority.release();
-      await engine.rounds.stream(this.#partition);
-    }
+    priority.release();
+    this.timer.published(await engine.rounds.stream(this.#partition ?? { index: 0, count: 1 }));
     // If the first partition is frozen, the guard would otherwise wait for up to a pass to see a step.
     const needsBaseline = this.#isFirstSync && this.#partition !== null && monitor.lacksBaseline;
     this.#isFirstSync = false;
@@ -293,13 +261,9 @@ export class LoopSync {
     probe?.onSync(steps, loss, conditions);
   }
 
-  /** Waits briefly for the other peers' updates of this round. */
+  /** Waits briefly for the other peers' updates of this round, if the plan says so. */
   async waitForPeers(): Promise<void> {
-    const { engine, priority } = this.#components;
-    const step = engine.node.metrics.swarm.own;
-    priority.release();
-    this.timer.waited(await engine.rounds.wait());
-    this.factors.setLookahead(({ samples }) => samples !== step);
+    if (this.#partition === null) this.timer.waited(await this.#components.engine.rounds.wait());
   }
 
   get #range(): Range {
@@ -307,18 +271,11 @@ export class LoopSync {
   }
 
   get #depth(): number {
-    const { engine, isAccelerated } = this.#components;
-    return isAccelerated && engine.planner.keepsStreaming ? ACCELERATED_DEPTH : 1;
-  }
-
-  #factorsOf(offset: number, count: number): Iterable<Range & TensorFactors> {
-    return this.factors.within({ low: offset, high: offset + count });
+    return this.#components.isAccelerated ? ACCELERATED_DEPTH : 1;
   }
 
   #endPass(): void {
-    this.factors.stream.endPass();
-    this.fairness.endPass(this.#components.engine.rounds.plan.passRounds > 1);
-    this.factors.overlap.endPass();
+    this.fairness.endPass(this.#components.engine.rounds.plan);
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
 
@@ -332,25 +289,34 @@ export class LoopSync {
     return conditions;
   }
 
-  #beginChunk(offset: number, isSingleStep: boolean, stepSize: number | null): void {
-    const { engine, core, priority, monitor } = this.#components;
-    priority.extend();
-    if (offset > (this.#syncs.next?.low ?? 0)) return;
+  #beginSync(stepSize: number | null, steps: number): void {
+    const { engine, core, monitor } = this.#components;
     this.#partition = this.#syncs.next;
     if (this.#partition === null) this.#adoptions = core.adoptions;
+    this.#newJumps = [];
     this.timer.begin();
     monitor.beginSync(stepSize);
-    // The first change of a range may turn out to be a jump, which is averaged, and has to be published in full.
-    const isFirstChange = !this.#cursor.hasSynced(this.#range);
-    const scaling = this.#jumps.hasBaseline && !isFirstChange ? this.#optimizer : 'linear';
-    const hasJump = engine.rounds.hasJump(this.#range);
-    const mayDecay = this.#jumps.hasClassifiedFirst && !hasJump;
-    this.factors.beginSync({ scaling, isSingleStep, mayDecay, isAveraged: hasJump || isFirstChange });
+    const hasJumped = (block: Range) => this.#newJumps.some(({ low, high }) => low < block.high && block.low < high);
+    this.rule.beginSync({
+      range: this.#range,
+      members: engine.node.split.contributing(),
+      weight: this.fairness.weight(this.#optimizer, engine.rounds.plan),
+      conflict: this.fairness.conflict,
+      swing: this.fairness.swing(engine.rounds.plan),
+      isStalled: engine.rounds.isStalled,
+      finalOthers: this.#finalOthers,
+      historyOf: (block) => ({
+        steps: this.#cursor.stepsSince(block) + (this.#lastSteps ?? steps),
+        // The first change has nothing to be compared with, and may turn out to be a jump.
+        isEdit: hasJumped(block) || !this.#cursor.hasSynced(block),
+        holdsEdit: engine.rounds.hasJump(block),
+      }),
+    });
   }
 
   /** Applies the guard to a chunk, sketches the first step, and returns the jumps in it. */
   #inspect(values: Float32Array, offset: number, syncedSteps: number): Range[] {
-    const { weights, core, status, monitor } = this.#components;
+    const { weights, status, monitor } = this.#components;
     const before = weights.handedOut(offset, values.length);
     weights.compressor?.dropPrunedSteps(before, values, offset);
     const isLast = this.#lastSteps !== null;
@@ -360,30 +326,16 @@ export class LoopSync {
     // An edit just before the end is no step.
     monitor.correct(before, values, offset, this.#lastSteps === 0 ? 0 : steps);
     status.sketch.addStep(before, values);
-    this.factors.overlap.uploaded(before, values, offset, core.replica.residual);
     return this.#jumps.jumpsIn(before, values, offset, steps, isLast);
-  }
-
-  /** Takes jumps out of a chunk, before the rest is taken as steps. */
-  #takeJumps(values: Float32Array, offset: number, jumps: readonly Range[]): void {
-    const { weights, engine, average } = this.#components;
-    for (const jump of jumps) {
-      if (this.#lastSteps !== null) average.add(jump);
-      else {
-        weights.takeJump(values.subarray(jump.low - offset, jump.high - offset), jump.low, 1 / this.factors.members);
-        engine.rounds.addJump(jump);
-      }
-    }
   }
 
   #endChunk(end: number): void {
     if (end < this.#range.high) return;
-    this.finalShare.handedOut([...this.factors.within(this.#range)]);
     const { engine, priority } = this.#components;
     const copyMs = this.timer.takeCopyMs();
     if (this.timer.hasBegun) engine.node.metrics.counters.codecMs += copyMs;
-    if (this.#partition !== null) engine.planner.streamCosts.copied(copyMs, 1 / this.#partition.count);
+    if (this.timer.hasBegun) engine.planner.streamCosts.copied(copyMs, 1 / (this.#partition?.count ?? 1));
     priority.release();
-    this.timer.end();
+    this.timer.end(copyMs);
   }
 }

@@ -1,15 +1,6 @@
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
-import {
-  accumulate,
-  type LookaheadFactors,
-  nextWeights,
-  roundTo,
-  sharedWeights,
-  syncWeights,
-  takeSteps,
-  type WeightParts,
-} from '../../src/compute/simd/simd.ts';
+import { nextWeights, roundTo, sharedWeights } from '../../src/compute/simd/simd.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
@@ -50,25 +41,20 @@ export interface Collected {
 /**
  * Translates between the weights of the user's loop and a replica whose shared sum holds the change since the start:
  *
- *     steps     = weights - last weights handed out
- *     residual += contribution * steps
- *     weights   = start + shared sum + lookahead.residual * residual + lookahead.steps * steps
+ *     weights = start + shared sum + lookahead * residual - setback
  *
  * A peer that compresses its replica hands out those weights pruned and quantized. The steps are measured from what was
  * handed out, so masks and rounding never enter the residual.
  *
- * The shared sum, the residual and the weights handed out take 12 bytes per parameter. The start stays on disk. All
- * methods work on chunks of at most `CHUNK_VALUES` values.
+ * The shared sum, the residual and the weights handed out take 12 bytes per parameter. The start stays on disk. Weights
+ * are computed in chunks of at most `CHUNK_VALUES` values.
  */
 export class LoopWeights {
   /** Returns the initial weights. Peers agree on them before the first hand-out. */
   readonly #start: () => Region;
   readonly #layout: TensorLayout<ModelTensor>;
   readonly #replica: Replica;
-  /**
-   * The weights as last handed out, rounded to the loop's precision, so that rounding is never taken for a step.
-   * Between `takeSteps` and `handOut`, it holds the loop's steps instead.
-   */
+  /** The weights as last handed out, rounded to the loop's precision, so that rounding is never taken for a step. */
   readonly #handedOut: Float32Array;
   readonly #startChunk = createChunk();
   /** Received updates that a streaming loop has yet to collect. */
@@ -88,46 +74,28 @@ export class LoopWeights {
     if (layout.size <= SLICE_SIZE) for (const vector of [replica.residual, replica.sum.values]) vector.fill(0);
   }
 
-  /** Adds the loop's steps since the last hand-out to the residual. Throws TRAINING_DIVERGED if a weight is not finite. */
-  takeSteps(weights: Float32Array, offset: number, contribution: number): void {
-    const end = offset + weights.length;
-    const handedOut = this.#handedOut.subarray(offset, end);
-    if (isSame(handedOut, weights)) handedOut.fill(0);
-    else if (!takeSteps(this.#replica.residual.subarray(offset, end), handedOut, weights, contribution)) {
-      this.#reject(weights, offset);
-    }
+  /** Returns a view of the residual. */
+  residual({ low, high }: Range): Float32Array {
+    return this.#replica.residual.subarray(low, high);
   }
 
-  /** Like `takeSteps`, after a decay of the residual. It does not leave the steps for `handOut` to extrapolate. */
-  accumulate(weights: Float32Array, offset: number, decay: number, contribution: number): void {
-    const residual = this.#replica.residual.subarray(offset, offset + weights.length);
-    const handedOut = this.handedOut(offset, weights.length);
-    if (isSame(handedOut, weights) && isZero(residual)) return;
-    if (!accumulate(residual, { handedOut, weights }, { decay, factor: contribution })) this.#reject(weights, offset);
-  }
-
-  /** Adds a change to the residual without leaving it as a step, so that it is neither recorded nor extrapolated. */
-  takeJump(weights: Float32Array, offset: number, contribution: number): void {
-    this.takeSteps(weights, offset, contribution);
-    this.#handedOut.set(weights, offset);
-  }
-
-  scaleResidual(offset: number, count: number, factor: number): void {
-    const residual = this.#replica.residual.subarray(offset, offset + count);
-    if (!isZero(residual)) addScaled(residual, residual, factor - 1);
+  /** Whether these weights are those that were handed out, and nothing of them is left to publish. */
+  isIdle(weights: Float32Array, offset: number): boolean {
+    const range = { low: offset, high: offset + weights.length };
+    return isSame(this.handedOut(offset, weights.length), weights) && isZero(this.residual(range));
   }
 
   /**
-   * Keeps the residual, which holds `share` of the loop's change, from overshooting that change together with the queued
+   * Keeps the residual, which holds a share of the loop's change, from overshooting that change together with the queued
    * updates. The loop has not seen those, so it has learned the same again.
    */
-  limitByQueued(range: Range, share: number): void {
+  limitByQueued(range: Range, shareAt: (position: number) => number): void {
     const { residual, unit } = this.#replica;
-    for (const [position, queued] of this.queue.sumsWithin(range)) {
+    this.queue.drain(range, (position, queued) => {
       const own = Math.abs(residual[position]!);
       const sign = Math.sign(residual[position]!);
-      residual[position] = sign * Math.max(0, Math.min(own, own / share - sign * unit * queued));
-    }
+      residual[position] = sign * Math.max(0, Math.min(own, own / shareAt(position) - sign * unit * queued));
+    });
   }
 
   /** Keeps the residual from moving the shared weights past those of the last upload. */
@@ -188,10 +156,6 @@ export class LoopWeights {
     this.#handedOut.set(weights, offset);
   }
 
-  clearResidual({ low, high }: Range): void {
-    this.#replica.residual.fill(0, low, high);
-  }
-
   /** Sets the residual to a fraction of the way from the shared weights to those of the last upload. */
   moveTowardLast({ low, high }: Range, fraction: number): void {
     const { residual } = this.#replica;
@@ -208,31 +172,18 @@ export class LoopWeights {
   }
 
   /** Computes the weights to train on next, which `handedOut` then returns. */
-  handOut(offset: number, count: number, lookahead: LookaheadFactors): void {
-    const weights = this.#handedOut.subarray(offset, offset + count);
-    nextWeights(weights, this.#parts(offset, count), this.#replica.unit, lookahead);
+  handOut(offset: number, lookahead: Float32Array, setback: Float32Array | null): void {
+    const { sum, residual, unit } = this.#replica;
+    const count = lookahead.length;
+    const parts = { sum: sum.values.subarray(offset), residual: residual.subarray(offset), lookahead };
+    nextWeights(this.handedOut(offset, count), { ...parts, start: this.#readBase(offset, count) }, unit);
+    if (setback !== null) addScaled(this.handedOut(offset, count), setback, -1);
     this.#round(offset, count);
   }
 
   /** Like `handOut`, but for the initial weights. */
   handOutStart(offset: number, count: number): void {
     this.#handedOut.set(this.#readStart(offset, count), offset);
-    this.#round(offset, count);
-  }
-
-  /** `takeSteps` followed by `handOut`, in one pass over memory. An unchanged chunk leaves the residual untouched. */
-  exchange(weights: Float32Array, offset: number, contribution: number, lookahead: LookaheadFactors): void {
-    const count = weights.length;
-    if (isSame(this.handedOut(offset, count), weights)) {
-      this.takeSteps(weights, offset, contribution);
-      this.handOut(offset, count, lookahead);
-      return;
-    }
-    const parts = { ...this.#parts(offset, count), weights };
-    const factors = { factor: contribution, unit: this.#replica.unit, lookahead };
-    if (!syncWeights(this.#handedOut.subarray(offset, offset + count), parts, factors)) {
-      this.#reject(weights, offset);
-    }
     this.#round(offset, count);
   }
 
@@ -256,6 +207,20 @@ export class LoopWeights {
     const weights = this.#readBase(offset, count);
     addScaled(weights, change.subarray(offset, offset + count), 1);
     return weights;
+  }
+
+  /**
+   * Throws TRAINING_DIVERGED for weights whose change is not finite, or has no finite norm. It clears the residual first,
+   * because a checkpoint could not be resumed with it.
+   */
+  reject(weights: Float32Array, offset: number): never {
+    this.#replica.discardResidual();
+    requireFiniteWeights(this.#layout, weights, offset);
+    throw diverged(
+      this.#layout,
+      offset,
+      weights.reduce((a, b) => (Math.abs(b) > Math.abs(a) ? b : a)),
+    );
   }
 
   /**
@@ -290,22 +255,6 @@ export class LoopWeights {
     for (let k = 0; k < changes.length; k++) handedOut[positions[k]!] = weights[k]!;
   }
 
-  /** Throws TRAINING_DIVERGED. It clears the residual first, because a checkpoint could not be resumed with it. */
-  #reject(weights: Float32Array, offset: number): void {
-    this.#replica.discardResidual();
-    requireFiniteWeights(this.#layout, weights, offset);
-  }
-
-  #parts(offset: number, count: number): WeightParts {
-    const { sum, residual } = this.#replica;
-    const end = offset + count;
-    return {
-      start: this.#readBase(offset, count),
-      sum: sum.values.subarray(offset, end),
-      residual: residual.subarray(offset, end),
-    };
-  }
-
   /** Compresses a chunk of the weights to hand out, and rounds it to the loop's precision. */
   #round(offset: number, count: number): void {
     this.queue.drop({ low: offset, high: offset + count });
@@ -330,15 +279,13 @@ export class LoopWeights {
   }
 }
 
-const zeros = new Float32Array(CHUNK_VALUES);
-
 /** Compares the bits, and stops at the first difference. */
 export function isSame(chunk: Float32Array, other: Float32Array): boolean {
   return Buffer.compare(bytesOf(chunk), bytesOf(other)) === 0;
 }
 
 function isZero(chunk: Float32Array): boolean {
-  return isSame(chunk, zeros.subarray(0, chunk.length));
+  return chunk[0] === 0 && isSame(chunk.subarray(1), chunk.subarray(0, -1));
 }
 
 /** Returns the two halves of a chunk of received entries. */
@@ -351,12 +298,14 @@ export function entriesIn(chunk: Float32Array): EntrySums {
 export function requireFiniteWeights(layout: TensorLayout, weights: Float32Array, offset: number): void {
   let index = 0;
   while (index < weights.length && Number.isFinite(weights[index])) index++;
-  if (index === weights.length) return;
-  const [slice] = tensorSlices(layout, { low: offset + index, high: offset + index + 1 });
-  throw new MurmurError({
+  if (index < weights.length) throw diverged(layout, offset + index, weights[index]!);
+}
+
+function diverged(layout: TensorLayout, position: number, weight: number): MurmurError {
+  return new MurmurError({
     code: 'TRAINING_DIVERGED',
-    field: slice!.tensor.name,
-    problem: `the weights contain ${weights[index]}, so this peer left the swarm without publishing them`,
+    field: layout.tensors[tensorIndexAt(layout, position)]!.name,
+    problem: `the weights contain ${weight}, so this peer left the swarm without publishing them`,
     hint: "check this peer's data and loss, or lower the learning rate",
   });
 }

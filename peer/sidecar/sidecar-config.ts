@@ -18,7 +18,7 @@ const MAX_UNTRUSTED_RMS = 2 ** -10;
 const LOG_BYTES_PER_PARAMETER = 0.375;
 const MIN_LOG_BYTES = 16 * 2 ** 20;
 /** Copying a larger model would hold up the loop, so it is streamed on any link. */
-export const MAX_WHOLE_PARAMETERS = 2 ** 23;
+const MAX_WHOLE_PARAMETERS = 2 ** 23;
 /** The partitions of a smaller model would be mostly headers. */
 const MIN_STREAMED_PARAMETERS = 2 ** 17;
 

@@ -150,7 +150,6 @@ export function createSidecarParts(
         partitions: config.exchange.partitions,
         maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
         budget,
-        isCodingBlocking: false,
         isAccelerated,
         // Waiting would hold a fast peer to the pace of a slow one.
         mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
@@ -180,7 +179,7 @@ export function createSidecarParts(
     compressor &&
     new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
   const warnings = new PaceWarnings(engine, clock);
-  const shareOf = (tensor: number) => sync.finalShare.of(tensor);
+  const shareOf = (tensor: number) => sync.rule.finalShareOf(tensor);
   const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
   const sync: LoopSync = new LoopSync(
     {
@@ -197,10 +196,10 @@ export function createSidecarParts(
       average,
       supervise,
     },
-    config.layout,
+    model.trainable,
   );
-  const { fairness, factors } = sync;
-  const tail = new TailAverage({ engine, core: replica.core, status, fairness, factors, createSpool }, config.layout);
+  const { fairness } = sync;
+  const tail = new TailAverage({ engine, core: replica.core, status, fairness, createSpool }, config.layout);
   const ending = new LoopEnding(
     {
       ...components,
@@ -220,7 +219,6 @@ export function createSidecarParts(
   );
   replica.onCoded = (ms) => rounds.coded(ms);
   replica.onFrame = (frame) => tail.record(frame);
-  replica.onCaptured = (captures) => factors.stream.published(captures);
   const contentOf = (name: RegionName, digest: string) =>
     tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
   serveTensors(

@@ -150,7 +150,7 @@ export class Sidecar {
   }
 
   /** Concludes a sync after its chunks, and returns whether its steps were discarded. Throws TRAINING_DIVERGED. */
-  async commit(synced: SyncedSteps, waits: boolean): Promise<boolean> {
+  async commit(synced: SyncedSteps): Promise<boolean> {
     if (this.#state !== null) this.#state.isFinished = false;
     const loss = this.#scores.loss ?? 0;
     const isDiscarded = this.sync.commit(synced, loss);
@@ -161,7 +161,7 @@ export class Sidecar {
     this.status.advance(synced.steps);
     this.#warnings.check();
     if (this.#compression !== null) this.#supervise(this.#compression.refreshIfDue());
-    if (waits) await this.sync.waitForPeers();
+    await this.sync.waitForPeers();
     return isDiscarded;
   }
 

@@ -1,7 +1,6 @@
 import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
 import type { DecodedUpdate, UpdateReader } from '../../protocols/updates/update-reader.ts';
-import type { Capture } from '../../src/codecs/dead-zone-encoder.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
@@ -32,7 +31,6 @@ import type {
 } from '../replica/replica-host.ts';
 import { DecodedUpdates } from './decoded-updates.ts';
 import { RegionWriter } from './region.ts';
-import { MAX_WHOLE_PARAMETERS } from './sidecar-config.ts';
 import { isClipped, requireRoom } from './weight-range.ts';
 
 /** Worker threads that select, encode and decode. They give the same bits as the sidecar's own thread. */
@@ -70,8 +68,6 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly decoded: DecodedUpdates;
   /** Held by everything that changes the shared sum or reads all of it. */
   readonly mutex = new Mutex();
-  /** Called with what each streamed update has captured. */
-  onCaptured: (captures: readonly Capture[]) => void = () => {};
   /** Called with the frame of each update that is published or received. */
   onFrame: (frame: Uint8Array) => void = () => {};
   /** Called with the time of each piece of decoding and applying. */
@@ -84,23 +80,19 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
 
   constructor(components: StreamedReplicaComponents, init: StreamedReplicaInit) {
     const { config, origin, random } = init;
-    const hasHistory = config.layout.size <= MAX_WHOLE_PARAMETERS;
     const { clock, threads } = components;
     const read = (frame: ArrivedFrame) => {
       this.onFrame(frame.bytes);
       return this.decoded.take(frame.origin, frame.bytes, clock.nowMs());
     };
-    this.core = new ReplicaCore({ config, hasHistory, read }, origin);
+    this.core = new ReplicaCore({ config, hasHistory: false, read }, origin);
     const { replica } = this.core;
     const entries = new HostEntries(replica, random, config.exchange);
     const parts = { config, replica, entries, phase: 0, sinceMs: null, measuresResidual: false };
     this.#components = components;
     this.#init = init;
     this.decoded = new DecodedUpdates(config.layout, replica.unit, threads?.decode ?? null);
-    this.#publisher = new PartitionPublisher(
-      parts,
-      inStream(parts, threads, (captures) => this.onCaptured(captures)),
-    );
+    this.#publisher = new PartitionPublisher(parts, inStream(parts, threads));
   }
 
   /** A snapshot, a checkpoint or a check of a large model may take many steps. */

@@ -2,7 +2,7 @@ import type { Clock } from '../../src/support/clock.ts';
 
 /** Splits a loop's time into training and syncing, and measures the sidecar's part in its transfers. */
 export class SyncTimer {
-  /** The training time before the current sync, and the time for which the last one blocked, apart from its wait. */
+  /** The training time before the current sync, and the time for which the last one blocked, apart from its wait and the sidecar's work. */
   readonly times = { computeMs: 0, pausedMs: 0 };
   readonly #clock: Clock;
   readonly #onBlocked: (ms: number) => void;
@@ -13,6 +13,7 @@ export class SyncTimer {
   #waitedMs = 0;
   #blockedMs: number | undefined;
   #copyMs = 0;
+  #encodingMs = 0;
 
   constructor(clock: Clock, onBlocked: (ms: number) => void) {
     this.#clock = clock;
@@ -44,13 +45,19 @@ export class SyncTimer {
     this.times.computeMs = Math.max(0, this.times.computeMs - blockedMs);
   }
 
-  end(): void {
+  /** Records the time that the sync has spent on encoding. */
+  published(encodingMs: number): void {
+    this.#encodingMs = encodingMs;
+  }
+
+  /** @param copyMs The time of its transfers. */
+  end(copyMs: number): void {
     this.#isSyncing = false;
     this.#resumedMs = this.#clock.nowMs();
     if (this.#beganMs === null) return;
     const blockedMs = this.#blockedMs ?? this.#resumedMs - this.#beganMs;
     if (this.#blockedMs !== undefined) this.#resumedMs = this.#beganMs;
-    this.times.pausedMs = blockedMs - this.#waitedMs;
+    this.times.pausedMs = this.#blockedMs ?? Math.max(0, blockedMs - this.#waitedMs - copyMs - this.#encodingMs);
     this.#onBlocked(blockedMs);
   }
 

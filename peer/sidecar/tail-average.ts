@@ -1,7 +1,6 @@
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
-import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
-import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { addInUnits } from '../../src/sum/delta.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -10,7 +9,6 @@ import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { LoopFairness } from './loop-fairness.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
-import type { SyncFactors } from './sync-factors.ts';
 
 /** The shared weights are averaged over this many passes. A swing takes two or three. */
 const AVERAGED_PASSES = 4;
@@ -22,7 +20,6 @@ export interface TailAverageComponents {
   readonly core: ReplicaCore;
   readonly status: LoopStatusBoard;
   readonly fairness: LoopFairness;
-  readonly factors: SyncFactors;
   readonly createSpool: CreateSpool;
 }
 
@@ -93,15 +90,12 @@ export class TailAverage {
   /** Call once all peers have published their training. It changes the residual so that publishing it leads to the mean. */
   *apply(): SlicedTask {
     const { residual, unit } = this.#components.core.replica;
-    const { overlap, stream } = this.#components.factors;
     const { first, last, strength } = this.#currentWindow();
-    const shares = this.#layout.tensors.map((_, tensor) => strength * overlap.of(tensor) * stream.recency(tensor));
     for (const { spool, frames } of this.#journals ?? []) {
       for (const { step, from, to } of frames.filter(({ step }) => step > first)) {
         const frame = decodeFrame(spool.subarray(from, to), { layout: this.#layout, nowMs: 0 });
         const weight = weightBefore(Math.min(1, (step - first) / (last - first)));
-        for (const [tensor, part] of partsByTensor(decodeUpdate(frame, this.#layout, unit), this.#layout))
-          addInUnits(residual, part, -unit * weight * shares[tensor]!);
+        addInUnits(residual, decodeUpdate(frame, this.#layout, unit), -unit * weight * strength);
         yield;
       }
     }
@@ -124,15 +118,15 @@ export class TailAverage {
   }
 
   #windowUpToNow(): Window {
-    const { engine, fairness, factors } = this.#components;
+    const { engine, fairness } = this.#components;
     const { passRounds, localSteps } = engine.rounds.plan;
-    const { members } = factors;
+    const members = engine.node.split.contributing();
     const last = engine.node.metrics.swarm.samples();
     return {
       first: last - AVERAGED_PASSES * passRounds * localSteps * members,
       last,
       expiry: last + MAX_LATE_PASSES * passRounds * localSteps * (members - 1),
-      strength: passRounds > 1 && members > 1 ? Math.min(1, fairness.conflict / SKEWED_LABELS) : 0,
+      strength: members > 1 ? Math.min(1, fairness.swing(engine.rounds.plan) / SKEWED_LABELS) : 0,
     };
   }
 }
@@ -140,14 +134,4 @@ export class TailAverage {
 /** Returns the weight of the window up to this fraction of it. It tapers, so that a swing at either end hardly counts. */
 function weightBefore(fraction: number): number {
   return fraction ** 2 * (3 - 2 * fraction);
-}
-
-/** Splits an update by the index of the tensor. */
-function* partsByTensor(delta: Delta, layout: TensorLayout): Generator<[number, Delta]> {
-  const { positions, offset, values } = delta;
-  for (const { low, high } of tensorSlices(layout, extentOf(delta))) {
-    const [from, to] = [entriesBefore(delta, low), entriesBefore(delta, high)];
-    const place = positions === null ? { positions, offset: low } : { positions: positions.subarray(from, to), offset };
-    yield [tensorIndexAt(layout, low), { ...place, values: values.subarray(from, to) }];
-  }
 }

@@ -3,7 +3,7 @@ import type { Delta, Range } from '../../src/sum/delta.ts';
 
 /** The queue holds at most this fraction of the model's entries, or the minimum, at 8 bytes each. */
 const MAX_SHARE = 1 / 8;
-const MIN_CAPACITY = 2 ** 16;
+const MIN_CAPACITY = 2 ** 22;
 /** Entries are stored and merged in blocks of this many positions, whose sums fit in the level 2 cache. */
 export const BLOCK_POSITIONS = 2 ** 16;
 
@@ -22,7 +22,7 @@ export interface EntrySums {
 }
 
 /**
- * The sparse updates that are in the shared sum, but not yet in the loop's weights. An update that is dense or does not
+ * The updates that are in the shared sum, but not yet in the loop's weights. An update that does not
  * fit is skipped, and reaches the weights when their partition is synced next.
  */
 export class UpdateQueue {
@@ -36,8 +36,8 @@ export class UpdateQueue {
   }
 
   add(delta: Delta): void {
+    if (this.#entries + delta.values.length > this.#capacity) return;
     let rest = sparseOf(delta);
-    if (rest === null || this.#entries + rest.values.length > this.#capacity) return;
     this.#entries += rest.values.length;
     while (rest.values.length > 0) {
       const block = blockOf(rest.offset + rest.positions[0]!);
@@ -58,16 +58,13 @@ export class UpdateQueue {
     }
   }
 
-  /** Returns the sum of the queued entries at each position of a range. */
-  sumsWithin(range: Range): Map<number, number> {
-    const sums = new Map<number, number>();
-    for (const { low, high } of this.filledParts(range)) {
-      for (const update of this.#blocks[blockOf(low)]!) {
-        const [{ positions, offset, values }] = splitAt(splitAt(update, low)[1], high);
-        for (const [k, at] of positions.entries()) sums.set(offset + at, (sums.get(offset + at) ?? 0) + values[k]!);
-      }
+  /** Removes the entries of a range, and visits their sum at each position. */
+  drain(range: Range, visit: (position: number, sum: number) => void): void {
+    for (const part of this.filledParts(range)) {
+      const into = { positions: new Uint32Array(part.count), values: new Float32Array(part.count) };
+      const count = this.take(part, part.low, into);
+      for (let k = 0; k < count; k++) visit(part.low + into.positions[k]!, into.values[k]!);
     }
-    return sums;
   }
 
   /** Drops the entries of a range whose weights have been computed from the shared sum. */
@@ -137,14 +134,17 @@ function merge(updates: readonly SparseUpdate[], first: number, origin: number, 
   return count;
 }
 
-/** Returns the nonzero entries of an update, or null if it is dense. One in a dense code may still be mostly zeros. */
-function sparseOf({ positions, offset, values }: Delta): SparseUpdate | null {
+/** Returns the nonzero entries of an update. */
+function sparseOf({ positions, offset, values }: Delta): SparseUpdate {
   if (positions !== null) return { positions, offset, values };
-  const indices: number[] = [];
+  const [indices, entries] = [new Uint32Array(values.length), new Int32Array(values.length)];
+  let count = 0;
   for (let k = 0; k < values.length; k++) {
-    if (values[k] !== 0 && indices.push(k) > MAX_SHARE * values.length) return null;
+    indices[count] = k;
+    entries[count] = values[k]!;
+    count += Number(values[k] !== 0);
   }
-  return { positions: Uint32Array.from(indices), offset, values: Int32Array.from(indices, (k) => values[k]!) };
+  return { positions: indices.slice(0, count), offset, values: entries.slice(0, count) };
 }
 
 /** Returns the entries below a position, and the others. */

@@ -6,7 +6,7 @@ export const HELLO_PROTOCOL = '/murmuration/hello/1';
  * Version of the whole set of wire protocols. Increment it on every incompatible change. The handshake reports a
  * version mismatch as a difference in the `murmuration` section.
  */
-export const PROTOCOLS_VERSION = 6;
+export const PROTOCOLS_VERSION = 7;
 /** The digests of all manifest sections take about 250 bytes. The limit leaves room for new sections. */
 export const HELLO_MAX_BYTES = 1024;
 /** A live peer answers within milliseconds, even while another of its threads loads a large data set. */

@@ -30,6 +30,17 @@ def test_the_references_are_cached_and_ddp_gains_at_least_two(speed_up, monkeypa
         assert speed_up.speed_up(ddp["loss"], losses) >= 2, workload
 
 
+def test_the_swarm_has_a_learning_rate_that_is_best_for_one_machine(speed_up, monkeypatch):
+    monkeypatch.delattr(speed_up.Benchmark, "_train")
+    benchmark = speed_up.Benchmark(*[Path()] * 4)
+    for workload, (steps, rate) in speed_up.WORKLOADS.items():
+        rates = [rate]
+        for length in speed_up.LENGTHS:
+            run = speed_up.Run(workload, "one machine", round(length * steps), rates[-1], peers=1)
+            rates.append(benchmark.tuned(run)["rate"])
+        assert speed_up.SWARM_RATES[workload] in rates[-3:], workload
+
+
 @pytest.mark.long
 def test_a_simulated_swarm_learns_within_its_budget_and_repeats_exactly(speed_up, tmp_path):
     run = speed_up.Run("recommender", "swarm", steps=400, rate=0.04, peers=2, bits=0.1)

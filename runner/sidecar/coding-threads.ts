@@ -37,14 +37,14 @@ export function startCodingThreads(count: number, { layout, exchange }: SwarmCon
   };
   return {
     count,
-    encode(views, setting, range) {
+    encode(views, rate, range) {
       // A view would be sent with its whole buffer.
       const candidates = views.map((each) => ({
         ...each,
         positions: each.positions.slice(),
         values: each.values.slice(),
       }));
-      return call('encode', { candidates, setting, range });
+      return call('encode', { candidates, rate, range });
     },
     decode: (frame) => call('decode', frame),
   };

@@ -5,7 +5,7 @@ import { serve, withTransfer } from '../../peer/machine/thread-calls.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
 import { decodeUpdate } from '../../protocols/updates/frame.ts';
 import type { Candidates } from '../../src/codecs/candidates.ts';
-import { type DeadZoneSetting, encodeCandidates } from '../../src/codecs/dead-zone-encoder.ts';
+import { encodeCandidates } from '../../src/codecs/dead-zone-encoder.ts';
 import { sliceContextOf } from '../../src/codecs/slices.ts';
 import type { CodecContext } from '../../src/codecs/update-codec.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
@@ -15,8 +15,8 @@ const { layout, unit }: Omit<CodecContext, 'range'> = workerData;
 const arraysOf = ({ positions, values }: Delta) => (positions === null ? [values] : [positions, values]);
 
 serve(parentPort!, {
-  async encode({ candidates, setting, range }: { candidates: Candidates[]; setting: DeadZoneSetting; range: Range }) {
-    const result = encodeCandidates(candidates, setting, sliceContextOf(layout, range, unit));
+  async encode({ candidates, rate, range }: { candidates: Candidates[]; rate: number; range: Range }) {
+    const result = encodeCandidates(candidates, rate, sliceContextOf(layout, range, unit));
     return Array.isArray(result) ? result : withTransfer(result, ...arraysOf(result.delta));
   },
   async decode(frame: Frame) {

@@ -1,5 +1,5 @@
 import { type ExchangeEstimate, estimateOf } from '../../peer/planner/estimate.ts';
-import { passCodingMs, StreamChoice } from '../../peer/planner/stream-plan.ts';
+import { passCodingMs, planStream } from '../../peer/planner/stream-plan.ts';
 import { sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import { codingThreadCount } from './coding-threads.ts';
 
@@ -34,17 +34,16 @@ export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }
   const receivers = peers - 1;
   const bytesPerMs = uplinkBytesPerSecond / 1000 / receivers;
   const link = { latencyMs: 0, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY };
-  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters, receivingShare: 0 };
+  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters };
   const costs = {
     fixedMs: 0,
     denseCodingMs: 0,
     streamCosts,
     isAccelerated: true,
-    isCodingBlocking: false,
     mayWait: false,
   };
   const conditions = { parameters, receivers, link, budget: null, logBytes, stepMs, ...costs };
-  const plan = new StreamChoice(streaming).plan(conditions, Number.POSITIVE_INFINITY);
+  const plan = planStream({ ...conditions, streaming, takenSteps: Number.POSITIVE_INFINITY });
   const passMs = streamCosts.copyMs + passCodingMs(streamCosts, plan.rate * plan.passRounds, receivers);
   return {
     ...estimateOf(conditions, plan),

@@ -4,7 +4,7 @@ import type { ProbeRequest } from '../../peer/sidecar/loop-probe.ts';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
 import type { Collected } from '../../peer/sidecar/loop-weights.ts';
-import { CHUNK_ENTRIES } from '../../peer/sidecar/loop-weights.ts';
+import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../scenarios/check.ts';
@@ -13,7 +13,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 7;
+export const SIDECAR_PROTOCOL_VERSION = 8;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -61,7 +61,8 @@ export const requestSchema = z.discriminatedUnion('op', [
     region: z.enum(['constants', 'weights', 'shared', 'buffers', 'probe', 'current']),
     ...chunk,
   }),
-  z.strictObject({ op: z.literal('exchange'), region: z.literal('weights'), ...chunk, stepSize }),
+  /** See `LearningRule.setGradient`. */
+  z.strictObject({ op: z.literal('gradient'), slot: chunk.slot, tensor: count, count: count.min(1).max(CHUNK_VALUES) }),
   /** See `LoopSync.collect`. */
   z.strictObject({ op: z.literal('collect'), slot: chunk.slot, from: count, isEarly: z.boolean() }),
   z.strictObject({
@@ -73,7 +74,6 @@ export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({
     op: z.literal('sync'),
     steps: count,
-    waits: z.boolean(),
     optimizer: z.enum(['linear', 'adaptive']),
     gradient: z.array(z.number()).max(MAX_GRADIENT_ENTRIES),
     blockedMs: z.number().min(0).optional(),
@@ -144,7 +144,7 @@ export interface Responses {
   };
   readonly upload: object;
   readonly download: object;
-  readonly exchange: object;
+  readonly gradient: object;
   readonly collect: Collected;
   readonly decline: object;
   readonly join: {

@@ -78,9 +78,11 @@ export class Session {
     switch (request.op) {
       case 'upload':
       case 'download':
-      case 'exchange':
         if (request.region === 'weights') sidecar.sync.timer.copying(() => this.#transfer(request));
         else this.#transfer(request);
+        return {};
+      case 'gradient':
+        sidecar.sync.rule.setGradient(request.tensor, this.#read(request.slot, 0, request.count));
         return {};
       case 'collect':
         return this.#collect(request);
@@ -90,7 +92,7 @@ export class Session {
       case 'join':
         return this.#join();
       case 'sync': {
-        const discarded = await sidecar.commit(request, request.waits);
+        const discarded = await sidecar.commit(request);
         const probes = sidecar.probe?.isDue ?? false;
         return { ...this.#outlook, discarded, probes } satisfies Responses['sync'];
       }
@@ -140,14 +142,12 @@ export class Session {
   }
 
   /** Works through a slot in chunks that fit in the processor's cache. */
-  #transfer(request: RequestOf<'upload' | 'download' | 'exchange'>): void {
-    const { sync } = this.#opened.sidecar;
+  #transfer(request: RequestOf<'upload' | 'download'>): void {
     const { slot } = request;
     for (let at = 0; at < request.count; at += CHUNK_VALUES) {
       const [offset, count] = [request.offset + at, Math.min(CHUNK_VALUES, request.count - at)];
       if (request.op === 'upload') this.#upload(request, this.#read(slot, at, count), offset);
-      else if (request.op === 'download') this.#buffer.write(slot, this.#download(request.region, offset, count), at);
-      else this.#buffer.write(slot, sync.exchange(this.#read(slot, at, count), offset, request.stepSize ?? null), at);
+      else this.#buffer.write(slot, this.#download(request.region, offset, count), at);
     }
   }
 

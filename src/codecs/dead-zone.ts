@@ -3,7 +3,6 @@ import { BitReader, BitWriter, invalidCode } from '../entropy-coding/bits.ts';
 import { AdaptiveRice, readRice, writeRice } from '../entropy-coding/rice.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, isMagnitude, isWithin, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
-import { tensorIndexAt } from '../sum/tensor-layout.ts';
 import { countBits, everyPosition, readCount, runsByTensor } from './gaps.ts';
 import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
@@ -31,29 +30,22 @@ export const deadZoneCodec: UpdateCodec = {
 
   encode(residual, selected, context) {
     const positions = selected === null ? everyPosition(context.range) : selected.slice();
-    return encodeScaled({ positions, values: Float32Array.from(positions, (at) => residual[at]!) }, context, () => 1);
+    return encodeEntries({ positions, values: Float32Array.from(positions, (at) => residual[at]!) }, context);
   },
 
   decode: ({ magnitudes, payload }, context) => dequantize(read(payload, context.range), magnitudes, context),
 };
 
-/**
- * Encodes the selected entries, each multiplied by the scale of its tensor. Takes ownership of `positions`.
- *
- * @param scaleOf Returns the scale of the tensor with this index, which is at most 1.
- */
-export function encodeScaled(
+/** Encodes the selected entries. Takes ownership of `positions`. */
+export function encodeEntries(
   { positions, values }: Entries,
   context: CodecContext,
-  scaleOf: (tensor: number) => number,
 ): { readonly encoded: EncodedDelta; readonly delta: Delta } {
   const { layout, range, unit } = context;
   const entries = { positions, levels: new Int32Array(positions.length) };
-  const magnitudes = [...runsByTensor(positions, layout)].flatMap((run) => {
-    const scale = scaleOf(tensorIndexAt(layout, positions[run.low]!));
-    const magnitudes = quantize(values.subarray(run.low, run.high), entries.levels.subarray(run.low, run.high), unit);
-    return magnitudes.map((magnitude) => Math.max(1, Math.round(scale * magnitude)));
-  });
+  const magnitudes = [...runsByTensor(positions, layout)].flatMap(({ low, high }) =>
+    quantize(values.subarray(low, high), entries.levels.subarray(low, high), unit),
+  );
   const payload = write(entries, range);
   return { encoded: { magnitudes, payload }, delta: dequantize(entries, magnitudes, context) };
 }

@@ -4,6 +4,7 @@ import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import { CHUNK_VALUES, createChunk, LoopWeights } from '../../peer/sidecar/loop-weights.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
+import { LearningRule } from '../../peer/sidecar/rule/learning-rule.ts';
 import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
 import { type CodingThreads, StreamedReplica } from '../../peer/sidecar/streamed-replica.ts';
 import { partitionRange, type Range } from '../../src/sum/delta.ts';
@@ -13,11 +14,13 @@ import { systemClock } from '../../src/support/system-clock.ts';
 
 const PARTITIONS = 12;
 const TENSOR_SIZE = 1_000_000;
+const COLUMNS = 1_000;
 
 /** A sidecar's work on partitions and updates, without a loop or a network. Its steps are noise. */
 export class ReplayedSidecar {
   readonly replica: StreamedReplica;
   readonly #weights: LoopWeights;
+  readonly #rule: LearningRule;
   readonly #size: number;
   readonly #updates: number;
   readonly #hasThreads: boolean;
@@ -29,7 +32,7 @@ export class ReplayedSidecar {
     const model = modelLayoutOf(
       Array.from({ length: Math.ceil(parameters / TENSOR_SIZE) }, (_, index) => ({
         name: `weight.${index}`,
-        shape: [Math.min(parameters, TENSOR_SIZE)],
+        shape: [Math.ceil(Math.min(parameters, TENSOR_SIZE) / COLUMNS), COLUMNS],
         role: 'trainable',
         precision: 'float32',
         probe: [],
@@ -51,6 +54,8 @@ export class ReplayedSidecar {
     for (let at = 0; at < layout.size; at += CHUNK_VALUES) writer.append(bytesOf(this.#chunk));
     const start = writer.finish();
     this.#weights = new LoopWeights(layout, this.replica.core.replica, () => start, null);
+    this.#rule = new LearningRule(layout, this.#weights);
+    this.replica.core.onPublished = (delta) => this.#rule.published(delta);
     this.#size = layout.size;
     this.#updates = Math.ceil(config.exchange.partitions / PARTITIONS);
     this.#hasThreads = threads !== null;
@@ -63,9 +68,21 @@ export class ReplayedSidecar {
     const rounds: ArrivedFrame[][] = [];
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const range = partitionRange(partition, PARTITIONS, this.#size);
+      const historyOf = () => ({ steps: PARTITIONS, isEdit: false, holdsEdit: false });
+      const members = Math.max(2, 1 + arriving.length);
+      this.#rule.beginSync({
+        range,
+        members,
+        weight: 1,
+        conflict: 0,
+        swing: 0,
+        isStalled: false,
+        finalOthers: null,
+        historyOf,
+      });
       for (const { low, high } of chunksOf(range)) {
         const shift = Math.floor(this.#random.uniform() * CHUNK_VALUES);
-        this.#weights.accumulate(this.#noise.subarray(shift, shift + high - low), low, 0.9, 1);
+        this.#rule.upload(this.#noise.subarray(shift, shift + high - low), low);
       }
       const [frames] = await Promise.all([
         this.#publish(partition, rate, 1 + arriving.length),
@@ -73,7 +90,7 @@ export class ReplayedSidecar {
       ]);
       for (let from: number | null = 0; from !== null; )
         from = this.#weights.collect(this.#chunk, [{ low: from, high: this.#size }]).next;
-      for (const { low, high } of chunksOf(range)) this.#weights.handOut(low, high - low, { residual: 0.3, steps: 0 });
+      for (const { low, high } of chunksOf(range)) this.#rule.handOut(low, high - low);
       rounds.push(frames);
     }
     return rounds;
@@ -82,7 +99,7 @@ export class ReplayedSidecar {
   async #publish(partition: number, rate: number, peers: number): Promise<ArrivedFrame[]> {
     const partitions = PARTITIONS * this.#updates;
     const indices = Array.from({ length: this.#updates }, (_, index) => partition * this.#updates + index);
-    const stream = { peers, ranges: indices.map((index) => partitionRange(index, partitions, this.#size)) };
+    const stream = { ranges: indices.map((index) => partitionRange(index, partitions, this.#size)) };
     const setting = { localSteps: 1, partitions, density: 1, rate, stream };
     const conditions = { members: peers, swarmSamples: 0, ownSamples: 0, delayRounds: 1, setting };
     const frames: ArrivedFrame[] = [];
@@ -94,7 +111,10 @@ export class ReplayedSidecar {
   }
 
   async #receive(frames: readonly ArrivedFrame[]): Promise<void> {
-    this.replica.core.onReceived = (delta) => this.#weights.queue.add(delta);
+    this.replica.core.onReceived = (delta) => {
+      this.#rule.received(delta);
+      this.#weights.queue.add(delta);
+    };
     for (const { origin, bytes } of frames) {
       if (this.#hasThreads) await this.replica.decoded.prepare(bytes);
       await this.replica.absorb([this.replica.read(origin, bytes, Date.now()).entry]);

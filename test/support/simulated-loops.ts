@@ -45,6 +45,7 @@ export interface LoopInit {
   readonly sliceSize?: number;
   /** Replaces the two trainable tensors. `size` must be their total. */
   readonly shapes?: readonly number[][];
+  readonly outputAxes?: readonly (ModelTensor['outputAxis'] | null)[];
   /** Whether a streamed sync takes effect after the next step, as with the PyTorch client's thread. */
   readonly overlapsSync?: boolean;
   /** Whether it takes effect after two steps, with the updates that had arrived by then, as on an accelerator. */
@@ -58,7 +59,7 @@ export interface LoopInit {
   readonly maxSteps?: number;
   readonly batchSize?: number;
   readonly stepMs?: number;
-  /** The time for which each streamed sync blocks the loop. */
+  /** The time for which each sync blocks the loop. */
   readonly pauseMs?: number;
   readonly logBytes?: number;
   readonly streaming?: Streaming;
@@ -158,7 +159,7 @@ export class SimulatedLoop {
   onDiscarded = () => {};
   #largestStep = 0;
   #unsyncedSteps = 0;
-  #next: SyncPlan = { steps: 1, waits: false, partition: null, collectSteps: 1, later: [], patience: 1 };
+  #next: SyncPlan = { steps: 1, partition: null, collectSteps: 1, later: [], patience: 1 };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, headSize = 0, initial = shard, precision = 'float32' } = init;
@@ -168,11 +169,13 @@ export class SimulatedLoop {
     this.#pauseMs = init.pauseMs;
     this.#isAccelerated = init.isAccelerated ?? false;
     this.#overlapsSync = init.overlapsSync ?? this.#isAccelerated;
-    const trainable = (name: string, shape: number[]): ModelTensor[] =>
-      shape.includes(0) ? [] : [{ name, shape, role: 'trainable', precision, probe: [] }];
+    const trainable = (name: string, shape: number[], outputAxis?: ModelTensor['outputAxis']): ModelTensor[] =>
+      shape.includes(0) ? [] : [{ name, shape, role: 'trainable', precision, probe: [], outputAxis }];
     const bodyAndHead = [...trainable('weight', [size - headSize]), ...trainable('weight.head', [headSize])];
     this.#tensors = [
-      ...(init.shapes?.flatMap((shape, index) => trainable(`weight.${index}`, shape)) ?? bodyAndHead),
+      ...(init.shapes?.flatMap((shape, index) =>
+        trainable(`weight.${String(index).padStart(4, '0')}`, shape, init.outputAxes?.[index] ?? undefined),
+      ) ?? bodyAndHead),
       { name: 'count', shape: [1], role: 'buffer', precision: 'integer', probe: [] },
       { name: 'frozen', shape: [1], role: 'frozen', precision: 'float32', probe: [initial + 1] },
     ];
@@ -312,24 +315,18 @@ export class SimulatedLoop {
 
   async #sync(): Promise<void> {
     const { sync } = this.sidecar;
-    const { waits, partition } = this.#next;
+    const { partition } = this.#next;
     const isStreamed = (this.sidecar.activity.estimate?.plan.passRounds ?? 1) > 1;
     if (this.modes.at(-1) !== isStreamed) this.modes.push(isStreamed);
     this.#wasNextAnnounced = this.#next.later.length > 0;
     while (partition === null && this.#pending.length > 0) this.#applyPending();
     if (partition !== null && !this.#isAccelerated) this.#collect();
-    if (waits || partition !== null) {
-      if (this.#pauseMs !== undefined) await this.#world.pass(this.#pauseMs);
-      const uploaded = this.#overlapsSync && partition && this.weights.slice(partition.low, partition.high);
-      this.#upload(partition);
-      await this.#commit();
-      this.#download((offset, count) => sync.download(offset, count), partition);
-      if (uploaded) this.#postpone(this.#restore(uploaded, partition.low));
-    } else {
-      const stepSize = this.#takeStepSize();
-      this.#download((offset, count) => sync.exchange(this.weights.subarray(offset, offset + count), offset, stepSize));
-      await this.#commit();
-    }
+    if (this.#pauseMs !== undefined) await this.#world.pass(this.#pauseMs);
+    const uploaded = this.#overlapsSync && partition && this.weights.slice(partition.low, partition.high);
+    this.#upload(partition);
+    await this.#commit();
+    this.#download((offset, count) => sync.download(offset, count), partition);
+    if (uploaded) this.#postpone(this.#restore(uploaded, partition.low));
     this.#next = sync.plan;
   }
 
@@ -396,7 +393,7 @@ export class SimulatedLoop {
     const synced = { steps: this.#unsyncedSteps, optimizer: this.#optimizer, gradient: [], blockedMs: this.#pauseMs };
     this.sidecar.check();
     this.#unsyncedSteps = 0;
-    if (await this.sidecar.commit(synced, this.#next.waits)) this.onDiscarded();
+    if (await this.sidecar.commit(synced)) this.onDiscarded();
   }
 
   #download(read: (offset: number, count: number) => Float32Array, range: Range | null = null): void {

@@ -18,8 +18,6 @@ export interface ExchangeSetting {
   readonly rate?: number | undefined;
   /** Set if the update is part of a streamed partition. All of its updates get the same object. */
   readonly stream?: {
-    /** The number of peers that publish. */
-    readonly peers: number;
     /** The ranges of all updates of the partition. */
     readonly ranges: readonly Range[];
   };

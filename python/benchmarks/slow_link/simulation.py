@@ -2,6 +2,7 @@
 
 A run gives the same result on a busy machine, and takes only the time of its steps. The two processes take turns: the
 host names a peer whose weights it has put into a shared file, and this one replaces them with those after a step.
+Gradient rows follow them in the file, and the reply lists their tensors and sizes.
 """
 
 import json
@@ -12,8 +13,10 @@ from pathlib import Path
 from typing import Any
 
 import torch
-from torch import Tensor
-from workloads import Worker
+from torch import Tensor, nn
+from workloads import Worker, trainable
+
+from murmuration._torch.gradient_rows import sample_gradients
 
 HOST = Path(__file__).parents[3] / "dist/test/benchmarks/speed-up/simulated-swarm.js"
 
@@ -25,10 +28,13 @@ def train(
     first = workers[0]
     with tempfile.TemporaryDirectory() as folder:
         file = str(Path(folder, "weights"))
-        shared = torch.from_file(file, shared=True, size=len(first.weights)).copy_(first.weights)
+        shared, gradients = torch.from_file(file, shared=True, size=2 * len(first.weights)).chunk(2)
+        shared.copy_(first.weights)
+        layers = {each.weight for each in first.model.modules() if isinstance(each, (nn.Linear, nn.Conv2d))}
         run = {
             "file": file,
-            "shapes": [list(each.shape) for each in first.model.parameters() if each.requires_grad],
+            "shapes": [list(each.shape) for each in trainable(first.model)],
+            "outputAxes": ["first" if each in layers else None for each in trainable(first.model)],
             "optimizer": "linear" if isinstance(first.optimizers[-1], torch.optim.SGD) else "adaptive",
             "peers": len(workers),
             "steps": steps,
@@ -46,5 +52,9 @@ def train(
                 worker.backward(next(sources[int(line)]))
                 worker.step()
                 shared.copy_(worker.weights)
-                host.stdin.write("\n")
+                samples = dict(sample_gradients(worker.optimizers, dict(enumerate(trainable(worker.model)))))
+                if samples:
+                    rows = torch.cat([each.flatten() for each in samples.values()])
+                    gradients[: len(rows)] = rows
+                host.stdin.write(json.dumps([[index, each.numel()] for index, each in samples.items()]) + "\n")
     raise RuntimeError(f"the simulation has failed; if {HOST} is missing, run npm run build")

@@ -16,7 +16,6 @@ import statistics
 import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -37,10 +36,22 @@ WORKLOADS = {
     "recommender": (800, 0.04),
     "classes": (600, 0.004),
 }
+# The swarm's learning rate at every budget. Each is one machine's best for 1, 2 or 4 times the steps.
+SWARM_RATES = {
+    "gpt": 0.008,
+    "muon": 0.016,
+    "resnet": 0.00625,
+    "lora": 0.002,
+    "finetune": 0.001,
+    "diffusion": 0.004,
+    "recommender": 0.04,
+    "classes": 0.004,
+}
 BUDGETS = (0.05, 0.015)
+SWARM_BUDGETS = (None, 0.35, *BUDGETS)
 # The rivals' outer learning rates, beginning with that of their authors.
 OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
-# Tuning the rivals takes longer than tuning the swarm, so they run on one workload of each of three kinds.
+# Tuning the rivals takes long, so they run on one workload of each of three kinds.
 RIVAL_WORKLOADS = ("gpt", "diffusion", "recommender")
 # Four real peers on two cores can keep this pace.
 REAL_STEP_SECONDS = {"gpt": 0.07, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
@@ -100,6 +111,9 @@ class Benchmark:
         lower = replace(run, rate=run.rate / 2)
         if self.result(lower)["loss"] < self._mean_loss(run):
             run = min(run, lower, key=self._mean_loss)
+        return self.mean(run)
+
+    def mean(self, run: Run) -> dict[str, Any]:
         results = [self.result(replace(run, seed=seed)) for seed in SEEDS]
         means = {key: statistics.fmean(each[key] for each in results) for key in results[0] if key != "warnings"}
         return {
@@ -121,40 +135,38 @@ class Benchmark:
 
     def measure(self, workload: str) -> list[dict[str, Any]]:
         losses, ddp = self.references(workload)
-        rows = [{"system": "ddp", **ddp}, *self._by_budget(workload, "swarm", (None, *BUDGETS))]
+        rows = [{"system": "ddp", **ddp}]
+        rows += [{"system": "swarm", "limit": bits, **self.mean(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
         for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
-            rows += self._by_budget(workload, rival, BUDGETS)
+            rows += self._tune_rival(workload, rival)
         return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
 
     def measure_many_peers(self, workload: str) -> dict[str, Any]:
-        """Returns the speed-ups of DDP and of a large swarm, with the higher budget per receiver and the first seed."""
+        """Returns the speed-ups of DDP and of a large swarm, with 0.05 bits per receiver and the first seed."""
         losses, ddp = self.references(workload)
         steps, _ = WORKLOADS[workload]
         longer = self.tuned(Run(workload, "one machine", round(2 * LENGTHS[-1] * steps), ddp["rate"] / 2, peers=1))
         many = Run(workload, "ddp", steps, ddp["rate"], peers=MANY_PEERS)
-        swarm = replace(many, system="swarm", rate=many.rate / 2, bits=BUDGETS[0] * (MANY_PEERS - 1))
-        # A run of so many peers takes too long to tune the swarm too.
+        swarm = replace(swarm_run(workload, BUDGETS[0] * (MANY_PEERS - 1)), peers=MANY_PEERS)
         results = {run.system: self.result(run) for run in (self.best(many), swarm)}
         speed_ups = {system: speed_up(each["loss"], [*losses, longer["loss"]]) for system, each in results.items()}
         return {**speed_ups, "peers": MANY_PEERS, "bits": results["swarm"]["bits"]}
 
     def compare_with_real(self, workload: str) -> dict[str, Any]:
-        """Returns the speed-ups of a simulated and of a real swarm, with the higher budget and the first seed."""
+        """Returns the speed-ups of a simulated and of a real swarm, with 0.05 bits and the first seed."""
         losses, _ = self.references(workload)
-        *_, swarm = self._by_budget(workload, "swarm", (None, BUDGETS[0]))
-        run = Run(workload, "swarm", WORKLOADS[workload][0], swarm["rate"], bits=BUDGETS[0])
+        run = swarm_run(workload, BUDGETS[0])
         simulated, real = (self.result(each)["loss"] for each in (run, replace(run, system="real")))
         return {"workload": workload, "simulated": speed_up(simulated, losses), "real": speed_up(real, losses)}
 
-    def _by_budget(self, workload: str, system: str, limits: Sequence[float | None]) -> list[dict[str, Any]]:
+    def _tune_rival(self, workload: str, system: str) -> list[dict[str, Any]]:
         """Each search for the learning rates begins where the last one has ended."""
         rate = self.references(workload)[1]["rate"]
-        # A swarm adds up more than the mean of its peers' steps, so its best rate tends to be lower.
-        best = {"rate": rate / 2} if system == "swarm" else {"rate": rate, "outer_rate": OUTER_RATES[system][0]}
+        best = {"rate": rate, "outer_rate": OUTER_RATES[system][0]}
         rows = []
-        for limit in limits:
+        for limit in BUDGETS:
             steps, _ = WORKLOADS[workload]
-            best = self.tuned(Run(workload, system, steps, best["rate"], bits=limit, outer_rate=best.get("outer_rate")))
+            best = self.tuned(Run(workload, system, steps, best["rate"], bits=limit, outer_rate=best["outer_rate"]))
             rows.append({"system": system, "limit": limit, **best})
         return rows
 
@@ -183,6 +195,10 @@ class Benchmark:
 
 
 _load = functools.lru_cache(maxsize=1)(load)
+
+
+def swarm_run(workload: str, bits: float | None) -> Run:
+    return Run(workload, "swarm", WORKLOADS[workload][0], SWARM_RATES[workload], bits=bits)
 
 
 def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:

@@ -79,44 +79,11 @@ int EXPORT(hashedEntries)(int count, const int* values, const int* positions, in
   return laneSum(sum);
 }
 
-int EXPORT(accumulate)(int count, float* residual, const float* handedOut, const float* weights, float decay, float factor) {
-  v128_t largest = wasm_i32x4_splat(0);
+void EXPORT(nextWeights)(int count, float* start, const int* sum, const float* residual, const float* lookahead, float unit) {
   EACH(i, count) {
-    const v128_t step = wasm_f32x4_sub(LOAD(weights + i), LOAD(handedOut + i));
-    const v128_t sum = wasm_f32x4_add(
-      wasm_f32x4_mul(LOAD(residual + i), wasm_f32x4_splat(decay)), wasm_f32x4_mul(step, wasm_f32x4_splat(factor)));
-    // What decays further would have subnormal squares, which are a hundred times as slow.
-    STORE(residual + i, wasm_v128_and(sum, wasm_i32x4_gt(magnitudeBits(sum), wasm_f32x4_splat(0x1p-60f))));
-    largest = wasm_i32x4_max(largest, magnitudeBits(step));
-  }
-  return laneMax(largest) >= INFINITY_BITS;
-}
-
-int EXPORT(takeSteps)(int count, float* residual, float* handedOut, const float* weights, float factor) {
-  v128_t largest = wasm_i32x4_splat(0);
-  EACH(i, count) {
-    const v128_t step = wasm_f32x4_sub(LOAD(weights + i), LOAD(handedOut + i));
-    STORE(handedOut + i, step);
-    STORE(residual + i, wasm_f32x4_add(LOAD(residual + i), wasm_f32x4_mul(step, wasm_f32x4_splat(factor))));
-    largest = wasm_i32x4_max(largest, magnitudeBits(step));
-  }
-  return laneMax(largest) >= INFINITY_BITS;
-}
-
-static inline v128_t combined(
-  v128_t start, v128_t sum, v128_t residual, v128_t step, float unit, float ofResidual, float ofStep) {
-  const v128_t shared = wasm_f32x4_mul(wasm_f32x4_convert_i32x4(sum), wasm_f32x4_splat(unit));
-  const v128_t own = wasm_f32x4_add(
-    wasm_f32x4_mul(residual, wasm_f32x4_splat(ofResidual)), wasm_f32x4_mul(step, wasm_f32x4_splat(ofStep)));
-  return wasm_f32x4_add(start, wasm_f32x4_add(shared, own));
-}
-
-void EXPORT(nextWeights)(
-  int count, float* steps, const float* start, const int* sum, const float* residual, float unit,
-  float ofResidual, float ofStep) {
-  EACH(i, count) {
-    const v128_t step = LOAD(steps + i);
-    STORE(steps + i, combined(LOAD(start + i), LOAD(sum + i), LOAD(residual + i), step, unit, ofResidual, ofStep));
+    const v128_t shared = wasm_f32x4_mul(wasm_f32x4_convert_i32x4(LOAD(sum + i)), wasm_f32x4_splat(unit));
+    const v128_t own = wasm_f32x4_mul(LOAD(residual + i), LOAD(lookahead + i));
+    STORE(start + i, wasm_f32x4_add(LOAD(start + i), wasm_f32x4_add(shared, own)));
   }
 }
 
@@ -126,21 +93,6 @@ void EXPORT(sharedWeights)(int count, float* start, const int* sum, float unit) 
     const v128_t negated = wasm_f32x4_convert_i32x4(wasm_i32x4_neg(LOAD(sum + i)));
     STORE(start + i, wasm_f32x4_sub(LOAD(start + i), wasm_f32x4_mul(negated, wasm_f32x4_splat(unit))));
   }
-}
-
-// `takeSteps` followed by `nextWeights`, in one pass.
-int EXPORT(syncWeights)(
-  int count, float* handedOut, float* residual, const float* weights, const float* start, const int* sum, float factor,
-  float unit, float ofResidual, float ofStep) {
-  v128_t largest = wasm_i32x4_splat(0);
-  EACH(i, count) {
-    const v128_t step = wasm_f32x4_sub(LOAD(weights + i), LOAD(handedOut + i));
-    const v128_t pending = wasm_f32x4_add(LOAD(residual + i), wasm_f32x4_mul(step, wasm_f32x4_splat(factor)));
-    STORE(residual + i, pending);
-    STORE(handedOut + i, combined(LOAD(start + i), LOAD(sum + i), pending, step, unit, ofResidual, ofStep));
-    largest = wasm_i32x4_max(largest, magnitudeBits(step));
-  }
-  return laneMax(largest) >= INFINITY_BITS;
 }
 
 // Drops the lowest `dropped` bits of the mantissa, with ties to even.
@@ -291,3 +243,4 @@ int EXPORT(dequantize)(int count, int* values, const uint8_t* payload, int lengt
 }
 
 #include "dead-zone.c"
+#include "matrices.c"

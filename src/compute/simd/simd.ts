@@ -62,80 +62,25 @@ export function hashedEntries(values: Int32Array, positions: Uint32Array, shift:
   return sum;
 }
 
-/**
- * Computes `residual = decay * residual + factor * (weights - handedOut)`, and flushes results below 2^-60 to zero.
- * Returns whether all steps are finite.
- */
-export function accumulate(
-  residual: Float32Array,
-  { handedOut, weights }: { readonly handedOut: Float32Array; readonly weights: Float32Array },
-  { decay, factor }: { readonly decay: number; readonly factor: number },
-): boolean {
-  const { kernels, operands } = simd();
-  const [a, b, c] = operands;
-  let failed = 0;
-  forEachTile(weights.length, (low, count) => {
-    const addresses = [a.load(residual, low, count), b.load(handedOut, low, count), c.load(weights, low, count)];
-    failed |= kernels['accumulate']!(count, ...addresses, decay, factor);
-    a.store(residual, low, count);
-  });
-  return failed === 0;
-}
-
-/**
- * Replaces `handedOut` with the steps `weights - handedOut`, and adds `factor` times them to the residual. Returns
- * whether all steps are finite.
- */
-export function takeSteps(
-  residual: Float32Array,
-  handedOut: Float32Array,
-  weights: Float32Array,
-  factor: number,
-): boolean {
-  const { kernels, operands } = simd();
-  const [a, b, c] = operands;
-  let failed = 0;
-  forEachTile(weights.length, (low, count) => {
-    failed |= kernels['takeSteps']!(
-      count,
-      a.load(residual, low, count),
-      b.load(handedOut, low, count),
-      c.load(weights, low, count),
-      factor,
-    );
-    a.store(residual, low, count);
-    b.store(handedOut, low, count);
-  });
-  return failed === 0;
-}
-
-export interface LookaheadFactors {
-  readonly residual: number;
-  readonly steps: number;
-}
-
 export interface WeightParts {
   readonly start: Float32Array;
   readonly sum: Int32Array;
   readonly residual: Float32Array;
+  readonly lookahead: Float32Array;
 }
 
-/** Replaces `steps` with `start + sum * unit + lookahead.residual * residual + lookahead.steps * steps`. */
+/** Writes `start + sum * unit + lookahead * residual` to `weights`. */
 export function nextWeights(
-  steps: Float32Array,
-  { start, sum, residual }: WeightParts,
+  weights: Float32Array,
+  { start, sum, residual, lookahead }: WeightParts,
   unit: number,
-  lookahead: LookaheadFactors,
 ): void {
   const { kernels, operands } = simd();
   const [a, b, c, d] = operands;
-  forEachTile(steps.length, (low, count) => {
-    const inputs = [b.load(start, low, count), c.load(sum, low, count), d.load(residual, low, count)];
-    // Steps that do not count need not be read.
-    const output = lookahead.steps === 0 ? b : a;
-    if (output === a) a.load(steps, low, count);
-    kernels['nextWeights']!(count, output.address, ...inputs, unit, lookahead.residual, lookahead.steps);
-    output.store(steps, low, count);
+  forEachTile(weights.length, (low, count) => {
+    const own = [c.load(residual, low, count), d.load(lookahead, low, count)];
+    kernels['nextWeights']!(count, a.load(start, low, count), b.load(sum, low, count), ...own, unit);
+    a.store(weights, low, count);
   });
 }
 
@@ -147,25 +92,6 @@ export function sharedWeights(start: Float32Array, sum: Int32Array, unit: number
     kernels['sharedWeights']!(count, a.load(start, low, count), b.load(sum, low, count), unit);
     a.store(start, low, count);
   });
-}
-
-/** `takeSteps` followed by `nextWeights`, in one pass. */
-export function syncWeights(
-  handedOut: Float32Array,
-  { weights, start, sum, residual }: WeightParts & { readonly weights: Float32Array },
-  { factor, unit, lookahead }: { factor: number; unit: number; lookahead: LookaheadFactors },
-): boolean {
-  const { kernels, operands } = simd();
-  const [a, b, c, d, e] = operands;
-  let failed = 0;
-  forEachTile(weights.length, (low, count) => {
-    const outputs = [a.load(handedOut, low, count), b.load(residual, low, count)];
-    const inputs = [c.load(weights, low, count), d.load(start, low, count), e.load(sum, low, count)];
-    failed |= kernels['syncWeights']!(count, ...outputs, ...inputs, factor, unit, lookahead.residual, lookahead.steps);
-    a.store(handedOut, low, count);
-    b.store(residual, low, count);
-  });
-  return failed === 0;
 }
 
 /** Rounds float32 values in place to the nearest value of a 16-bit format, with ties to even, as PyTorch's casts do. */

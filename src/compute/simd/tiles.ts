@@ -5,7 +5,7 @@ export const TILE = 2 ** 13;
 /** Kernels process whole blocks of this many entries, so each tile is padded with zeros. */
 const STRIDE = 64;
 const OPERANDS = 5;
-const PAGE_BYTES = 2 ** 16;
+export const PAGE_BYTES = 2 ** 16;
 /**
  * Operands start this far from each other and from the start of a 4 KiB page, where large arrays begin. Copies between
  * nearly equal page offsets are four times slower on AMD processors.
@@ -14,13 +14,13 @@ const STAGGER_BYTES = 640;
 const OPERAND_BYTES = 4 * TILE + STAGGER_BYTES;
 
 export type Vector = Float32Array | Int32Array | Uint32Array;
-type Kernel = (...given: number[]) => number;
+export type Kernels = Readonly<Record<string, (...given: number[]) => number>>;
 
 /** The parts of the `WebAssembly` global that are used here. Node's type declarations lack it. */
 interface Assembly {
   readonly Memory: new (limits: { initial: number }) => { readonly buffer: ArrayBuffer };
   readonly Module: new (code: Uint8Array) => object;
-  readonly Instance: new (module: object, imports: object) => { readonly exports: Record<string, Kernel> };
+  readonly Instance: new (module: object, imports: object) => { readonly exports: Kernels };
 }
 
 /** The memory for one operand of a kernel. */
@@ -51,7 +51,7 @@ export class Operand {
 }
 
 interface Simd {
-  readonly kernels: Readonly<Record<string, Kernel>>;
+  readonly kernels: Kernels;
   readonly operands: readonly [Operand, Operand, Operand, Operand, Operand];
 }
 
@@ -63,13 +63,18 @@ let instance: Simd | undefined;
  */
 export function simd(): Simd {
   if (instance !== undefined) return instance;
-  const { Memory, Module, Instance } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
-  // The first page holds the module's stack.
-  const memory = new Memory({ initial: 1 + Math.ceil((STAGGER_BYTES + OPERANDS * OPERAND_BYTES) / PAGE_BYTES) });
-  const { exports } = new Instance(new Module(Buffer.from(MODULE_BASE64, 'base64')), { env: { memory } });
-  const operand = (index: number) => new Operand(memory.buffer, PAGE_BYTES + STAGGER_BYTES + index * OPERAND_BYTES);
-  instance = { kernels: exports, operands: [operand(0), operand(1), operand(2), operand(3), operand(4)] };
+  const { kernels, memory } = instantiate(STAGGER_BYTES + OPERANDS * OPERAND_BYTES);
+  const operand = (index: number) => new Operand(memory, PAGE_BYTES + STAGGER_BYTES + index * OPERAND_BYTES);
+  instance = { kernels, operands: [operand(0), operand(1), operand(2), operand(3), operand(4)] };
   return instance;
+}
+
+/** Creates an instance of kernels.c with this many bytes of memory after its first page, which holds the stack. */
+export function instantiate(bytes: number): { readonly kernels: Kernels; readonly memory: ArrayBuffer } {
+  const { Memory, Module, Instance } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
+  const memory = new Memory({ initial: 1 + Math.ceil(bytes / PAGE_BYTES) });
+  const { exports } = new Instance(new Module(Buffer.from(MODULE_BASE64, 'base64')), { env: { memory } });
+  return { kernels: exports, memory: memory.buffer };
 }
 
 /** Calls `visit` for each tile of a vector of this length. */

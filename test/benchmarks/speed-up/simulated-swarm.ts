@@ -9,9 +9,10 @@ const STEP_MS = 50;
 const LINK = { latencyMs: 10, jitterMs: 5 };
 
 interface Run {
-  /** Holds the weights of the peer whose turn it is. */
+  /** Holds the weights of the peer whose turn it is, followed by the rows of its gradients. */
   readonly file: string;
   readonly shapes: number[][];
+  readonly outputAxes: ('first' | 'last' | null)[];
   readonly optimizer: 'linear' | 'adaptive';
   readonly peers: number;
   readonly steps: number;
@@ -19,25 +20,35 @@ interface Run {
   readonly bits: number | null;
 }
 
-const { file, shapes, optimizer, peers, steps, bits }: Run = JSON.parse(process.argv[2]!);
+const { file, shapes, outputAxes, optimizer, peers, steps, bits }: Run = JSON.parse(process.argv[2]!);
 const size = shapes.reduce((sum, shape) => sum + shape.reduce((product, side) => product * side, 1), 0);
 const descriptor = openSync(file, 'r+');
-const read = (weights: Float32Array) => readSync(descriptor, bytesOf(weights), 0, weights.byteLength, 0);
+const read = (values: Float32Array, at = 0) => readSync(descriptor, bytesOf(values), 0, values.byteLength, 4 * at);
 const write = (weights: Float32Array) => writeSync(descriptor, bytesOf(weights), 0, weights.byteLength, 0);
+/** A pipe delivers a line of this length in one piece. */
+const reply = Buffer.alloc(4096);
 
-function step({ weights }: SimulatedLoop, shard: number): void {
+function step({ weights, sidecar }: SimulatedLoop, shard: number): void {
   write(weights);
   writeSync(1, `${shard}\n`);
-  if (readSync(0, new Uint8Array(1)) === 0) throw new Error('the training process has exited');
+  const length = readSync(0, reply);
+  if (length === 0) throw new Error('the training process has exited');
+  const gradients: [number, number][] = JSON.parse(reply.toString('utf8', 0, length));
   read(weights);
+  let at = size;
+  for (const [tensor, count] of gradients) {
+    const rows = new Float32Array(count);
+    read(rows, at);
+    sidecar.sync.rule.setGradient(tensor, rows);
+    at += count;
+  }
 }
 
 const start = new Float32Array(size);
 read(start);
 const budget = bits === null ? {} : { budget: (bits * size * 1000) / 8 / STEP_MS };
-const loop = { size, shapes, start, optimizer, initial: 0, stepMs: STEP_MS, overlapsSync: true, ...budget };
-// With a budget, a small model is streamed anyway. Its rounds then have several steps, so `always` would stretch its passes.
-const world = new LoopWorld(LINK, { ...loop, streaming: bits === null ? 'always' : 'auto' });
+const loop = { size, shapes, outputAxes, start, optimizer, initial: 0, stepMs: STEP_MS, overlapsSync: true, ...budget };
+const world = new LoopWorld(LINK, loop);
 await world.run(async () => {
   const loops = await world.joinAll(peers);
   const bitsSent = () => (8 * Math.max(...loops.map(({ sidecar }) => sidecar.activity.bytesSent))) / size / steps;

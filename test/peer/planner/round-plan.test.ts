@@ -20,7 +20,6 @@ function planOn(mbits: number, latencyMs = 1, more: Partial<PlanningConditions> 
     stepMs: STEP_MS,
     fixedMs: 0,
     denseCodingMs: 0,
-    isCodingBlocking: true,
     mayWait: true,
     ...more,
   });

@@ -39,13 +39,10 @@ async function published(rate: number, isStreamed: boolean) {
   residual[position] = 0.5;
   const entries = new HostEntries(replica, seededRandom(1), config.exchange);
   const parts = { config, replica, entries, phase: 0, sinceMs: null, measuresResidual: false };
-  const stream = isStreamed ? { stream: { peers: 2, ranges: [range] } } : {};
+  const stream = isStreamed ? { stream: { ranges: [range] } } : {};
   const setting = { localSteps: 1, partitions, density: 1, rate, ...stream };
   const moment = { round: 0, partition: partitions - 1, setting, mask: null, beganMs: 0, nowMs: 0 };
-  const publisher = new PartitionPublisher(
-    parts,
-    inStream(parts, null, () => {}),
-  );
+  const publisher = new PartitionPublisher(parts, inStream(parts, null));
   return publisher.publication(moment);
 }
 
@@ -67,7 +64,9 @@ test.each([
   expect(hash.ofDelta(received)).toEqual(hash.ofDelta({ positions: null, offset: position, values }));
   const queue = new UpdateQueue(layout.size);
   queue.add(received);
-  expect([...queue.sumsWithin(range)]).toEqual([[position, values[0]]]);
+  const sums: number[][] = [];
+  queue.drain(range, (...entry) => sums.push(entry));
+  expect(sums).toEqual([[position, values[0]]]);
 });
 
 test('a frame that covers more positions than a slice can hold is invalid', () => {

@@ -149,13 +149,13 @@ scenario(
 
 scenario('updates that are on their way to an accelerator do not count as steps', 2, ACCELERATED, async (loops) => {
   const [idle, busy] = loops;
-  const { weights } = idle!.sidecar;
-  const accumulate = weights.accumulate.bind(weights);
+  const { weights, sync } = idle!.sidecar;
+  const upload = sync.rule.upload.bind(sync.rule);
   let largestStep = 0;
-  weights.accumulate = (values, offset, ...factors) => {
+  sync.rule.upload = (values, offset) => {
     const before = weights.handedOut(offset, values.length);
     largestStep = Math.max(largestStep, ...values.map((value, k) => Math.abs(value - before[k]!)));
-    accumulate(values, offset, ...factors);
+    upload(values, offset);
   };
   await Promise.all([idle!.train(30, () => {}), busy!.train(30)]);
   expect(idle!.error).toBeLessThan(0.2);

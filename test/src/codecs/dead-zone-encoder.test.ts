@@ -14,47 +14,45 @@ const TENSORS = {
   'equal magnitudes': tensorOf(() => Math.sign(random.normal())),
 };
 
-async function encode(tensors: readonly Float32Array[], rate: number, peers = 1) {
+async function encode(tensors: readonly Float32Array[], rate: number) {
   const layout = layoutOf(tensors.map(({ length }, index) => ({ name: `t${index}`, shape: [length] })));
   const residual = Float32Array.from(tensors.flatMap((tensor) => [...tensor]));
   const context = { layout, range: { low: 0, high: layout.size }, unit: 2 ** -24 };
-  const { encoded, delta, captures } = await encodeWithDeadZone(residual, { rate, peers }, context);
+  const { encoded, delta } = await encodeWithDeadZone(residual, rate, context);
   expect(deadZoneCodec.decode(encoded, context)).toEqual(delta);
+  const energy = energyOf(residual);
   for (const [k, position] of delta.positions!.entries()) residual[position]! -= context.unit * delta.values[k]!;
-  return { bits: (8 * encoded.payload.length) / layout.size, captures, residual, positions: delta.positions! };
+  return {
+    bits: (8 * encoded.payload.length) / layout.size,
+    left: energyOf(residual) / energy,
+    positions: delta.positions!,
+  };
 }
 
 const energyOf = (values: Float32Array) => values.reduce((sum, value) => sum + value ** 2, 0);
 
-test.each(Object.entries(TENSORS))('an update of %s has its rate, and reports what it leaves', async (_, tensor) => {
+test.each(Object.entries(TENSORS))('an update of %s has its rate', async (_, tensor) => {
   for (const rate of [0.02, 0.1, 1.25]) {
-    const { bits, captures, residual } = await encode([tensor], rate);
+    const { bits, left } = await encode([tensor], rate);
     // Heavy tails need fewer bits than the highest rate.
-    expect(bits / rate).toBeGreaterThan(captures[0]!.left < 0.05 ? 0 : 0.85);
+    expect(bits / rate).toBeGreaterThan(left < 0.05 ? 0 : 0.85);
     expect(bits / rate).toBeLessThan(1.05);
-    expect(captures[0]!.left).toBeCloseTo(energyOf(residual) / energyOf(tensor), 4);
   }
 });
 
-test('the more entries an update of four peers holds, the less of each it publishes', async () => {
-  const [sparse, dense] = await Promise.all([0.02, 1.25].map((rate) => encode([TENSORS.noise], rate, 4)));
-  expect(sparse!.captures[0]!.scale).toBeGreaterThan(0.99);
-  expect(dense!.positions.length / SIZE).toBeGreaterThan(0.25);
-  const { scale, left } = dense!.captures[0]!;
-  expect(scale).toBeCloseTo(0.65, 1);
-  const stays = dense!.residual.reduce((sum, value, at) => sum + value * TENSORS.noise[at]!, 0);
-  expect(1 - stays / energyOf(TENSORS.noise)).toBeCloseTo(scale * (1 - left), 2);
+test('an update of noise with two bits per entry leaves under a fifth of its energy', async () => {
+  expect((await encode([TENSORS.noise], 2)).left).toBeLessThan(0.2);
 });
 
 test('the bits of a frozen tensor go to the head beside it', async () => {
-  const { captures, bits } = await encode([new Float32Array(SIZE), TENSORS.noise.subarray(0, 500)], 0.1);
-  expect(captures).toEqual([{ tensor: 1, left: expect.closeTo(0, 1), scale: 1 }]);
+  const { left, bits } = await encode([new Float32Array(SIZE), TENSORS.noise.subarray(0, 500)], 0.1);
+  expect(left).toBeCloseTo(0, 1);
   expect(bits).toBeLessThan(0.1);
 });
 
 test('rare rows of very different sizes are all captured', async () => {
   const rows = tensorOf((index) => (index % 5_000 < 16 ? random.normal() * 2 ** (index / 5_000) : 0));
-  expect((await encode([rows], 0.05)).captures[0]!.left).toBeLessThan(0.01);
+  expect((await encode([rows], 0.05)).left).toBeLessThan(0.01);
 });
 
 test('a scalar is sent beside a large tensor at any rate', async () => {

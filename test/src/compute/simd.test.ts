@@ -2,8 +2,9 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { matmul, matrixOf, transpose, withMatrices } from '../../../src/compute/simd/matrices.ts';
 import { SOURCE_HASH } from '../../../src/compute/simd/module.ts';
-import { gather, nextWeights, roundTo, syncWeights, takeSteps } from '../../../src/compute/simd/simd.ts';
+import { gather, nextWeights, roundTo } from '../../../src/compute/simd/simd.ts';
 import { TILE } from '../../../src/compute/simd/tiles.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -34,7 +35,9 @@ test.each([
 
 test('the inlined module was built from the current source', () => {
   const read = (name: string) => readFileSync(new URL(`../../../src/compute/simd/${name}`, import.meta.url));
-  expect(createHash('sha256').update(read('kernels.c')).update(read('dead-zone.c')).digest('hex')).toBe(SOURCE_HASH);
+  expect(
+    createHash('sha256').update(read('kernels.c')).update(read('dead-zone.c')).update(read('matrices.c')).digest('hex'),
+  ).toBe(SOURCE_HASH);
 });
 
 const LENGTHS = [1, 63, TILE, 2 * TILE + 5];
@@ -42,22 +45,30 @@ const random = seededRandom('simd');
 const normals = (length: number) => new Float32Array(length).map(() => random.normal());
 const integers = (length: number) => new Int32Array(length).map(() => random.below(2 ** 20) - 2 ** 19);
 
-test.each(LENGTHS)('one pass over %i weights equals two passes, and both follow the formula', (length) => {
-  const [weights, start, handedOut, residual] = [normals(length), normals(length), normals(length), normals(length)];
+test.each(LENGTHS)('computes %i next weights', (length) => {
+  const [weights, start, lookahead, residual] = [normals(length), normals(length), normals(length), normals(length)];
   const sum = integers(length);
-  const unit = 2 ** -24;
-  const one = { handedOut: handedOut.slice(), residual: residual.slice() };
-  const two = { handedOut: handedOut.slice(), residual: residual.slice() };
-  const factors = { factor: 0.5, unit, lookahead: { residual: 3, steps: 2 } };
-  expect(syncWeights(one.handedOut, { weights, start, sum, residual: one.residual }, factors)).toBe(true);
-  expect(takeSteps(two.residual, two.handedOut, weights, 0.5)).toBe(true);
-  nextWeights(two.handedOut, { start, sum, residual: two.residual }, unit, factors.lookahead);
-  expect(one).toEqual(two);
-  const expected = (i: number) => start[i]! + sum[i]! * unit + 3 * residual[i]! + 3.5 * (weights[i]! - handedOut[i]!);
-  expect(one.handedOut.every((value, i) => Math.abs(value - expected(i)) < 1e-5)).toBe(true);
-  weights[length - 1] = Number.NaN;
-  expect(takeSteps(two.residual, two.handedOut, weights, 0.5)).toBe(false);
-  expect(syncWeights(one.handedOut, { weights, start, sum, residual: one.residual }, factors)).toBe(false);
+  nextWeights(weights, { start, sum, residual, lookahead }, 2 ** -24);
+  const expected = (i: number) => start[i]! + sum[i]! * 2 ** -24 + lookahead[i]! * residual[i]!;
+  expect(weights.every((value, i) => Math.abs(value - expected(i)) < 1e-5)).toBe(true);
+});
+
+test('multiplies matrices of any shape, also if they are transposed', () => {
+  const side = fc.integer({ min: 1, max: 80 });
+  const property = fc.property(side, side, side, fc.boolean(), fc.boolean(), (rows, depth, columns, flipsA, flipsB) =>
+    withMatrices(() => {
+      const a = matrixOf(normals(rows * depth), flipsA ? rows : depth);
+      const b = matrixOf(normals(depth * columns), flipsB ? depth : columns);
+      return matmul(flipsA ? transpose(a) : a, flipsB ? transpose(b) : b).values.every((value, at) => {
+        const [i, j] = [Math.floor(at / columns), at % columns];
+        let sum = 0;
+        for (let k = 0; k < depth; k++)
+          sum += a.values[flipsA ? k * rows + i : i * depth + k]! * b.values[flipsB ? j * depth + k : k * columns + j]!;
+        return Math.abs(value - sum) < 1e-4;
+      });
+    }),
+  );
+  fc.assert(property);
 });
 
 test.each(LENGTHS)('gathers the large entries among %i', (length) => {

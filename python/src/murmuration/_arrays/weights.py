@@ -8,7 +8,7 @@ from typing import Any
 
 from .._core.concatenation import Concatenation, Slice
 from .._core.errors import changed_model_error, unfrozen_error
-from .._core.weights import Change, Partition, Region
+from .._core.weights import Change, GradientRows, Partition, Region
 from .backend import Backend, Model, Role
 from .layout import Layout, laid_out
 from .regions import ModelRegion
@@ -74,6 +74,10 @@ class ArrayWeights:
     def first_gradient(self) -> Callable[[], list[float]]:
         """The peer compares the first steps instead."""
         return list
+
+    def gradient_rows(self, stage: int, partition: Partition | None) -> GradientRows:
+        """These clients do not see the optimizer's state."""
+        return []
 
     def start(self, order: Sequence[str]) -> None:
         self._trainable = Concatenation({name: self._by_name[name].size for name in order})

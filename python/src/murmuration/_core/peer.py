@@ -69,18 +69,15 @@ class Peer:
             self._stream.reserve(joined["next"]["partition"])
         return {**joined, "order": self._order}
 
-    def sync(self, steps: int, waits: bool, optimizer: str, step_size: float | None) -> dict[str, Any]:
+    def sync(self, steps: int, optimizer: str, step_size: float | None) -> dict[str, Any]:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
         weights = self._trainable()
         self.stream.drain()
         gradient = self.first_gradient()()
-        if waits:
-            self._transfer.upload("weights", weights, stepSize=step_size)
-        else:
-            self._transfer.exchange(weights, stepSize=step_size)
-        response = self.sidecar.request("sync", steps=steps, waits=waits, optimizer=optimizer, gradient=gradient)
-        if waits:
-            self._transfer.download("weights", weights)
+        self._transfer.upload_gradients(self._weights.gradient_rows(0, None))
+        self._transfer.upload("weights", weights, stepSize=step_size)
+        response = self.sidecar.request("sync", steps=steps, optimizer=optimizer, gradient=gradient)
+        self._transfer.download("weights", weights)
         if response["probes"] and self._probe is not None:
             self._test_updates(self._probe)
         return response
@@ -96,7 +93,7 @@ class Peer:
         """Like `sync` for the partition of a snapshot, but a later turn of the stream has the response."""
 
         def commit() -> dict[str, Any]:
-            return self.sidecar.request("sync", **fields, waits=False, gradient=gradient())
+            return self.sidecar.request("sync", **fields, gradient=gradient())
 
         self.stream.start_sync(stage, partition, fields["steps"], is_measured, commit)
 

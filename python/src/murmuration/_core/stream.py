@@ -12,7 +12,7 @@ from typing import Any, TypedDict, TypeVar
 from .errors import MurmurationError
 from .sidecar import Sidecar
 from .transfer import Transfer
-from .weights import Change, Partition, Stage
+from .weights import Change, GradientRows, Partition, Stage
 from .worker import Worker
 
 T = TypeVar("T")
@@ -54,6 +54,7 @@ class Stream:
         self._sidecar = sidecar
         self._transfer = transfer
         self._stages = stages
+        self._gradients: dict[int, GradientRows] = {}
         self._is_early = len(stages) > 1
         self._worker = Worker()
         self._closed = threading.Event()
@@ -104,8 +105,9 @@ class Stream:
             "is_busy": starts or bool(self._jobs),
         }
 
-    def prepare(self, stage: int, partition: Partition | None) -> None:
-        """Makes room in a stage for a job."""
+    def prepare(self, stage: int, partition: Partition | None, gradients: GradientRows) -> None:
+        """Makes room in a stage for a job, and takes the gradient rows that will arrive with its snapshot."""
+        self._gradients[stage] = gradients
         self._stages[stage].reserve(0 if partition is None else _size_of(partition), self._entries)
 
     def start_sync(
@@ -117,6 +119,7 @@ class Stream:
             step_size = self._await_snapshot(stage)
             values = self._stages[stage].dense(_size_of(partition))
             fields = {"stepSize": step_size if is_measured else None, "steps": steps}
+            self._transfer.upload_gradients(self._gradients[stage])
             self._transfer.upload("weights", values, partition["low"], **fields)
             response = commit()
             self._transfer.download("weights", values, partition["low"])

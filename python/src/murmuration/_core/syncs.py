@@ -67,7 +67,7 @@ class Syncs:
         weights = self._weights
         steps, kind, step_size = self.unsynced_steps, weights.take_optimizer_kind(), weights.take_step_size()
         with weights.changing(is_last=False):
-            response = self._lead(lambda peer: peer.sync(steps, self.plan["waits"], kind, step_size))
+            response = self._lead(lambda peer: peer.sync(steps, kind, step_size))
             weights.spread([])
         self._conclude(response)
         self.unsynced_steps = 0
@@ -84,7 +84,9 @@ class Syncs:
             partition = turn["partition"]
             gradient = list if peer is None or partition is None else peer.first_gradient()
             if peer is not None:
-                peer.stream.prepare(stage, partition)
+                peer.stream.prepare(
+                    stage, partition, [] if partition is None else weights.gradient_rows(stage, partition)
+                )
             is_measured = weights.snapshot(stage, partition)
         if partition is None:
             if peer is not None:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from .sidecar import Sidecar
-from .weights import Region, Stage
+from .weights import GradientRows, Region, Stage
 
 WORD_BYTES = 4
 
@@ -36,9 +36,10 @@ class Transfer:
     def download(self, name: str, region: Region, first: int = 0) -> None:
         self._move("download", name, region, first, {})
 
-    def exchange(self, weights: Region, **fields: Any) -> None:
-        """Uploads the trainable tensors and downloads their next values, in one pass."""
-        self._move("exchange", "weights", weights, 0, fields)
+    def upload_gradients(self, gradients: GradientRows) -> None:
+        for tensor, rows in gradients:
+            rows.read(0, self._words(0, rows.size))
+            self._sidecar.request("gradient", slot=0, tensor=tensor, count=rows.size)
 
     def collect(self, stage: Stage, is_early: bool) -> tuple[list[tuple[int, int]], bool]:
         """Fills a stage with received entries.
@@ -75,7 +76,7 @@ class Transfer:
         def conclude_oldest() -> None:
             self._sidecar.receive()
             offset, words = pending.popleft()
-            if op != "upload":
+            if op == "download":
                 region.write(offset, words)
 
         for index, offset in enumerate(range(0, region.size, self._chunk)):
@@ -83,7 +84,7 @@ class Transfer:
                 conclude_oldest()
             slot, count = index % self._slots, min(self._chunk, region.size - offset)
             words = self._words(slot * self._chunk, count)
-            if op != "download":
+            if op == "upload":
                 region.read(offset, words)
             self._sidecar.send(op, region=name, slot=slot, offset=first + offset, count=count, **fields)
             pending.append((offset, words))

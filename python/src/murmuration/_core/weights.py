@@ -32,6 +32,10 @@ class Region(Protocol):
     def write(self, offset: int, words: memoryview) -> None: ...
 
 
+GradientRows = Sequence[tuple[int, Region]]
+"""Some rows of the gradient of each matrix whose steps are orthogonalized, with the index of that tensor."""
+
+
 class Stage(Protocol):
     """Host memory for one job of the stream. Once its snapshot has arrived, the stream's thread may use it."""
 
@@ -102,6 +106,9 @@ class Weights(Protocol):
 
     def first_gradient(self) -> Callable[[], list[float]]:
         """Begins to read a sample of the gradient. The stream's thread may call the result after the next snapshot."""
+
+    def gradient_rows(self, stage: int, partition: Partition | None) -> GradientRows:
+        """The rows for a partition arrive with the stage's next snapshot. Those for the whole model have arrived."""
 
     def start(self, order: Sequence[str]) -> None:
         """Concludes the join, and takes the order of the trainable tensors."""

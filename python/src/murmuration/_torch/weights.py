@@ -12,8 +12,9 @@ from torch.optim import Optimizer
 
 from .._core.concatenation import Slice
 from .._core.samples import PROBE_VALUES, probe_positions, spread
-from .._core.weights import Change, Partition, Region
+from .._core.weights import Change, GradientRows, Partition, Region
 from .device import CPU, Readback, Stopwatch, stream_module
+from .gradient_rows import GradientStage, sample_gradients
 from .group import Group
 from .layout import Layout
 from .model_tensor import ModelTensor, local
@@ -46,9 +47,11 @@ class TorchWeights:
         # An accelerator works behind the host, so the next sync begins before the last has ended.
         is_pinned = stream_module(model.device) is not None
         self.stages = [Stage(self.layout, is_pinned) for _ in range(1 + self.is_accelerated)]
+        self._gradient_stages = [GradientStage(is_pinned) for _ in self.stages]
         self.stopwatch = Stopwatch(model.device)
         self._overwrites = OverwriteCheck(model)
         self._trainable = concatenate([])
+        self._indices: dict[str, int] = {}
 
     def describe(self, is_end: bool) -> list[dict[str, Any]]:
         tensors = self._model.untrained if is_end else list(self._model.tensors.values())
@@ -76,8 +79,17 @@ class TorchWeights:
         self._gradient.start(values)
         return self._gradient.result
 
+    def gradient_rows(self, stage: int, partition: Partition | None) -> GradientRows:
+        names = self._trainable.names if partition is None else [each.name for each in self._slices_of(partition)]
+        tensors = {self._indices[name]: self._model.tensors[name].tensor for name in names}
+        gradients = self._gradient_stages[stage].download(sample_gradients(self.copies.optimizers, tensors))
+        if partition is None:
+            self._gradient_stages[stage].wait()
+        return gradients
+
     def start(self, order: Sequence[str]) -> None:
         self._trainable = concatenate(self._model.named(order))
+        self._indices = {name: index for index, name in enumerate(order)}
         self.layout.spread(list(self._model.tensors))
         self.layout.remember()
         self.step_size.start()

@@ -1,0 +1,104 @@
+import { entriesBefore } from '../../../src/codecs/gaps.ts';
+import type { Delta, Range } from '../../../src/sum/delta.ts';
+
+/** Received updates are sampled in this many runs of this many entries per tensor. */
+const RUNS = 64;
+/** Independent steps are aligned up to this much, by their common signal. Twice as much is full agreement. */
+const INDEPENDENT = 0.4;
+/** Residuals share their dominant part, so they are aligned up to this much. Halfway from there to 1 is full consensus. */
+const CONSENSUS = 0.7;
+/** The energy of steps may grow by this factor from one sync to the next. Twice as much is taken for an edit. */
+const GROWTH = 3;
+/** The fraction of an earlier measurement that still counts at the next sync. */
+const RETENTION = 0.8;
+
+/**
+ * Detects that peers make the same change to a tensor in all of its directions, so that a sum would overshoot. That
+ * happens after an edit of the weights, and if each peer converges on its own between two syncs. All measures go from 0
+ * for ordinary steps to 1.
+ */
+export class Agreement {
+  readonly #offset: number;
+  readonly #period: number;
+  /** The sampled sum of the updates that have arrived since each entry's last sync. */
+  readonly #received: Float32Array;
+  #correlation = 0;
+  #consensus = 0;
+  /** The recent peak of the mean square of a change, and the steps of the last one. */
+  #peak = 0;
+  #steps = 1;
+
+  constructor({ low, high }: Range) {
+    this.#offset = low;
+    this.#period = Math.max(RUNS, Math.ceil((high - low) / RUNS));
+    this.#received = new Float32Array(RUNS * Math.ceil((high - low) / this.#period));
+  }
+
+  /** @param range The part of the tensor that the update covers. */
+  received(delta: Delta, range: Range): void {
+    const { positions, offset, values } = delta;
+    for (const { low, high, shift } of this.#runsIn(range)) {
+      for (let k = entriesBefore(delta, low), end = entriesBefore(delta, high); k < end; k++)
+        this.#received[shift + offset + (positions?.[k] ?? k)]! += values[k]!;
+    }
+  }
+
+  /**
+   * Compares a block with the updates that have arrived since its last sync. The `correlation` is how far the change
+   * repeats or undoes them outside of its dominant part. The `consensus` is how far the residual holds them too.
+   */
+  measure(
+    range: Range,
+    change: Float32Array,
+    dominant: Float32Array,
+    residual: Float32Array,
+  ): { correlation: number; consensus: number } {
+    const ofChange = this.#alignment(range, (at) => change[at]! - dominant[at]!);
+    const ofResidual = this.#alignment(range, (at) => residual[at]!);
+    for (const { low, high, shift } of this.#runsIn(range)) this.#received.fill(0, shift + low, shift + high);
+    if (ofChange !== null)
+      this.#correlation = Math.max(RETENTION * this.#correlation, ramp(Math.abs(ofChange) / INDEPENDENT));
+    if (ofResidual !== null)
+      this.#consensus = Math.max(RETENTION * this.#consensus, ramp((1 - CONSENSUS) / (1 - ofResidual)));
+    return { correlation: this.#correlation, consensus: this.#consensus };
+  }
+
+  /** Measures how far a change of this many steps exceeds the recent ones. */
+  surge(meanSquare: number, steps: number): number {
+    if (meanSquare === 0) return 0;
+    const expected = this.#peak * Math.max(1, steps / this.#steps) ** 2;
+    this.#peak = Math.max(RETENTION * this.#peak, meanSquare);
+    this.#steps = Math.max(1, steps);
+    return ramp(meanSquare / (GROWTH * expected));
+  }
+
+  /** Like a cosine with the received updates, but the same at any density. It is reduced by two standard errors. */
+  #alignment(range: Range, valueAt: (index: number) => number): number | null {
+    let [signed, absolute, squares] = [0, 0, 0];
+    for (const { low, high, shift } of this.#runsIn(range)) {
+      for (let at = low; at < high; at++) {
+        const product = valueAt(at - range.low) * this.#received[shift + at]!;
+        signed += product;
+        absolute += Math.abs(product);
+        squares += product * product;
+      }
+    }
+    return absolute === 0
+      ? null
+      : (Math.sign(signed) * Math.max(0, Math.abs(signed) - 2 * Math.sqrt(squares))) / absolute;
+  }
+
+  /** Yields the sampled runs within a range. A position plus `shift` is its index among the samples. */
+  *#runsIn(range: Range): Generator<Range & { readonly shift: number }> {
+    let run = Math.floor((range.low - this.#offset) / this.#period);
+    for (let start = this.#offset + run * this.#period; start < range.high; run++, start += this.#period) {
+      const [low, high] = [Math.max(range.low, start), Math.min(range.high, start + RUNS)];
+      if (low < high) yield { low, high, shift: run * RUNS - start };
+    }
+  }
+}
+
+/** Rises from 0 to 1 as a ratio goes from 1 to 2. */
+function ramp(ratio: number): number {
+  return Math.max(0, Math.min(1, ratio - 1));
+}

@@ -1,0 +1,164 @@
+import {
+  combineRows,
+  empty,
+  energyOf,
+  type Matrix,
+  matrixOf,
+  rowDots,
+  sumOf,
+} from '../../../src/compute/simd/matrices.ts';
+import type { Placed } from '../../../src/sum/tensor-layout.ts';
+import type { ModelTensor } from '../model-layout.ts';
+import { Agreement } from './agreement.ts';
+import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
+import { dominantPart } from './dominant-part.ts';
+import { RowSharing } from './row-sharing.ts';
+
+/** The residual of a matrix keeps this fraction with each sync, so that old noise is forgotten. */
+const DECAY = 0.95;
+/** The multiple of that residual which a replica adds to the shared weights. */
+const LOOKAHEAD = 0.5;
+/** A row whose change has a lower cosine with its weights has only decayed. */
+const DECAY_COSINE = -0.99;
+/** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
+const SETBACK = 0.5;
+
+export interface SyncConditions {
+  /** The number of contributing peers, including this one. */
+  readonly members: number;
+  /** See `fairWeight`. */
+  readonly weight: number;
+  /** See `ShardConflict.level`. */
+  readonly conflict: number;
+  /** See `LoopFairness.swing`. */
+  readonly swing: number;
+  /** Whether updates are being held back, so that the other peers learn the same in the meantime. */
+  readonly isStalled: boolean;
+  /** In the last sync of a run, how much the replicas of all other peers count, relative to this one. Otherwise null. */
+  readonly finalOthers: number | null;
+}
+
+/** A block of the loop's weights in a sync. */
+export interface SyncedBlock extends Block {
+  /** The weights as they were handed out, and their change in the `steps` since. */
+  readonly weights: Matrix;
+  readonly change: Matrix;
+  readonly steps: number;
+  /** The sum of the squares in each row of the change. */
+  readonly energies: Float32Array;
+  readonly residual: Matrix;
+  /** Whether the change may be an edit that all peers have made, and whether the residual holds one. */
+  readonly isEdit: boolean;
+  readonly holdsEdit: boolean;
+}
+
+/** The learning rule for one tensor: sum the peers' steps, but average their dominant part. See docs/algorithm.md. */
+export class DampedSum {
+  readonly view: MatrixView;
+  readonly sharing: RowSharing;
+  readonly agreement: Agreement;
+  /** For each row, the multiple of the residual that the replica adds to the shared weights. */
+  readonly lookahead: Float32Array;
+  /** Rows of the gradient for the current sync, if the optimizer orthogonalizes its steps. */
+  gradient: Float32Array | null = null;
+  readonly #isLayer: boolean;
+  #syncs = 0;
+  #surge = 0;
+
+  constructor(tensor: Placed<ModelTensor>) {
+    const range = { low: tensor.offset, high: tensor.offset + tensor.size };
+    this.view = matrixViewOf(tensor);
+    this.sharing = new RowSharing(range, this.view.columns);
+    this.agreement = new Agreement(range);
+    this.lookahead = new Float32Array(this.sharing.frequency.length).fill(1);
+    this.#isLayer = tensor.outputAxis !== undefined;
+  }
+
+  /** Adds a change to the residual. With non-IID shards, it returns a setback to subtract from the next weights. */
+  accumulate(block: SyncedBlock, { members, weight, conflict, swing, isStalled }: SyncConditions): Matrix | null {
+    const { change, residual, energies, firstRow, isEdit, holdsEdit } = block;
+    const { peers, shares, isAveraged, surge, isTable } = this.#measureRows(block, members);
+    const energy = sumOf(energies);
+    const hasDirections = members > 1 && change.rows > 1 && !this.view.isVector && !isTable && !isEdit;
+    const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, change.columns) : null;
+    const dominant = hasDirections ? dominantPart(change, { peers: members, gradient, seed: this.#syncs++ }) : change;
+    const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual.values);
+    const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
+    // The lookahead that suits this change applies as far as the change outweighs the rest of the residual.
+    const added = energy / (1 + (members - 1) * agreement) ** 2;
+    const renewal = added / (added + energyOf(residual)) || 0;
+    const factors = empty(change.rows, 3);
+    const scale = isEdit ? 1 : weight;
+    for (let row = 0; row < change.rows; row++) {
+      const share = shares[row]!;
+      // Only what other peers learn too may be hidden from the replica, or forgotten.
+      const common = isTable || members === 1 ? 0 : commonness(share, members);
+      const wanted =
+        lerp(lerp(1, LOOKAHEAD, common), 1 / (scale * share), Math.max(agreement, consensus)) *
+        (isEdit || holdsEdit ? 1 : 1 - conflict * Math.min(1, 2 * common));
+      const lookahead = lerp(this.lookahead[firstRow + row]!, wanted, renewal);
+      // Dividing by the lookahead keeps a replica from seeing more than its own steps.
+      const flat = isAveraged[row]
+        ? share
+        : Math.max(share, 1 / Math.max(lookahead, lerp(1, peers[row]!, Math.max(agreement, surge, conflict - swing))));
+      this.lookahead[firstRow + row] = lookahead;
+      factors.values[3 * row] = holdsEdit || lookahead > 1 ? 1 : lerp(1, DECAY, common);
+      factors.values[3 * row + 1] = scale * flat;
+      factors.values[3 * row + 2] = scale * (share - flat);
+    }
+    combineRows(residual, change, dominant, factors);
+    if (swing === 0 || isEdit || isTable || members === 1) return null;
+    factors.values.fill(0);
+    for (let row = 0; row < change.rows; row++)
+      factors.values[3 * row] = SETBACK * swing * (1 - surge) * commonness(shares[row]!, members);
+    combineRows(change, change, change, factors);
+    return change;
+  }
+
+  /**
+   * Sets the residual to this peer's share of what its replica is ahead of the shared weights. A row that all peers train
+   * thus ends as the mean of the replicas, and a private one keeps its whole change. Returns the share of each row.
+   */
+  conclude(block: SyncedBlock, { members, finalOthers }: SyncConditions): Float32Array {
+    const { change, residual, firstRow, holdsEdit } = block;
+    const { shares } = this.#measureRows(block, members);
+    const factors = empty(change.rows, 3);
+    for (let row = 0; row < change.rows; row++) {
+      const share = 1 / (1 + (finalOthers! * (1 / shares[row]! - 1)) / Math.max(1, members - 1));
+      shares[row] = share;
+      factors.values[3 * row] = holdsEdit ? 1 : share * this.lookahead[firstRow + row]!;
+      factors.values[3 * row + 1] = share;
+      factors.values[3 * row + 2] = 0;
+    }
+    combineRows(residual, change, change, factors);
+    return shares;
+  }
+
+  /** Returns for each row the number of peers that train it, this peer's share of its dominant part, and whether it has only decayed. */
+  #measureRows({ weights, change, energies, firstRow, steps, isEdit }: SyncedBlock, members: number) {
+    const { rows, columns } = change;
+    const [peers, shares, isAveraged] = [empty(rows, 1).values, empty(rows, 1).values, empty(rows, 1).values];
+    this.sharing.recordChange(firstRow, energies, members, peers);
+    const frequency = this.sharing.frequency.subarray(firstRow, firstRow + rows);
+    // A part of a row is too small to compare.
+    if (columns === this.view.columns) this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps);
+    const surge = this.#surge;
+    const [dots, squares] = [rowDots(change, weights), rowDots(weights, weights)];
+    for (let row = 0; row < rows; row++) {
+      const hasDecayed = !this.view.isVector && dots[row]! < DECAY_COSINE * Math.sqrt(energies[row]! * squares[row]!);
+      const rarity = (1 - surge) * (1 - frequency[row]!) * (1 - frequency[row]!);
+      shares[row] = isEdit || hasDecayed ? 1 / members : lerp(1 / peers[row]!, 1, rarity);
+      isAveraged[row] = Number(hasDecayed);
+    }
+    return { peers, shares, isAveraged, surge, isTable: !this.#isLayer && sumOf(frequency) < rows / 2 };
+  }
+}
+
+/** Returns 1 for a row that all peers train, and 0 for one that only this peer does. */
+function commonness(share: number, members: number): number {
+  return (1 - share) / (1 - 1 / members);
+}
+
+function lerp(from: number, to: number, fraction: number): number {
+  return from + fraction * (to - from);
+}

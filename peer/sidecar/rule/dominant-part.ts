@@ -1,0 +1,86 @@
+import {
+  addRow,
+  empty,
+  energyOf,
+  type Matrix,
+  matmul,
+  matrixOf,
+  transpose,
+} from '../../../src/compute/simd/matrices.ts';
+import { mixedBits } from '../../../src/support/random.ts';
+
+/** The number of directions that are damped. */
+const RANK = 32;
+/** A direction with this multiple of the mean energy, divided by the number of peers, is half dominant. */
+const KNEE = 3;
+/** The knee for the directions of a gradient. An orthogonalized step is as long in its weaker ones as in the strongest. */
+const GRADIENT_KNEE = 0.7;
+/** The relative rounding error of a Gram matrix in float32. */
+const EPSILON = 1e-5;
+
+export interface DominantPartOptions {
+  readonly peers: number;
+  /** Rows of a recent gradient, whose directions replace those of the change. */
+  readonly gradient: Matrix | null;
+  /** Seeds the random projection. */
+  readonly seed: number;
+}
+
+/**
+ * Returns the part of a change that lies in its top singular directions. A direction of energy `e` counts with the
+ * weight `e / (e + knee)`. It takes one step of randomized subspace iteration, and keeps no state.
+ */
+export function dominantPart(change: Matrix, { peers, gradient, seed }: DominantPartOptions): Matrix {
+  const source = gradient ?? change;
+  const energy = energyOf(source);
+  // Beyond this range, the Gram matrices would underflow or overflow.
+  if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
+  const knee = ((gradient ? GRADIENT_KNEE : KNEE) / peers) * (energy / Math.sqrt(change.values.length));
+  // The factor has few rows, and about the same top singular values and right singular vectors as the source.
+  const factor = gradient ?? lowRankFactor(change, seed);
+  const directions = whitenRows(factor, knee);
+  return matmul(matmul(change, transpose(directions)), directions);
+}
+
+function lowRankFactor(matrix: Matrix, seed: number): Matrix {
+  const rank = Math.min(RANK, matrix.columns);
+  if (matrix.rows <= rank) return matrix;
+  const projected = matmul(matrix, transpose(whitenRows(countSketch(matrix, rank, seed), 0)));
+  const left = matmul(inverseCholesky(matmul(transpose(projected), projected), 0), transpose(projected));
+  return matmul(left, matrix);
+}
+
+/** Adds the rows of a matrix into fewer ones, with random weights. */
+function countSketch(matrix: Matrix, rows: number, seed: number): Matrix {
+  const sketch = empty(rows, matrix.columns);
+  sketch.values.fill(0);
+  for (let row = 0; row < matrix.rows; row++) {
+    const bucket = (row + mixedBits(~seed, Math.floor(row / rows))) % rows;
+    addRow(sketch, bucket, matrix, row, mixedBits(seed, row) / 2 ** 31 - 1);
+  }
+  return sketch;
+}
+
+/** Returns `W` with `W'W = M'(MM' + ridge)^-1 M`. Without a ridge, its rows are an orthonormal basis of those of `M`. */
+function whitenRows(matrix: Matrix, ridge: number): Matrix {
+  return matmul(inverseCholesky(matmul(matrix, transpose(matrix)), ridge), matrix);
+}
+
+/** Returns the inverse of the Cholesky factor of `gram + ridge * I`. A row that depends on earlier ones becomes zero. */
+function inverseCholesky({ values: gram, rows: size }: Matrix, ridge: number): Matrix {
+  const inverse = new Float64Array(size * size);
+  for (let i = 0; i < size; i++) {
+    const row = i * size;
+    let pivot = (1 + EPSILON) * gram[row + i]! + ridge;
+    inverse[row + i] = 1;
+    for (let j = 0; j < i; j++) {
+      let entry = 0;
+      for (let k = 0; k <= j; k++) entry += inverse[j * size + k]! * gram[row + k]!;
+      for (let k = 0; k <= j; k++) inverse[row + k]! -= entry * inverse[j * size + k]!;
+      pivot -= entry * entry;
+    }
+    const scale = pivot > EPSILON * gram[row + i]! ? 1 / Math.sqrt(pivot) : 0;
+    for (let k = 0; k <= i; k++) inverse[row + k]! *= scale;
+  }
+  return matrixOf(inverse, size);
+}

@@ -1,0 +1,78 @@
+import { entriesBefore } from '../../../src/codecs/gaps.ts';
+import { sumOf } from '../../../src/compute/simd/matrices.ts';
+import type { Delta, Range } from '../../../src/sum/delta.ts';
+
+/** The fraction of its past that a row's record keeps with each sync. */
+const RETENTION = 0.9;
+/** A row with less than this fraction of the mean energy moves only by old momentum or by weight decay. */
+const IDLE_ENERGY = 0.01;
+/** The updates of other peers count this many times, because too large a share does more harm than too small a one. */
+const CAUTION = 4;
+
+/** Measures how often this peer trains each row of a tensor, and how many other peers do. */
+export class RowSharing {
+  /** The fraction of recent syncs in which this peer has trained each row. NaN before the first. */
+  readonly frequency: Float32Array;
+  /** Decaying sums of the magnitudes in each row, in this peer's updates and in those of the others. */
+  readonly #mass: Record<'published' | 'received', Float32Array>;
+  /** The mean magnitude of an entry in the latest update. */
+  #entryMass = 1;
+  readonly #range: Range;
+  readonly #columns: number;
+
+  constructor(range: Range, columns: number) {
+    const perRow = () => new Float32Array(Math.ceil((range.high - range.low) / columns));
+    this.frequency = perRow().fill(Number.NaN);
+    this.#mass = { published: perRow(), received: perRow() };
+    this.#range = range;
+    this.#columns = columns;
+  }
+
+  recordUpdate(kind: 'published' | 'received', delta: Delta): void {
+    const { positions, offset, values } = delta;
+    const [mass, columns, shift] = [this.#mass[kind], this.#columns, offset - this.#range.low];
+    const [first, end] = [entriesBefore(delta, this.#range.low), entriesBefore(delta, this.#range.high)];
+    let total = 0;
+    for (let k = first; k < end; ) {
+      const row = Math.floor((shift + (positions === null ? k : positions[k]!)) / columns);
+      const rowEnd = (row + 1) * columns - shift;
+      let sum = 0;
+      if (positions === null) for (const last = Math.min(end, rowEnd); k < last; k++) sum += Math.abs(values[k]!);
+      else for (; k < end && positions[k]! < rowEnd; k++) sum += Math.abs(values[k]!);
+      mass[row]! += sum;
+      total += sum;
+    }
+    if (kind === 'published' && total > 0) this.#entryMass = total / (end - first);
+  }
+
+  /**
+   * Takes the energy of each row's change in a sync. Writes to `peers` how many of the `members` train that row,
+   * including this one.
+   */
+  recordChange(firstRow: number, energies: Float32Array, members: number, peers: Float32Array): void {
+    const rowsOf = (all: Float32Array) => all.subarray(firstRow, firstRow + energies.length);
+    const [published, received] = [rowsOf(this.#mass.published), rowsOf(this.#mass.received)];
+    const frequency = rowsOf(this.frequency);
+    const idle = (IDLE_ENERGY * sumOf(energies)) / energies.length;
+    let [trained, common] = [0, 0];
+    for (let row = 0; row < energies.length; row++) {
+      if (energies[row]! > idle) trained++;
+      if (energies[row]! > 0 || published[row]! > 0) common += received[row]!;
+    }
+    // A rare row has no history, but it is private if the others update none of this peer's rows.
+    const total = sumOf(received);
+    const most = (members - 1) * (total > 0 ? Math.min(1, (CAUTION * common) / total) : 1);
+    // A sparse update may miss a row by chance, so each peer is assumed to have sent one more entry.
+    const prior = this.#entryMass;
+    // A sync without a change, such as a discarded one, is no evidence that rows are rare.
+    const [initial, renewal] = trained === 0 ? [1, 0] : [Math.min(1, (2 * trained) / energies.length), 1 - RETENTION];
+    for (let row = 0; row < energies.length; row++) {
+      const others = (CAUTION * (received[row]! + (members - 1) * prior)) / (published[row]! + prior);
+      const before = Number.isNaN(frequency[row]) ? initial : frequency[row]!;
+      peers[row] = 1 + Math.min(most, others);
+      frequency[row] = before + renewal * (Number(energies[row]! > idle) - before);
+      published[row]! *= RETENTION;
+      received[row]! *= RETENTION;
+    }
+  }
+}

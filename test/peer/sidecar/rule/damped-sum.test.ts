@@ -1,0 +1,123 @@
+import { describe, expect, test } from 'vitest';
+import { blocksOf, matrixViewOf } from '../../../../peer/sidecar/rule/blocks.ts';
+import { dominantPart } from '../../../../peer/sidecar/rule/dominant-part.ts';
+import { matrixOf, withMatrices } from '../../../../src/compute/simd/matrices.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
+import { LoopWorld } from '../../../support/simulated-loops.ts';
+
+const SIDE = 96;
+const SIZE = SIDE ** 2;
+const random = seededRandom('damped sum');
+const normals = (length: number) => Float32Array.from({ length }, () => random.normal());
+const dot = (a: Float32Array, b: Float32Array) => a.reduce((sum, value, at) => sum + value * b[at]!, 0);
+/** Returns the multiple of a direction that a vector contains. */
+const multipleOf = (direction: Float32Array, vector: Float32Array) =>
+  dot(direction, vector) / dot(direction, direction);
+
+describe('the dominant part', () => {
+  const [left, right, noise] = [normals(SIDE), normals(SIDE), normals(SIZE)];
+  const spike = noise.map((_, at) => left[Math.floor(at / SIDE)]! * right[at % SIDE]!);
+  const partOf = (change: Float32Array, rows: Float32Array | null = null) =>
+    withMatrices(() => {
+      const gradient = rows && matrixOf(rows, SIDE);
+      return dominantPart(matrixOf(change, SIDE), { peers: 4, gradient, seed: 1 }).values.slice();
+    });
+
+  test.each([1e-9, 1, 1e6])('holds a strong direction and little noise, at a scale of %f', (scale) => {
+    const part = partOf(spike.map((value, at) => scale * (5 * value + noise[at]!)));
+    expect(multipleOf(spike, part) / 5 / scale).toBeCloseTo(1, 1);
+    expect(Math.abs(multipleOf(noise, part) / scale)).toBeLessThan(0.3);
+  });
+
+  test('of a change of rank 1 is that change', () => {
+    expect(multipleOf(spike, partOf(spike))).toBeCloseTo(1, 1);
+  });
+
+  test('follows the gradient if there is one', () => {
+    const other = noise.map((_, at) => left[Math.floor(at / SIDE)]! * noise[at % SIDE]!);
+    const gradient = spike.subarray(0, 8 * SIDE);
+    expect(multipleOf(spike, partOf(spike, gradient))).toBeCloseTo(1, 1);
+    expect(multipleOf(other, partOf(other, gradient))).toBeLessThan(0.1);
+  });
+});
+
+test.each([
+  ['a convolution', [64, 32, 3, 3], 'first', 288, 1],
+  ['a convolution with its outputs last', [3, 3, 32, 64], 'last', 64, 1],
+  ['a stack of experts', [8, 128, 64], undefined, 64, 8],
+  ['a projection to attention heads', [256, 4, 64], 'last', 256, 1],
+  ['a bias', [1, 100], undefined, 1, 1],
+] as const)('%s is split into matrices', (_, shape, outputAxis, columns, matrices) => {
+  const size = shape.reduce((product: number, side) => product * side, 1);
+  const tensor = { name: 'w', shape: [...shape], outputAxis, probe: [], offset: 0, size };
+  const view = matrixViewOf({ ...tensor, role: 'trainable', precision: 'float32' });
+  expect([view.columns, size / view.entries]).toEqual([columns, matrices]);
+});
+
+test('blocks end at cut rows, and between stacked matrices', () => {
+  const blocks = [...blocksOf({ columns: 10, entries: 50, isVector: false }, 100, { low: 113, high: 175 })];
+  expect(blocks).toEqual([
+    { low: 113, high: 120, columns: 7, firstRow: 1 },
+    { low: 120, high: 150, columns: 10, firstRow: 2 },
+    { low: 150, high: 170, columns: 10, firstRow: 5 },
+    { low: 170, high: 175, columns: 5, firstRow: 7 },
+  ]);
+});
+
+describe.each(['never', 'auto'] as const)('four peers (streaming: %s)', (streaming) => {
+  const [start, target] = [normals(SIZE), normals(SIZE)];
+
+  /** Returns the change of the final model. */
+  async function train(steps: number, stepOf: (weight: number, at: number, shard: number, step: number) => number) {
+    const init = { size: SIZE, shapes: [[SIDE, SIDE]], start, initial: 0, stepMs: 50, streaming };
+    const world = new LoopWorld(undefined, init);
+    await world.run(async () => {
+      const loops = await world.joinAll(4);
+      await Promise.all(
+        loops.map((loop, shard) => {
+          const { weights } = loop;
+          return loop.train(steps, () => {
+            const step = loop.steps;
+            weights.set(weights.map((weight, at) => weight + stepOf(weight, at, shard, step)));
+          });
+        }),
+      );
+      await Promise.all(loops.map((loop) => loop.finish()));
+    });
+    return world.loops[0]!.weights.map((weight, at) => weight - start[at]!);
+  }
+
+  test('apply a weight decay once', async () => {
+    expect(1 + multipleOf(start, await train(40, (weight) => -0.01 * weight))).toBeCloseTo(0.99 ** 40, 1);
+  });
+
+  test('apply a common edit once, although it is too small to be a jump', async () => {
+    const change = await train(40, (_, at, __, step) => 1e-3 * (random.normal() + (step === 21 ? 7 * target[at]! : 0)));
+    expect(Math.abs(multipleOf(target, change) / 7e-3 - 1)).toBeLessThan(0.25);
+  });
+
+  test('converge if each of them nearly does in every step', async () => {
+    const change = await train(60, (weight, at) => 0.8 * (start[at]! + target[at]! - weight));
+    const error = change.map((value, at) => value - target[at]!);
+    expect(dot(error, error) / SIZE).toBeLessThan(1e-3);
+  });
+
+  test('keep the steps of a head that only one of them trains', async () => {
+    const change = await train(60, (_, at, shard) => (shard === 0 ? 1e-3 * target[at]! : 0));
+    expect(multipleOf(target, change) / 60e-3).toBeGreaterThan(0.8);
+  });
+});
+
+test.each([10_000, 40_000])('two peers that agree on a backlog do not overshoot, with a budget of %i', (budget) => {
+  const init = { size: 2 ** 17, shapes: [[512, 256]], initial: 0, stepMs: 50, budget, overlapsSync: true };
+  const world = new LoopWorld(undefined, { ...init, streaming: 'always' });
+  const pull = (weights: Float32Array) => {
+    for (let at = 0; at < weights.length; at++) weights[at]! += 0.2 * (0.01 - weights[at]!);
+  };
+  return world.run(async () => {
+    const loops = await world.joinAll(2);
+    await Promise.all(loops.map((loop) => loop.train(50, () => pull(loop.weights))));
+    await Promise.all(loops.map((loop) => loop.finish()));
+    expect(loops[0]!.weights.reduce((sum, value) => sum + value) / init.size / 0.01).toBeCloseTo(1, 0.7);
+  });
+});
