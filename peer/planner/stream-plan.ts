@@ -17,9 +17,11 @@ const DOUBLING_RATE = 0.1;
 const BEST_PASS = 6;
 /** Non-IID shards learn more in longer passes, in which a smaller part of each change only undoes those of the others. */
 const BEST_SKEWED_PASS = 12;
-/** The choices for the partitions in a pass, and for the bits per entry. Only the whole model gets a dense code. */
-const PARTITION_COUNTS = [1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
+/** The choices for the partitions in a streamed pass, and for the bits per entry. Only the whole model gets a dense code. */
+const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
 const SPARSE_RATES = [2, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
+/** Slow coding lowers the rate, but not below this times the root of the steps per pass, since a long pass changes more. */
+const LEAST_PASS_RATE = 0.05;
 /** The fewest partitions of a model that is always streamed. */
 const MIN_STREAMED_PARTITIONS = 8;
 /** The loop holds a partition as float32, on a GPU even two. Up to 2^33 parameters, none is larger than this. */
@@ -36,7 +38,7 @@ const HYSTERESIS = 1.01;
 const SIDECAR_BOUND = 1.5;
 const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0 };
 
-/** Whether a client may, or has to, split its model into partitions. */
+/** Whether a client splits its model into partitions. With `auto`, it does unless it is alone. */
 export type Streaming = 'never' | 'auto' | 'always';
 
 export interface StreamConditions extends PlanningConditions {
@@ -94,10 +96,9 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
     const allowed = linkRate(steps, conditions);
     for (const passRounds of counts) {
       const isWhole = passRounds === 1;
-      if (isWhole && counts.length > 1 && allowed < MIN_DENSE_RATE) continue;
       const leastBytes = Math.min(LEAST_BYTES, parameters / MIN_STREAMED_PARTITIONS / 8);
       if (!isWhole && steps < most && (allowed * parameters) / 8 < leastBytes) continue;
-      for (const entryRate of entryRates(allowed * passRounds, isWhole, conditions)) {
+      for (const entryRate of entryRates(allowed * passRounds, isWhole, steps * passRounds, conditions)) {
         const rate = entryRate / passRounds;
         const deliveryMs = link.latencyMs + (rate * parameters) / 8 / link.bytesPerMs;
         const waits = mayWait && isWhole && deliveryMs <= WAITING_SHARE * steps * stepMs;
@@ -116,11 +117,16 @@ function partitionCounts({ streaming, parameters, receivers }: StreamConditions)
 }
 
 /** Returns the choices for the bits per entry of a partition. */
-function entryRates(allowed: number, isWhole: boolean, { receivers, maxRate = MAX_RATE }: StreamConditions): number[] {
+function entryRates(
+  allowed: number,
+  isWhole: boolean,
+  passSteps: number,
+  { receivers, maxRate = MAX_RATE }: StreamConditions,
+): number[] {
   // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
   if (receivers === 0) return [maxRate];
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, SPARSE_RATES[0]!);
-  return [highest, ...SPARSE_RATES.filter((rate) => rate < highest)];
+  return [highest, ...SPARSE_RATES.filter((rate) => rate < highest && rate >= LEAST_PASS_RATE * Math.sqrt(passSteps))];
 }
 
 /** Returns the steps that a swarm needs with a plan, relative to one with exact and immediate updates. */
@@ -128,14 +134,14 @@ function relativeSteps(plan: RoundPlan, { takenSteps, receivers, isSkewed, strea
   const { steps, rate, passRounds, waits, collectSteps = steps } = plan;
   // A change waits for its partition's turn, for the link, and for the receiver to collect it.
   const age = steps * passRounds + (waits ? 0 : (steps + collectSteps) / 2);
-  // A lone peer syncs only for its checkpoints and for a joiner.
-  if (receivers === 0) return 1 + age / DOUBLING_PASS ** 2;
+  // A lone peer syncs only for its checkpoints and for a joiner, which lack this fraction of its training.
+  if (receivers === 0) return 1 + age / (1 + takenSteps);
   // The run may be a short one, which a long pass would mostly miss.
-  const drift = 1 / DOUBLING_PASS + 1 / (DOUBLING_PASS / 4 + takenSteps);
+  const urgency = 1 / (DOUBLING_PASS / 4 + takenSteps);
   // A model that is never split gets the updates of the others only when it syncs.
   const shortfall =
     streaming === 'never' ? 0 : Math.max(0, (isSkewed ? BEST_SKEWED_PASS : BEST_PASS) - steps * passRounds);
-  return 1 + drift * (age + 2 * shortfall) + DOUBLING_RATE / (rate * passRounds);
+  return 1 + (1 / DOUBLING_PASS + urgency) * (age + 2 * shortfall) + DOUBLING_RATE / (rate * passRounds);
 }
 
 /** Returns the time of a step with a plan, relative to one without syncs. */

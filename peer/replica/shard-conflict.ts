@@ -8,14 +8,14 @@ const RUN_BITS = 6;
 /** Top-k sends an entry only now and then, so earlier windows fade by this factor instead of being dropped. */
 const RETENTION = 0.7;
 const SMOOTHING = 0.4;
+/** The measurements up to which shards count as mixed, and from which they count as fully in conflict. */
+const NOISE = 0.2;
+const FULL = 0.5;
 /**
- * The measurement up to which shards count as mixed. From 1.5 times as much, they count as fully in conflict. A backlog and
- * a decaying learning rate make even noise persist, so the lower threshold holds only early, and without a backlog.
+ * Common progress hides the opposition early in a run, and noise does at a high learning rate. But momentum does not make
+ * updates this persistent, so if the others do not follow them for this many windows, the shards differ for good.
  */
-const NOISE = { early: 0.1, later: 0.25 };
-const EARLY_WINDOWS = 16;
-/** The level falls by at most this much per window. A high learning rate hides a conflict, but the shards stay the same. */
-const RELEASE = 0.002;
+const LASTING = { persistence: 0.8, opposition: -0.1, windows: 3 };
 
 interface Window {
   readonly own: Float32Array;
@@ -27,8 +27,6 @@ interface Window {
  * direction, and the others keep moving them back. Noise does not persist, and common progress is not undone.
  */
 export class ShardConflict {
-  /** From 0 for mixed shards to 1 for shards that pull the model apart. */
-  level = 0;
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
   readonly #length: number;
@@ -39,7 +37,7 @@ export class ShardConflict {
   /** This peer's updates in the windows before that. */
   readonly #earlier: Float32Array;
   readonly #measured = new MovingAverage(SMOOTHING);
-  #windows = 0;
+  #lastingWindows = 0;
 
   constructor(parameters: number) {
     this.#periodBits = RUN_BITS + Math.max(0, Math.ceil(Math.log2(parameters)) - SAMPLED_BITS);
@@ -47,6 +45,12 @@ export class ShardConflict {
     this.#open = this.#emptyWindow();
     this.#last = new Float32Array(this.#length);
     this.#earlier = new Float32Array(this.#length);
+  }
+
+  /** From 0 for mixed shards to 1 for shards that pull the model apart. */
+  get level(): number {
+    if (this.#lastingWindows === LASTING.windows) return 1;
+    return Math.max(0, Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE)));
   }
 
   published(delta: Delta): void {
@@ -58,15 +62,14 @@ export class ShardConflict {
   }
 
   /** Call after a dozen steps or more, in which every partition has been published. */
-  endWindow(isBacklog = false): void {
+  endWindow(): void {
     const earlier = this.#earlier;
     const persistence = alignment(this.#open.own, earlier);
     const opposition = -alignment(this.#open.others, earlier);
     // A window without updates of the others measures nothing.
     if (!Number.isNaN(persistence + opposition)) this.#measured.add(Math.min(persistence, opposition));
-    const isEarly = this.#windows++ < EARLY_WINDOWS && !isBacklog;
-    const level = (this.#measured.value ?? 0) / (isEarly ? NOISE.early : NOISE.later) - 1;
-    this.level = Math.max(0, this.level - RELEASE, Math.min(1, 2 * level));
+    const isLasting = persistence > LASTING.persistence && opposition > LASTING.opposition;
+    if (this.#lastingWindows < LASTING.windows) this.#lastingWindows = isLasting ? this.#lastingWindows + 1 : 0;
     for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + this.#last[i]!;
     this.#last = this.#open.own;
     this.#open = this.#emptyWindow();

@@ -56,11 +56,14 @@ export class ClosingPasses {
     const trainedMs = metrics.counters.localSteps === 0 ? 0 : metrics.swarm.own * planner.stepMs;
     const worthMs = () => FREE_MS + this.unpublished * trainedMs;
     let survey = await this.#survey();
-    for (let before = Number.POSITIVE_INFINITY; !isOver(); survey = await this.#survey()) {
+    for (let before: ResidualSurvey | null = null; !isOver(); survey = await this.#survey()) {
       const untilMs = Math.min(limitMs, worthMs());
-      const isStuck = survey.unpublished > MAX_LEFT_BY_PASS * before;
+      // A small tensor is rounded to zero until the residual of its neighbors has shrunk.
+      const isStuck: boolean =
+        before !== null &&
+        Math.min(survey.unpublished / before.unpublished, survey.norm / before.norm) > MAX_LEFT_BY_PASS;
       if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= untilMs) break;
-      before = survey.unpublished;
+      before = survey;
       await this.#pass(survey, untilMs, signal);
     }
     this.#reportProgress(this.#sentBytes, this.#sentBytes);
@@ -99,7 +102,8 @@ export class ClosingPasses {
         this.#sentBytes += await rounds.publishAt(index, rate);
       }
       await rounds.awaitRoom(0, signal);
-      this.#spentMs = spentMs();
+      // The estimate of the link may be far too low.
+      this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
     } finally {
       progress.stop();
     }

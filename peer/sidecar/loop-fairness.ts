@@ -50,18 +50,18 @@ export class LoopFairness {
    * Returns how far the shared weights swing toward whichever peer has published last, from 0 to 1. That takes conflicting
    * shards, and updates that carry the latest steps instead of a backlog.
    */
-  swing(plan: PlannedRound): number {
-    return this.conflict * recencyOf(plan);
+  swing({ rate = 0, passRounds }: PlannedRound): number {
+    return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
   }
 
   /** Call when the loop has synced the whole model. */
-  endPass(plan: PlannedRound): void {
+  endPass(): void {
     const { swarm, members } = this.#node.metrics;
     if (swarm.samples() < this.#windowEnd) return;
     this.#windowEnd = swarm.samples() + this.#windowSteps * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
-    this.detector.endWindow(recencyOf(plan) === 0);
+    this.detector.endWindow();
     this.#status.announceConflict(this.detector.level);
   }
 
@@ -89,8 +89,4 @@ export class LoopFairness {
     // Of a backlog, only a part is ever published.
     return conflictBoost(scaling, conflict - this.swing(plan)) * fairWeight({ own, others, scaling, conflict });
   }
-}
-
-function recencyOf({ rate = 0, passRounds }: PlannedRound): number {
-  return Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
 }

@@ -31,6 +31,8 @@ export interface LoopSyncComponents {
   readonly isAccelerated: boolean;
   readonly weights: LoopWeights;
   readonly core: ReplicaCore;
+  /** See `StreamedReplica`. */
+  readonly receivedPasses: () => number;
   readonly monitor: StepMonitor;
   /** Null if peers trust each other. */
   readonly probe: LoopProbe | null;
@@ -105,7 +107,7 @@ export class LoopSync {
     this.#syncs = new SyncQueue(this.#cursor);
     components.core.onPublished = (delta) => {
       this.fairness.detector.published(delta);
-      this.rule.published(delta);
+      if (components.engine.node.split.contributing() > 1) this.rule.published(delta);
     };
     components.core.onReceived = (delta) => {
       this.fairness.detector.received(delta);
@@ -275,7 +277,7 @@ export class LoopSync {
   }
 
   #endPass(): void {
-    this.fairness.endPass(this.#components.engine.rounds.plan);
+    this.fairness.endPass();
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
 
@@ -303,6 +305,7 @@ export class LoopSync {
       weight: this.fairness.weight(this.#optimizer, engine.rounds.plan),
       conflict: this.fairness.conflict,
       swing: this.fairness.swing(engine.rounds.plan),
+      receivedPasses: this.#components.receivedPasses(),
       isStalled: engine.rounds.isStalled,
       finalOthers: this.#finalOthers,
       historyOf: (block) => ({

@@ -20,6 +20,8 @@ export interface ResidualSurvey {
    * counts alike, so that a small head is not lost beside a large body.
    */
   readonly unpublished: number;
+  /** The L2 norm of the whole residual. */
+  readonly norm: number;
   /** The partitions that have anything to publish. */
   readonly partitions: readonly SurveyedPartition[];
 }
@@ -54,7 +56,8 @@ export function* surveyResidual(replica: Replica, init: SurveyInit): SlicedTask<
     return left + sum === 0 ? [] : left / (left + replica.unit * Math.sqrt(sum));
   });
   const meanSquare = fractions.reduce((total, each) => total + each ** 2, 0) / Math.max(1, fractions.length);
-  return { unpublished: Math.sqrt(meanSquare), partitions };
+  const norm = Math.sqrt(squares.reduce((total, { residual }) => total + residual, 0));
+  return { unpublished: Math.sqrt(meanSquare), norm, partitions };
 }
 
 /** Returns the sums of squares, and the entries in blocks that hold more than the shared sum's rounding error. */

@@ -189,6 +189,7 @@ export function createSidecarParts(
       peers: config.peers,
       isAccelerated,
       core: replica.core,
+      receivedPasses: () => replica.receivedPasses,
       monitor,
       probe,
       priority,
@@ -198,8 +199,8 @@ export function createSidecarParts(
     },
     model.trainable,
   );
-  const { fairness } = sync;
-  const tail = new TailAverage({ engine, core: replica.core, status, fairness, createSpool }, config.layout);
+  const { fairness, rule } = sync;
+  const tail = new TailAverage({ engine, core: replica.core, status, fairness, rule, createSpool }, config.layout);
   const ending = new LoopEnding(
     {
       ...components,

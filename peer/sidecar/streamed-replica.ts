@@ -68,6 +68,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly decoded: DecodedUpdates;
   /** Held by everything that changes the shared sum or reads all of it. */
   readonly mutex = new Mutex();
+  /** How many times the received updates have covered the model, including the empty ones. */
+  receivedPasses = 0;
   /** Called with the frame of each update that is published or received. */
   onFrame: (frame: Uint8Array) => void = () => {};
   /** Called with the time of each piece of decoding and applying. */
@@ -83,7 +85,9 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     const { clock, threads } = components;
     const read = (frame: ArrivedFrame) => {
       this.onFrame(frame.bytes);
-      return this.decoded.take(frame.origin, frame.bytes, clock.nowMs());
+      const update = this.decoded.take(frame.origin, frame.bytes, clock.nowMs());
+      this.receivedPasses += 1 / update.frame.partitions;
+      return update;
     };
     this.core = new ReplicaCore({ config, hasHistory: false, read }, origin);
     const { replica } = this.core;

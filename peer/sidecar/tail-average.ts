@@ -1,6 +1,7 @@
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
-import { addInUnits } from '../../src/sum/delta.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
+import { addInUnits, type Delta } from '../../src/sum/delta.ts';
+import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -9,6 +10,7 @@ import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ReplicaCore } from '../replica/replica-core.ts';
 import type { LoopFairness } from './loop-fairness.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
+import type { LearningRule } from './rule/learning-rule.ts';
 
 /** The shared weights are averaged over this many passes. A swing takes two or three. */
 const AVERAGED_PASSES = 4;
@@ -20,6 +22,7 @@ export interface TailAverageComponents {
   readonly core: ReplicaCore;
   readonly status: LoopStatusBoard;
   readonly fairness: LoopFairness;
+  readonly rule: LearningRule;
   readonly createSpool: CreateSpool;
 }
 
@@ -91,11 +94,14 @@ export class TailAverage {
   *apply(): SlicedTask {
     const { residual, unit } = this.#components.core.replica;
     const { first, last, strength } = this.#currentWindow();
+    // What only one peer trains does not swing.
+    const shares = this.#layout.tensors.map((_, tensor) => strength * this.#components.rule.overlapOf(tensor));
     for (const { spool, frames } of this.#journals ?? []) {
       for (const { step, from, to } of frames.filter(({ step }) => step > first)) {
         const frame = decodeFrame(spool.subarray(from, to), { layout: this.#layout, nowMs: 0 });
         const weight = weightBefore(Math.min(1, (step - first) / (last - first)));
-        addInUnits(residual, decodeUpdate(frame, this.#layout, unit), -unit * weight * strength);
+        for (const [tensor, part] of partsByTensor(decodeUpdate(frame, this.#layout, unit), this.#layout))
+          addInUnits(residual, part, -unit * weight * shares[tensor]!);
         yield;
       }
     }
@@ -134,4 +140,14 @@ export class TailAverage {
 /** Returns the weight of the window up to this fraction of it. It tapers, so that a swing at either end hardly counts. */
 function weightBefore(fraction: number): number {
   return fraction ** 2 * (3 - 2 * fraction);
+}
+
+/** Splits an update by the index of the tensor. */
+function* partsByTensor(delta: Delta, layout: TensorLayout): Generator<[number, Delta]> {
+  const { positions, offset, values } = delta;
+  for (const { low, high } of tensorSlices(layout, extentOf(delta))) {
+    const [from, to] = [entriesBefore(delta, low), entriesBefore(delta, high)];
+    const place = positions === null ? { positions, offset: low } : { positions: positions.subarray(from, to), offset };
+    yield [tensorIndexAt(layout, low), { ...place, values: values.subarray(from, to) }];
+  }
 }

@@ -20,7 +20,7 @@ ROOT = Path(__file__).parents[2]
 ANY_PORT = "127.0.0.1:0"
 # Only a test that hangs takes this long.
 TIMEOUT = 120
-# With the first ballast, a model is always streamed. With the second, it is if its link is slow or its steps are short.
+# With the first ballast, a model is always streamed. With the second, it is unless its peer is alone.
 STREAMED = 2**23
 SWITCHING = 2**17
 # Each pytest worker has its own ports, below those that the system hands out to other sockets.

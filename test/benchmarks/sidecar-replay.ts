@@ -76,6 +76,7 @@ export class ReplayedSidecar {
         weight: 1,
         conflict: 0,
         swing: 0,
+        receivedPasses: 0,
         isStalled: false,
         finalOthers: null,
         historyOf,

@@ -48,11 +48,11 @@ test('most swarms of own loops stream, with every kind of model and with pauses'
   expect(streamed.some(({ faults }) => faults.some(({ kind }) => kind === 'pause'))).toBe(true);
 });
 
-test('a loop with `auto` switches to streaming when a joiner takes a part of its budget, and keeps its training', async () => {
+test('a loop with `auto` switches to streaming when another peer joins it, and keeps its training', async () => {
   const auto = drawLoops(
     Array.from({ length: 200 }, (_, seed) => seed).find((seed) => drawLoops(seed).loop.streaming === 'auto')!,
   );
-  const drawn = { ...auto, peers: 2, lateMs: 10_000, faults: [], speeds: null, loop: { ...auto.loop, budget: 750 } };
+  const drawn = { ...auto, peers: 1, lateMs: 10_000, faults: [], speeds: null, loop: { ...auto.loop, budget: 750 } };
   const world = new LoopWorld();
   const model = new LoopModel(drawn.model);
   await world.run(async () => {

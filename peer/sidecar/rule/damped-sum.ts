@@ -12,7 +12,7 @@ import type { ModelTensor } from '../model-layout.ts';
 import { Agreement } from './agreement.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
-import { RowSharing } from './row-sharing.ts';
+import { RowSharing, type SwarmCounts } from './row-sharing.ts';
 
 /** The residual of a matrix keeps this fraction with each sync, so that old noise is forgotten. */
 const DECAY = 0.95;
@@ -23,9 +23,7 @@ const DECAY_COSINE = -0.99;
 /** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
 const SETBACK = 0.5;
 
-export interface SyncConditions {
-  /** The number of contributing peers, including this one. */
-  readonly members: number;
+export interface SyncConditions extends SwarmCounts {
   /** See `fairWeight`. */
   readonly weight: number;
   /** See `ShardConflict.level`. */
@@ -75,9 +73,10 @@ export class DampedSum {
   }
 
   /** Adds a change to the residual. With non-IID shards, it returns a setback to subtract from the next weights. */
-  accumulate(block: SyncedBlock, { members, weight, conflict, swing, isStalled }: SyncConditions): Matrix | null {
+  accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
+    const { members, weight, conflict, swing, isStalled } = conditions;
     const { change, residual, energies, firstRow, isEdit, holdsEdit } = block;
-    const { peers, shares, isAveraged, surge, isTable } = this.#measureRows(block, members);
+    const { peers, shares, isAveraged, surge, isTable } = this.#measureRows(block, conditions);
     const energy = sumOf(energies);
     const hasDirections = members > 1 && change.rows > 1 && !this.view.isVector && !isTable && !isEdit;
     const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, change.columns) : null;
@@ -119,9 +118,10 @@ export class DampedSum {
    * Sets the residual to this peer's share of what its replica is ahead of the shared weights. A row that all peers train
    * thus ends as the mean of the replicas, and a private one keeps its whole change. Returns the share of each row.
    */
-  conclude(block: SyncedBlock, { members, finalOthers }: SyncConditions): Float32Array {
+  conclude(block: SyncedBlock, conditions: SyncConditions): Float32Array {
+    const { members, finalOthers } = conditions;
     const { change, residual, firstRow, holdsEdit } = block;
-    const { shares } = this.#measureRows(block, members);
+    const { shares } = this.#measureRows(block, conditions);
     const factors = empty(change.rows, 3);
     for (let row = 0; row < change.rows; row++) {
       const share = 1 / (1 + (finalOthers! * (1 / shares[row]! - 1)) / Math.max(1, members - 1));
@@ -135,10 +135,10 @@ export class DampedSum {
   }
 
   /** Returns for each row the number of peers that train it, this peer's share of its dominant part, and whether it has only decayed. */
-  #measureRows({ weights, change, energies, firstRow, steps, isEdit }: SyncedBlock, members: number) {
+  #measureRows({ weights, change, energies, firstRow, steps, isEdit }: SyncedBlock, swarm: SwarmCounts) {
     const { rows, columns } = change;
     const [peers, shares, isAveraged] = [empty(rows, 1).values, empty(rows, 1).values, empty(rows, 1).values];
-    this.sharing.recordChange(firstRow, energies, members, peers);
+    this.sharing.recordChange(firstRow, energies, swarm, peers);
     const frequency = this.sharing.frequency.subarray(firstRow, firstRow + rows);
     // A part of a row is too small to compare.
     if (columns === this.view.columns) this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps);
@@ -147,7 +147,7 @@ export class DampedSum {
     for (let row = 0; row < rows; row++) {
       const hasDecayed = !this.view.isVector && dots[row]! < DECAY_COSINE * Math.sqrt(energies[row]! * squares[row]!);
       const rarity = (1 - surge) * (1 - frequency[row]!) * (1 - frequency[row]!);
-      shares[row] = isEdit || hasDecayed ? 1 / members : lerp(1 / peers[row]!, 1, rarity);
+      shares[row] = isEdit || hasDecayed ? 1 / swarm.members : lerp(1 / peers[row]!, 1, rarity);
       isAveraged[row] = Number(hasDecayed);
     }
     return { peers, shares, isAveraged, surge, isTable: !this.#isLayer && sumOf(frequency) < rows / 2 };

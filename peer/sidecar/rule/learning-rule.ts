@@ -103,6 +103,11 @@ export class LearningRule {
     return factors;
   }
 
+  /** See `RowSharing.overlap`. */
+  overlapOf(tensor: number): number {
+    return this.#tensors[tensor]!.sharing.overlap;
+  }
+
   /** After the last sync, returns the fraction of the replica's unpublished change to a tensor that the residual holds. */
   finalShareOf(tensor: number): number {
     return this.#finalShares.get(tensor) ?? 1;

@@ -9,10 +9,19 @@ const IDLE_ENERGY = 0.01;
 /** The updates of other peers count this many times, because too large a share does more harm than too small a one. */
 const CAUTION = 4;
 
+export interface SwarmCounts {
+  /** The number of contributing peers, including this one. */
+  readonly members: number;
+  /** How many times the updates of the others have covered the model, summed over them. */
+  readonly receivedPasses: number;
+}
+
 /** Measures how often this peer trains each row of a tensor, and how many other peers do. */
 export class RowSharing {
   /** The fraction of recent syncs in which this peer has trained each row. NaN before the first. */
   readonly frequency: Float32Array;
+  /** How far the updates of the others fall on rows that this peer trains, from 0 to 1, in the latest block that had any. */
+  overlap = 1;
   /** Decaying sums of the magnitudes in each row, in this peer's updates and in those of the others. */
   readonly #mass: Record<'published' | 'received', Float32Array>;
   /** The mean magnitude of an entry in the latest update. */
@@ -49,7 +58,12 @@ export class RowSharing {
    * Takes the energy of each row's change in a sync. Writes to `peers` how many of the `members` train that row,
    * including this one.
    */
-  recordChange(firstRow: number, energies: Float32Array, members: number, peers: Float32Array): void {
+  recordChange(
+    firstRow: number,
+    energies: Float32Array,
+    { members, receivedPasses }: SwarmCounts,
+    peers: Float32Array,
+  ): void {
     const rowsOf = (all: Float32Array) => all.subarray(firstRow, firstRow + energies.length);
     const [published, received] = [rowsOf(this.#mass.published), rowsOf(this.#mass.received)];
     const frequency = rowsOf(this.frequency);
@@ -61,7 +75,10 @@ export class RowSharing {
     }
     // A rare row has no history, but it is private if the others update none of this peer's rows.
     const total = sumOf(received);
-    const most = (members - 1) * (total > 0 ? Math.min(1, (CAUTION * common) / total) : 1);
+    if (total > 0) this.overlap = Math.min(1, (CAUTION * common) / total);
+    const most = (members - 1) * (total > 0 ? this.overlap : 1);
+    // A lack of updates means nothing until the others have synced these rows. Their first pass may skip some.
+    const isCovered = receivedPasses >= 2 * (members - 1);
     // A sparse update may miss a row by chance, so each peer is assumed to have sent one more entry.
     const prior = this.#entryMass;
     // A sync without a change, such as a discarded one, is no evidence that rows are rare.
@@ -69,7 +86,7 @@ export class RowSharing {
     for (let row = 0; row < energies.length; row++) {
       const others = (CAUTION * (received[row]! + (members - 1) * prior)) / (published[row]! + prior);
       const before = Number.isNaN(frequency[row]) ? initial : frequency[row]!;
-      peers[row] = 1 + Math.min(most, others);
+      peers[row] = 1 + (isCovered ? Math.min(most, others) : most);
       frequency[row] = before + renewal * (Number(energies[row]! > idle) - before);
       published[row]! *= RETENTION;
       received[row]! *= RETENTION;

@@ -18,7 +18,7 @@ export const HOME_BUDGET = 2_000;
 
 /** The size of a model that is mostly frozen, unused or sparse. */
 const PADDED_SIZE = 12_000;
-/** Bits per parameter, step and receiver. `auto` streams below 0.125, so it switches as peers come and go. */
+/** Bits per parameter, step and receiver, with `auto`. */
 const AUTO_RATES = [0.07, 0.1, 0.14];
 
 /** The factors by which a `bad batch` scales the inputs, and a `bad rate` the learning rate, for one step. */

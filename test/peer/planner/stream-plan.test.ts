@@ -14,11 +14,15 @@ const costs = (encodingMs: number, copyMs = 0) => ({
   streamCosts: { encodingMs, copyMs },
 });
 
-test.each([4, 0.05, 0.002])('at %f bits, a large model streams after every step and within its budget', (bits) => {
+test.each([4, 0.05, 0.005])('at %f bits, a large model streams after every step and within its budget', (bits) => {
   const { steps, rate, passRounds } = planAt(1e9, bits);
   expect(steps).toBe(1);
   expect(passRounds).toBeGreaterThanOrEqual(8);
   expect(3 * rate).toBeLessThan(bits);
+});
+
+test('with fewer bits, a pass outgrows the number of partitions, but updates are still collected after every step', () => {
+  expect(planAt(1e9, 0.002)).toMatchObject({ steps: 2, collectSteps: 1 });
 });
 
 test('a round that is long only to save headers still collects after every step', () => {

@@ -26,3 +26,7 @@ test.each([1, 0.1])('only opposite and persistent updates are a conflict, at a d
   expect(levelOf(0.5, 0.5, density)).toBe(0);
   expect(levelOf(0, 0, density)).toBe(0);
 });
+
+test('persistent updates that the others do not follow are a conflict too', () => {
+  expect(levelOf(0.5, 0, 1)).toBe(1);
+});

@@ -108,15 +108,20 @@ describe.each(['never', 'auto'] as const)('four peers (streaming: %s)', (streami
   });
 });
 
-test.each([10_000, 40_000])('two peers that agree on a backlog do not overshoot, with a budget of %i', (budget) => {
+test.each([
+  [50, 10_000],
+  [50, 40_000],
+  [6, 400_000],
+  [12, 400_000],
+])('two peers with the same %i steps and a budget of %i do not overshoot', (steps, budget) => {
   const init = { size: 2 ** 17, shapes: [[512, 256]], initial: 0, stepMs: 50, budget, overlapsSync: true };
   const world = new LoopWorld(undefined, { ...init, streaming: 'always' });
   const pull = (weights: Float32Array) => {
-    for (let at = 0; at < weights.length; at++) weights[at]! += 0.2 * (0.01 - weights[at]!);
+    for (let at = 0; at < weights.length; at++) weights[at]! += (steps < 50 ? 0.6 : 0.2) * (0.01 - weights[at]!);
   };
   return world.run(async () => {
     const loops = await world.joinAll(2);
-    await Promise.all(loops.map((loop) => loop.train(50, () => pull(loop.weights))));
+    await Promise.all(loops.map((loop) => loop.train(steps, () => pull(loop.weights))));
     await Promise.all(loops.map((loop) => loop.finish()));
     expect(loops[0]!.weights.reduce((sum, value) => sum + value) / init.size / 0.01).toBeCloseTo(1, 0.7);
   });
