@@ -16,6 +16,8 @@ import { UnpublishedWork } from './unpublished-work.ts';
 const MIN_BYTES_PER_SLICE = 32;
 /** A streamed partition is skipped while a receiver has not acknowledged this many. */
 const MAX_STREAMED_BACKLOG = 16;
+/** The same for the whole model. Its updates are much larger, so a longer queue would clog a slow link. */
+const MAX_WHOLE_BACKLOG = 2;
 
 export interface RoundPublisherComponents {
   readonly node: SwarmNode;
@@ -130,7 +132,8 @@ export class RoundPublisher {
   /** Whether this peer or a receiver is too far behind for another streamed round, in a pass of this many updates. */
   isStalled(passUpdates: number, passRounds: number): boolean {
     const { catchUp } = this.#components.node.exchange;
-    return catchUp.isStale || this.backlog() > MAX_STREAMED_BACKLOG * Math.ceil(passUpdates / passRounds);
+    const rounds = passRounds === 1 ? MAX_WHOLE_BACKLOG : MAX_STREAMED_BACKLOG;
+    return catchUp.isStale || this.backlog() > rounds * Math.ceil(passUpdates / passRounds);
   }
 
   /** Returns whether the budget allows another update, and at most this many are still in flight. */

@@ -98,6 +98,8 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
       const isWhole = passRounds === 1;
       const leastBytes = Math.min(LEAST_BYTES, parameters / MIN_STREAMED_PARTITIONS / 8);
       if (!isWhole && steps < most && (allowed * parameters) / 8 < leastBytes) continue;
+      // A round over the whole model is skipped if more than two are in flight.
+      if (isWhole && steps < most && link.latencyMs > 2 * steps * stepMs) continue;
       for (const entryRate of entryRates(allowed * passRounds, isWhole, steps * passRounds, conditions)) {
         const rate = entryRate / passRounds;
         const deliveryMs = link.latencyMs + (rate * parameters) / 8 / link.bytesPerMs;

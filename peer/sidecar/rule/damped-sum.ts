@@ -123,18 +123,20 @@ export class DampedSum {
     const { change, residual, firstRow, holdsEdit } = block;
     const { shares } = this.#measureRows(block, conditions);
     const factors = empty(change.rows, 3);
+    const shareAmong = (peers: number) => 1 / (1 + (finalOthers! * (peers - 1)) / Math.max(1, members - 1));
     for (let row = 0; row < change.rows; row++) {
-      const share = 1 / (1 + (finalOthers! * (1 / shares[row]! - 1)) / Math.max(1, members - 1));
-      shares[row] = share;
-      factors.values[3 * row] = holdsEdit ? 1 : share * this.lookahead[firstRow + row]!;
-      factors.values[3 * row + 1] = share;
+      const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]!];
+      shares[row] = shareAmong(peers);
+      // A lookahead above 1 stands in for the residuals of that many peers, even if the row now seems private.
+      factors.values[3 * row] = holdsEdit ? 1 : shareAmong(Math.max(peers, lookahead)) * lookahead;
+      factors.values[3 * row + 1] = shares[row]!;
       factors.values[3 * row + 2] = 0;
     }
     combineRows(residual, change, change, factors);
     return shares;
   }
 
-  /** Returns for each row the number of peers that train it, this peer's share of its dominant part, and whether it has only decayed. */
+  /** Returns for each row how many peers train it, the factor on its dominant part, and whether it has only decayed. */
   #measureRows({ weights, change, energies, firstRow, steps, isEdit }: SyncedBlock, swarm: SwarmCounts) {
     const { rows, columns } = change;
     const [peers, shares, isAveraged] = [empty(rows, 1).values, empty(rows, 1).values, empty(rows, 1).values];

@@ -59,6 +59,8 @@ REAL_STEP_SECONDS = {"gpt": 0.07, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "fin
 LENGTHS = (0.25, 0.5, 1, 2, 4)
 # The first seed chooses the learning rate. Seed 0 is reserved for tuning the exchange.
 SEEDS = (1, 2)
+# Some constants of the rule were chosen on seed 1.
+REPORTED_SEED = 2
 PEERS = 4
 MANY_PEERS = 16
 REFERENCES = Path(__file__).with_name("references.jsonl")
@@ -105,23 +107,13 @@ class Benchmark:
         return run if best == run else self.best(best)
 
     def tuned(self, run: Run) -> dict[str, Any]:
-        """Returns the mean over the seeds with the best learning rates."""
+        """Returns the result of the reported seed with the best learning rates."""
         run = self.best(run)
         # A rate at the edge of stability may fail on another seed.
         lower = replace(run, rate=run.rate / 2)
         if self.result(lower)["loss"] < self._mean_loss(run):
             run = min(run, lower, key=self._mean_loss)
-        return self.mean(run)
-
-    def mean(self, run: Run) -> dict[str, Any]:
-        results = [self.result(replace(run, seed=seed)) for seed in SEEDS]
-        means = {key: statistics.fmean(each[key] for each in results) for key in results[0] if key != "warnings"}
-        return {
-            **means,
-            "rate": run.rate,
-            "outer_rate": run.outer_rate,
-            "warnings": sorted({w for each in results for w in each.get("warnings", [])}),
-        }
+        return {**self.result(replace(run, seed=REPORTED_SEED)), "rate": run.rate, "outer_rate": run.outer_rate}
 
     def references(self, workload: str) -> tuple[list[float], dict[str, Any]]:
         """Returns the losses of one machine at `LENGTHS`, and the result of DDP."""
@@ -136,24 +128,24 @@ class Benchmark:
     def measure(self, workload: str) -> list[dict[str, Any]]:
         losses, ddp = self.references(workload)
         rows = [{"system": "ddp", **ddp}]
-        rows += [{"system": "swarm", "limit": bits, **self.mean(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
+        rows += [{"system": "swarm", "limit": bits, **self.result(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
         for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
             rows += self._tune_rival(workload, rival)
         return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
 
     def measure_many_peers(self, workload: str) -> dict[str, Any]:
-        """Returns the speed-ups of DDP and of a large swarm, with 0.05 bits per receiver and the first seed."""
+        """Returns the speed-ups of DDP and of a large swarm, with 0.05 bits per receiver and one seed."""
         losses, ddp = self.references(workload)
         steps, _ = WORKLOADS[workload]
         longer = self.tuned(Run(workload, "one machine", round(2 * LENGTHS[-1] * steps), ddp["rate"] / 2, peers=1))
         many = Run(workload, "ddp", steps, ddp["rate"], peers=MANY_PEERS)
         swarm = replace(swarm_run(workload, BUDGETS[0] * (MANY_PEERS - 1)), peers=MANY_PEERS)
-        results = {run.system: self.result(run) for run in (self.best(many), swarm)}
+        results = {run.system: self.result(run) for run in (replace(self.best(many), seed=swarm.seed), swarm)}
         speed_ups = {system: speed_up(each["loss"], [*losses, longer["loss"]]) for system, each in results.items()}
         return {**speed_ups, "peers": MANY_PEERS, "bits": results["swarm"]["bits"]}
 
     def compare_with_real(self, workload: str) -> dict[str, Any]:
-        """Returns the speed-ups of a simulated and of a real swarm, with 0.05 bits and the first seed."""
+        """Returns the speed-ups of a simulated and of a real swarm, with 0.05 bits and one seed."""
         losses, _ = self.references(workload)
         run = swarm_run(workload, BUDGETS[0])
         simulated, real = (self.result(each)["loss"] for each in (run, replace(run, system="real")))
@@ -198,7 +190,7 @@ _load = functools.lru_cache(maxsize=1)(load)
 
 
 def swarm_run(workload: str, bits: float | None) -> Run:
-    return Run(workload, "swarm", WORKLOADS[workload][0], SWARM_RATES[workload], bits=bits)
+    return Run(workload, "swarm", WORKLOADS[workload][0], SWARM_RATES[workload], bits=bits, seed=REPORTED_SEED)
 
 
 def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:

@@ -35,7 +35,7 @@ export interface RealComparison {
   readonly real: number;
 }
 
-/** The results of one system with one budget, over the workloads. */
+/** The results of one system with one budget, with statistics over the IID workloads. */
 export interface Series extends Pick<SpeedUp, 'system' | 'limit'> {
   readonly results: readonly SpeedUp[];
   readonly geometricMean: number;
@@ -62,7 +62,9 @@ function seriesOf(all: readonly SpeedUp[]): Series[] {
   const keyOf = ({ system, limit }: SpeedUp) => `${system} ${limit}`;
   return [...new Set(all.map(keyOf))].map((key) => {
     const results = all.filter((each) => keyOf(each) === key);
-    const speedUps = results.map((each) => Math.max(LEAST_SPEED_UP, each.speed_up));
+    const speedUps = results
+      .filter(({ workload }) => workload !== 'classes')
+      .map((each) => Math.max(LEAST_SPEED_UP, each.speed_up));
     const { system, limit = null } = results[0]!;
     const geometricMean = Math.exp(mean(speedUps.map(Math.log)));
     return { system, limit, results, geometricMean, lowest: Math.min(...speedUps), highest: Math.max(...speedUps) };

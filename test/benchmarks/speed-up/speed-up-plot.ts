@@ -16,10 +16,7 @@ const MODELS = [
  * has a white background, so that it is readable on dark pages.
  */
 export function speedUpPlot({ all, withRivals }: Comparisons): string {
-  const panels = [
-    `all ${all[0]!.results.length} workloads`,
-    `the ${withRivals[0]!.results.length} workloads with rivals`,
-  ];
+  const panels = ['all IID workloads', `the ${withRivals[0]!.results.length} workloads with rivals`];
   const series = [all, withRivals].flatMap((each, index) => each.map((one) => ({ ...one, panel: panels[index]! })));
   const points = series
     .filter(({ system }) => system !== 'ddp')
@@ -47,8 +44,8 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
     ariaLabel: 'Speed-up against bits per parameter and step',
     x: {
       type: 'log',
-      domain: [0.01, 0.7],
-      ticks: [0.01, 0.03, 0.1, 0.3],
+      domain: [0.01, 1.3],
+      ticks: [0.01, 0.03, 0.1, 0.3, 1],
       tickFormat: String,
       label: 'bits that a peer uploads per parameter and step',
       labelAnchor: 'center',

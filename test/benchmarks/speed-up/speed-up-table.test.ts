@@ -8,13 +8,13 @@ test('the mean is geometric, and a speed-up below the measured range counts as i
     comparisonsOf([
       { workload: 'gpt', system: 'ddp', speed_up: 2 },
       { workload: 'gpt', speed_up: 4, ...swarm },
-      { workload: 'classes', system: 'ddp', speed_up: 8 },
-      { workload: 'classes', speed_up: 0.001, ...swarm },
+      { workload: 'diffusion', system: 'ddp', speed_up: 8 },
+      { workload: 'diffusion', speed_up: 0.001, ...swarm },
     ]).all,
   );
   expect(table.split('\n').slice(3, 7)).toEqual([
-    '| classes split by peer | 8.0 | below 0.25 |',
-    '| **geometric mean** | **4.0** | **1.0** |',
+    '| diffusion | 8.0 | below 0.25 |',
+    '| **geometric mean, IID** | **4.0** | **1.0** |',
     "| as a share of DDP's | 100% | 25% |",
     '| mean bits sent while training |  | 0.040 |',
   ]);
@@ -31,4 +31,12 @@ test('the rivals are compared only on the workloads that they have run', () => {
     '| Murmuration, 0.05 bits | 2.0 | 2.0 |',
     '| DiLoCo, 0.05 bits | 1.0 | 1.0 |',
   ]);
+});
+
+test('classes that are split by peer do not count in the mean', () => {
+  const { all } = comparisonsOf([
+    { workload: 'gpt', system: 'ddp', speed_up: 2 },
+    { workload: 'classes', system: 'ddp', speed_up: 8 },
+  ]);
+  expect(all).toMatchObject([{ geometricMean: expect.closeTo(2), highest: 2 }]);
 });

@@ -19,7 +19,7 @@ export function speedUpTable(columns: readonly Series[]): string {
         format(results.find((each) => each.workload === workload)!.speed_up),
       ),
     ),
-    row('**geometric mean**', ({ geometricMean }) => `**${geometricMean.toFixed(1)}**`),
+    row('**geometric mean, IID**', ({ geometricMean }) => `**${geometricMean.toFixed(1)}**`),
     row("as a share of DDP's", ({ geometricMean }) => `${Math.round((100 * geometricMean) / ddp.geometricMean)}%`),
     row('mean bits sent while training', (series) => meanBits(series, 'bits')?.toFixed(3) ?? ''),
     row('mean bits in the closing passes', (series) => meanBits(series, 'closing_bits')?.toFixed(3) ?? ''),
@@ -29,7 +29,7 @@ export function speedUpTable(columns: readonly Series[]): string {
 
 export function realPeersTable(comparisons: readonly RealComparison[]): string {
   return markdownTable([
-    ['0.05 bits, first seed', ...comparisons.map(({ workload }) => WORKLOAD_TITLES[workload])],
+    ['0.05 bits', ...comparisons.map(({ workload }) => WORKLOAD_TITLES[workload])],
     ['simulated network', ...comparisons.map(({ simulated }) => format(simulated))],
     ['real peers on loopback', ...comparisons.map(({ real }) => format(real))],
   ]);

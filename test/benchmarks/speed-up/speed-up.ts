@@ -8,6 +8,8 @@ import { speedUpPlot } from './speed-up-plot.ts';
 import { realPeersTable, rivalTable, speedUpTable } from './speed-up-table.ts';
 
 const SCRIPT = 'python/benchmarks/slow_link/speed_up.py';
+/** The workloads that are repeated with real peers. */
+const REAL_WORKLOADS = ['gpt', 'diffusion', 'recommender'];
 
 /** Measures how many times fewer steps four peers need than one machine with all the data. It also draws the README's plot. */
 export const speedUp: Benchmark = {
@@ -23,9 +25,12 @@ export const speedUp: Benchmark = {
     });
     await onAllCores(chosen, ({ name, command }) => cacheOutput(fileOf(name), command));
     // Real peers are paced by the wall clock, so nothing runs beside them.
-    for (const { name, command } of chosen) await cacheOutput(fileOf(`${name}-real`), [...command, '--real']);
+    for (const { name, command } of chosen.filter(({ name }) => REAL_WORKLOADS.includes(name)))
+      await cacheOutput(fileOf(`${name}-real`), [...command, '--real']);
     const results = await Promise.all(names.map((name) => readCachedOutput<SpeedUp>(fileOf(name))));
-    const real = await Promise.all(names.map((name) => readCachedOutput<RealComparison>(fileOf(`${name}-real`))));
+    const real = await Promise.all(
+      REAL_WORKLOADS.map((name) => readCachedOutput<RealComparison>(fileOf(`${name}-real`))),
+    );
     if ([...results, ...real].some(({ length }) => length === 0)) return NOT_MEASURED;
     const comparisons = comparisonsOf(results.flat());
     await writeFile('docs/speed-up.svg', speedUpPlot(comparisons));

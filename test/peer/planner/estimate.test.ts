@@ -29,7 +29,7 @@ test("the ranges are those of the manual's table, without the classes that are s
   const table = page.slice(page.indexOf('<!-- speed-up -->'), page.indexOf('| classes split by peer | 5'));
   const rows = table.trim().split('\n').slice(3);
   expect(rows).toHaveLength(7);
-  for (const [column, bits] of [10, 0.05, 0.015].entries()) {
+  for (const [column, bits] of [10, 0.35, 0.05, 0.015].entries()) {
     const speedUps = rows.map((row) => Number(row.split('|')[3 + column]));
     expect(speedUpOf((1.0001 * bits * 124) / 0.3)).toEqual({
       lowest: expect.closeTo(Math.min(...speedUps)),

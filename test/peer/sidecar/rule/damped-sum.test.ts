@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { blocksOf, matrixViewOf } from '../../../../peer/sidecar/rule/blocks.ts';
+import { DampedSum } from '../../../../peer/sidecar/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sidecar/rule/dominant-part.ts';
 import { matrixOf, withMatrices } from '../../../../src/compute/simd/matrices.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -126,3 +127,24 @@ test.each([
     expect(loops[0]!.weights.reduce((sum, value) => sum + value) / init.size / 0.01).toBeCloseTo(1, 0.7);
   });
 });
+
+test('a common edit counts once at the end, even if only the other peer has published its half', () =>
+  withMatrices(() => {
+    const rule = new DampedSum({
+      name: 'w',
+      shape: [1],
+      role: 'trainable',
+      precision: 'float32',
+      probe: [],
+      offset: 0,
+      size: 1,
+    });
+    const [weights, residual] = [matrixOf([0], 1), matrixOf([0], 1)];
+    const block = { low: 0, high: 1, columns: 1, firstRow: 0, steps: 1, holdsEdit: false, weights, residual };
+    const changeOf = (value: number) => ({ change: matrixOf([value], 1), energies: Float32Array.of(value ** 2) });
+    const swarm = { members: 2, receivedPasses: 1, weight: 1, conflict: 0, swing: 0, isStalled: false };
+    rule.accumulate({ ...block, ...changeOf(40), isEdit: true }, { ...swarm, finalOthers: null });
+    rule.sharing.recordUpdate('received', { positions: null, offset: 0, values: Int32Array.of(20) });
+    rule.conclude({ ...block, ...changeOf(0), isEdit: false }, { ...swarm, finalOthers: 1 });
+    expect(residual.values[0]).toBe(20);
+  }));
