@@ -303,6 +303,7 @@ export class LoopSync {
       range: this.#range,
       members: engine.node.split.contributing(),
       weight: this.fairness.weight(this.#optimizer, engine.rounds.plan),
+      bits: engine.rounds.plan.rate! / engine.rounds.plan.localSteps,
       conflict: this.fairness.conflict,
       swing: this.fairness.swing(engine.rounds.plan),
       receivedPasses: this.#components.receivedPasses(),

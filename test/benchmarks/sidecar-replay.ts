@@ -73,6 +73,7 @@ export class ReplayedSidecar {
       this.#rule.beginSync({
         range,
         members,
+        bits: rate / PARTITIONS,
         weight: 1,
         conflict: 0,
         swing: 0,

@@ -24,6 +24,8 @@ const DECAY_COSINE = -0.99;
 const SETBACK = 0.5;
 
 export interface SyncConditions extends SwarmCounts {
+  /** The planned bits per parameter, step and receiver. */
+  readonly bits: number;
   /** See `fairWeight`. */
   readonly weight: number;
   /** See `ShardConflict.level`. */
@@ -74,13 +76,15 @@ export class DampedSum {
 
   /** Adds a change to the residual. With non-IID shards, it returns a setback to subtract from the next weights. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
-    const { members, weight, conflict, swing, isStalled } = conditions;
+    const { members, bits, weight, conflict, swing, isStalled } = conditions;
     const { change, residual, energies, firstRow, isEdit, holdsEdit } = block;
     const { peers, shares, isAveraged, surge, isTable } = this.#measureRows(block, conditions);
     const energy = sumOf(energies);
     const hasDirections = members > 1 && change.rows > 1 && !this.view.isVector && !isTable && !isEdit;
     const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, change.columns) : null;
-    const dominant = hasDirections ? dominantPart(change, { peers: members, gradient, seed: this.#syncs++ }) : change;
+    const dominant = hasDirections
+      ? dominantPart(change, { peers: members, bits, gradient, seed: this.#syncs++ })
+      : change;
     const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual.values);
     const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
     // The lookahead that suits this change applies as far as the change outweighs the rest of the residual.
