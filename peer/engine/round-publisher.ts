@@ -17,7 +17,7 @@ const MIN_BYTES_PER_SLICE = 32;
 /** A streamed partition is skipped while a receiver has not acknowledged this many. */
 const MAX_STREAMED_BACKLOG = 16;
 /** The same for the whole model. Its updates are much larger, so a longer queue would clog a slow link. */
-const MAX_WHOLE_BACKLOG = 2;
+const MAX_WHOLE_BACKLOG = 1;
 
 export interface RoundPublisherComponents {
   readonly node: SwarmNode;
