@@ -8,11 +8,10 @@ export interface SpeedUpRange {
   readonly highest: number;
 }
 
-/** The speed-ups of four peers by their bits per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
+/** The speed-ups of four peers by the bits that they sent per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
-  { bits: 0.015, lowest: 0.5, highest: 1.9 },
-  { bits: 0.05, lowest: 0.9, highest: 2.3 },
-  { bits: 0.35, lowest: 1.5, highest: 2.7 },
+  { bits: 0.043, lowest: 0.7, highest: 2.5 },
+  { bits: 0.3, lowest: 1.9, highest: 4.3 },
 ];
 const MEASURED_PEERS = 4;
 /** With fewer bits than this, several of the measured workloads are slower than on one machine. */
@@ -69,7 +68,7 @@ export function describeEstimate({
   };
 }
 
-/** Interpolates in the logarithm of the bits. For fewer peers than measured, it assumes a power law; more add nothing. */
+/** Interpolates in the logarithm of the bits. For fewer peers than measured, it assumes a power law up to linear scaling; more add nothing. */
 function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
   const index = MEASURED.findLastIndex((point) => point.bits <= bits);
   const below = MEASURED[index];
@@ -77,6 +76,10 @@ function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
   const above = MEASURED[index + 1] ?? below;
   const position = above === below ? 0 : Math.log(bits / below.bits) / Math.log(above.bits / below.bits);
   const exponent = Math.min(1, Math.log(peers) / Math.log(MEASURED_PEERS));
-  const at = (end: keyof SpeedUpRange) => (below[end] + position * (above[end] - below[end])) ** exponent;
+  const at = (end: keyof SpeedUpRange) =>
+    Math.min(
+      peers < MEASURED_PEERS ? peers : Number.POSITIVE_INFINITY,
+      (below[end] + position * (above[end] - below[end])) ** exponent,
+    );
   return { lowest: at('lowest'), highest: at('highest') };
 }
