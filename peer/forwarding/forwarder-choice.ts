@@ -104,7 +104,9 @@ export class ForwarderChoice {
       .filter(({ status }) => status!.forwarder === undefined)
       .sort(byCapacity);
     const names = [...able.map(({ name }) => name), ...network.relays];
-    return names.find((name) => (this.#retries.get(name)?.atMs ?? 0) <= clock.nowMs());
+    // A member that has been given up may still announce its former capacity, so the others get their turn first.
+    const dueMs = (name: PeerName) => this.#retries.get(name)?.atMs ?? 0;
+    return names.sort((a, b) => dueMs(a) - dueMs(b)).find((name) => dueMs(name) <= clock.nowMs());
   }
 
   async #use(name: PeerName): Promise<void> {
