@@ -33,22 +33,26 @@ function noisyQuadratic(isTransposed: boolean) {
 
 // With a mean, the flat directions lag. With a plain sum, the sharp ones overshoot.
 test.each([
-  { layout: 'outputs first', streaming: 'never' },
-  { layout: 'outputs last', streaming: 'never' },
-  { layout: 'outputs first', streaming: 'auto' },
-] as const)('four peers beat one machine with twice the steps ($layout, streaming: $streaming)', async (setting) => {
-  const isTransposed = setting.layout === 'outputs last';
-  const { lossOf, sgd } = noisyQuadratic(isTransposed);
-  const alone = new Float32Array(SIDE ** 2);
-  const step = sgd(alone, 2 * STEPS, 9);
-  for (let count = 0; count < 2 * STEPS; count++) step();
+  { layout: 'outputs first', streaming: 'never', speedUp: 2.5 },
+  { layout: 'outputs last', streaming: 'never', speedUp: 2.5 },
+  // A partition has only 21 rows here, so more of its change counts as dominant.
+  { layout: 'outputs first', streaming: 'auto', speedUp: 2 },
+] as const)(
+  'four peers beat one machine with $speedUp times the steps ($layout, streaming: $streaming)',
+  async (setting) => {
+    const isTransposed = setting.layout === 'outputs last';
+    const { lossOf, sgd } = noisyQuadratic(isTransposed);
+    const alone = new Float32Array(SIDE ** 2);
+    const step = sgd(alone, setting.speedUp * STEPS, 9);
+    for (let count = 0; count < setting.speedUp * STEPS; count++) step();
 
-  const model = { size: SIDE ** 2, shapes: [[SIDE, SIDE]], outputAxes: [isTransposed ? 'last' : 'first'] as const };
-  const world = new LoopWorld(undefined, { ...model, initial: 0, stepMs: 50, streaming: setting.streaming });
-  await world.run(async () => {
-    const loops = await world.joinAll(4);
-    await Promise.all(loops.map((loop, shard) => loop.train(STEPS, sgd(loop.weights, STEPS, shard))));
-    await Promise.all(loops.map((loop) => loop.finish()));
-  });
-  expect(lossOf(world.loops[0]!.weights)).toBeLessThan(lossOf(alone));
-});
+    const model = { size: SIDE ** 2, shapes: [[SIDE, SIDE]], outputAxes: [isTransposed ? 'last' : 'first'] as const };
+    const world = new LoopWorld(undefined, { ...model, initial: 0, stepMs: 50, streaming: setting.streaming });
+    await world.run(async () => {
+      const loops = await world.joinAll(4);
+      await Promise.all(loops.map((loop, shard) => loop.train(STEPS, sgd(loop.weights, STEPS, shard))));
+      await Promise.all(loops.map((loop) => loop.finish()));
+    });
+    expect(lossOf(world.loops[0]!.weights)).toBeLessThan(lossOf(alone));
+  },
+);
