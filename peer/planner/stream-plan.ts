@@ -4,17 +4,18 @@ import {
   MAX_ROUND_MS,
   MAX_STEPS,
   type PlanningConditions,
+  ROUND_OVERHEAD_BYTES,
   type RoundPlan,
   relativeCodingCost,
   type StreamCosts,
   WAITING_SHARE,
 } from './round-plan.ts';
 
-/** A pass of this many steps doubles the steps that a swarm needs, and so does a code of this many bits per entry. */
+/** A pass of this many steps doubles the steps that a swarm needs, and so do this many bits per entry times the root of its steps. */
 const DOUBLING_PASS = 50;
-const DOUBLING_RATE = 0.1;
+const DOUBLING_RATE = 0.025;
 /** The change in a shorter pass has so low a rank that too much of it is averaged. */
-const BEST_PASS = 6;
+const BEST_PASS = 8;
 /** Non-IID shards learn more in longer passes, in which a smaller part of each change only undoes those of the others. */
 const BEST_SKEWED_PASS = 12;
 /** The choices for the partitions in a streamed pass, and for the bits per entry. Only the whole model gets a dense code. */
@@ -27,9 +28,11 @@ const MIN_STREAMED_PARTITIONS = 8;
 /** The loop holds a partition as float32, on a GPU even two. Up to 2^33 parameters, none is larger than this. */
 const MAX_PARTITION = 2 ** 27;
 /** A streamed round is lengthened until its update has this many bytes, so that it is not mostly headers. */
-const LEAST_BYTES = 600;
+const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
 /** The fraction of the time that the loop's own part in the syncs may take, unless the shards are non-IID. */
 const PAUSE_SHARE = 0.1;
+/** That share gives way so that a run has this many rounds, wherever it ends. With fewer, stale updates would not settle. */
+const LEAST_ROUNDS = 6;
 /** A sidecar that is busy for more than this fraction of the time falls behind. */
 const MAX_BUSY_SHARE = 0.75;
 /** Other partitions disturb the order of a pass, so a new plan has to be faster by this factor. */
@@ -83,9 +86,8 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
   const counts = partitionCounts(conditions);
   const plans: RoundPlan[] = [];
   let fewest = 1;
-  // The first syncs are slow, and say little about later ones.
   while (
-    2 * fewest <= Math.min(MAX_STEPS, conditions.takenSteps) &&
+    2 * fewest <= Math.min(MAX_STEPS, conditions.takenSteps / LEAST_ROUNDS) &&
     !conditions.isSkewed &&
     fixedMs > PAUSE_SHARE * fewest * stepMs
   )
@@ -143,7 +145,8 @@ function relativeSteps(plan: RoundPlan, { takenSteps, receivers, isSkewed, strea
   // A model that is never split gets the updates of the others only when it syncs.
   const shortfall =
     streaming === 'never' ? 0 : Math.max(0, (isSkewed ? BEST_SKEWED_PASS : BEST_PASS) - steps * passRounds);
-  return 1 + (1 / DOUBLING_PASS + urgency) * (age + 2 * shortfall) + DOUBLING_RATE / (rate * passRounds);
+  const sparsity = (DOUBLING_RATE * Math.sqrt(steps * passRounds)) / (rate * passRounds);
+  return 1 + (1 / DOUBLING_PASS + urgency) * (age + 2 * shortfall) + sparsity;
 }
 
 /** Returns the time of a step with a plan, relative to one without syncs. */

@@ -3,7 +3,7 @@ import type { Delta } from '../../src/sum/delta.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 
 /** About this many entries are watched, in runs of 2^RUN_BITS. */
-const SAMPLED_BITS = 15;
+const SAMPLED_BITS = 17;
 const RUN_BITS = 6;
 /** Top-k sends an entry only now and then, so earlier windows fade by this factor instead of being dropped. */
 const RETENTION = 0.7;
@@ -12,10 +12,10 @@ const SMOOTHING = 0.4;
 const NOISE = 0.2;
 const FULL = 0.5;
 /**
- * Common progress hides the opposition early in a run, and noise does at a high learning rate. But momentum does not make
- * updates this persistent, so if the others do not follow them for this many windows, the shards differ for good.
+ * Common progress hides the opposition early in a run, and for long with sparse updates. But momentum makes updates only this
+ * persistent, so any excess adds to the opposition, by this factor.
  */
-const LASTING = { persistence: 0.8, opposition: -0.1, windows: 3 };
+const MOMENTUM = { persistence: 0.8, factor: 4.5 };
 
 interface Window {
   readonly own: Float32Array;
@@ -27,6 +27,8 @@ interface Window {
  * direction, and the others keep moving them back. Noise does not persist, and common progress is not undone.
  */
 export class ShardConflict {
+  /** From 0 for mixed shards to 1 for shards that pull the model apart. */
+  level = 0;
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
   readonly #length: number;
@@ -37,7 +39,6 @@ export class ShardConflict {
   /** This peer's updates in the windows before that. */
   readonly #earlier: Float32Array;
   readonly #measured = new MovingAverage(SMOOTHING);
-  #lastingWindows = 0;
 
   constructor(parameters: number) {
     this.#periodBits = RUN_BITS + Math.max(0, Math.ceil(Math.log2(parameters)) - SAMPLED_BITS);
@@ -45,12 +46,6 @@ export class ShardConflict {
     this.#open = this.#emptyWindow();
     this.#last = new Float32Array(this.#length);
     this.#earlier = new Float32Array(this.#length);
-  }
-
-  /** From 0 for mixed shards to 1 for shards that pull the model apart. */
-  get level(): number {
-    if (this.#lastingWindows === LASTING.windows) return 1;
-    return Math.max(0, Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE)));
   }
 
   published(delta: Delta): void {
@@ -61,15 +56,27 @@ export class ShardConflict {
     this.#add(delta, this.#open.others);
   }
 
-  /** Call after a dozen steps or more, in which every partition has been published. */
-  endWindow(): void {
+  /**
+   * Call after a dozen steps or more, in which every partition has been published.
+   *
+   * @param isCommon Returns whether all peers train the tensor at a position, and most of its rows in each pass.
+   */
+  endWindow(isCommon: (position: number) => boolean): void {
     const earlier = this.#earlier;
-    const persistence = alignment(this.#open.own, earlier);
-    const opposition = -alignment(this.#open.others, earlier);
+    const { own, others } = this.#open;
+    const all = Array.from({ length: this.#length >> RUN_BITS }, (_, run) => run);
+    // What only this peer trains is persistent, and never opposed.
+    const common = all.filter(
+      (run) =>
+        isCommon(run * 2 ** this.#periodBits) && others.subarray(run << RUN_BITS, (run + 1) << RUN_BITS).some(Boolean),
+    );
+    const excess = Math.max(0, alignment(own, earlier, common) - MOMENTUM.persistence) || 0;
+    const measured = Math.min(alignment(own, earlier, all), MOMENTUM.factor * excess - alignment(others, earlier, all));
     // A window without updates of the others measures nothing.
-    if (!Number.isNaN(persistence + opposition)) this.#measured.add(Math.min(persistence, opposition));
-    const isLasting = persistence > LASTING.persistence && opposition > LASTING.opposition;
-    if (this.#lastingWindows < LASTING.windows) this.#lastingWindows = isLasting ? this.#lastingWindows + 1 : 0;
+    if (!Number.isNaN(measured)) this.#measured.add(measured);
+    const level = Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE));
+    // The rule's response to a conflict weakens its signs, so the level holds for as long as any remain.
+    this.level = level > 0 ? Math.max(this.level, level) : 0;
     for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + this.#last[i]!;
     this.#last = this.#open.own;
     this.#open = this.#emptyWindow();
@@ -92,14 +99,16 @@ export class ShardConflict {
   }
 }
 
-/** Like a cosine, but entries that only one vector has do not count, so it means the same at any density. */
-function alignment(a: Float32Array, b: Float32Array): number {
+/** Like a cosine over some runs, but entries that only one vector has do not count. */
+function alignment(a: Float32Array, b: Float32Array, runs: readonly number[]): number {
   let signed = 0;
   let total = 0;
-  for (let i = 0; i < a.length; i++) {
-    const product = a[i]! * b[i]!;
-    signed += product;
-    total += Math.abs(product);
+  for (const run of runs) {
+    for (let i = run << RUN_BITS; i < (run + 1) << RUN_BITS; i++) {
+      const product = a[i]! * b[i]!;
+      signed += product;
+      total += Math.abs(product);
+    }
   }
   return signed / total;
 }

@@ -1,7 +1,7 @@
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { PlannedRound } from '../planner/round-planner.ts';
 import { WorkMeter } from '../progress/work-meter.ts';
-import { conflictBoost, fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
+import { fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
 import { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
@@ -54,14 +54,14 @@ export class LoopFairness {
     return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
   }
 
-  /** Call when the loop has synced the whole model. */
-  endPass(): void {
+  /** Call when the loop has synced the whole model. See `ShardConflict.endWindow`. */
+  endPass(isCommon: (position: number) => boolean): void {
     const { swarm, members } = this.#node.metrics;
     if (swarm.samples() < this.#windowEnd) return;
     this.#windowEnd = swarm.samples() + this.#windowSteps * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
-    this.detector.endWindow();
+    this.detector.endWindow(isCommon);
     this.#status.announceConflict(this.detector.level);
   }
 
@@ -79,14 +79,13 @@ export class LoopFairness {
   }
 
   /** Returns the factor on the contribution that equal peers with mixed shards would have. */
-  weight(scaling: StepScaling, plan: PlannedRound): number {
+  weight(scaling: StepScaling): number {
     const others = this.#work
       .speeds()
       .map(({ member, speed }) => ({ steps: speed, batchSize: member.status?.loop?.batchSize ?? null }));
     if (others.length === 0) return 1;
     const { conflict } = this;
     const own = { steps: 1, batchSize: this.#status.batchSize };
-    // Of a backlog, only a part is ever published.
-    return conflictBoost(scaling, conflict - this.swing(plan)) * fairWeight({ own, others, scaling, conflict });
+    return fairWeight({ own, others, scaling, conflict });
   }
 }

@@ -1,3 +1,4 @@
+import { MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
@@ -277,7 +278,7 @@ export class LoopSync {
   }
 
   #endPass(): void {
-    this.fairness.endPass();
+    this.fairness.endPass((position) => this.rule.isCommon(position));
     if (this.#jumps.endSync()) this.#components.engine.rounds.addJump({ low: 0, high: this.#parameters });
   }
 
@@ -302,11 +303,13 @@ export class LoopSync {
     this.rule.beginSync({
       range: this.#range,
       members: engine.node.split.contributing(),
-      weight: this.fairness.weight(this.#optimizer, engine.rounds.plan),
-      bits: engine.rounds.plan.rate! / engine.rounds.plan.localSteps,
+      weight: this.fairness.weight(this.#optimizer),
+      rate: engine.rounds.plan.rate! * engine.rounds.plan.passRounds,
+      takenSteps: engine.node.metrics.swarm.own + (this.#lastSteps ?? steps),
       conflict: this.fairness.conflict,
       swing: this.fairness.swing(engine.rounds.plan),
       receivedPasses: this.#components.receivedPasses(),
+      inFlight: this.#inFlight(steps),
       isStalled: engine.rounds.isStalled,
       finalOthers: this.#finalOthers,
       historyOf: (block) => ({
@@ -316,6 +319,15 @@ export class LoopSync {
         holdsEdit: engine.rounds.hasJump(block),
       }),
     });
+  }
+
+  /** See `SyncConditions`. A streaming loop collects updates as they arrive, so it misses none for long. */
+  #inFlight(steps: number): number {
+    const { rounds, node } = this.#components.engine;
+    const { passRounds, waits, rate = 0 } = rounds.plan;
+    if (passRounds > 1 || waits || rounds.isStalled || rate < MIN_DENSE_RATE) return 0;
+    const lags = node.members.trainers().map(({ samples }) => 1 + (node.metrics.swarm.own - samples) / steps);
+    return lags.reduce((sum, lag) => sum + Math.max(0, Math.min(1, lag)), 0) / lags.length || 0;
   }
 
   /** Applies the guard to a chunk, sketches the first step, and returns the jumps in it. */

@@ -328,7 +328,9 @@ def test_all_peers_end_with_the_best_checkpoint_of_any(scores, best, tmp_path):
     assert metrics == (7, 7)
     assert finals[0] == finals[1]
     if best is None:
-        distances = [torch.dist(torch.tensor(finals[0]), torch.tensor(each)) for each in states[0]]
+        # Steps that are averaged leave the final model halfway along each peer's, so only the mean has to approach it.
+        distances = [torch.dist(torch.tensor(finals[0]), each) for each in torch.tensor(states).mean(0)]
+        assert finals[0] not in [*states[0][:-1], *states[1][:-1]]
         assert min(distances) == distances[-1]
     else:
         assert finals[0] == states[best[0]][best[1]]

@@ -9,8 +9,8 @@ import type { CodecContext } from './update-codec.ts';
 
 /** Entries below this fraction of their tensor's root mean square are never sent. They hold at most 4% of its energy. */
 const FLOOR = 0.2;
-/** Biases and gains are few, and each affects many outputs, so they get this many times the rate of a matrix. */
-const VECTOR_WEIGHT = 4;
+/** An entry of a small tensor, such as a bias, affects more outputs. A tensor's rate follows this power of its size. */
+const SIZE_EXPONENT = -1 / 3;
 
 const selection = new FoundEntries();
 
@@ -57,8 +57,8 @@ export function encodeCandidates(
     const histogram = new MagnitudeHistogram(each, floorBin);
     const need = each.firstBin <= floorBin ? histogram.bitsAt(0) : Number.POSITIVE_INFINITY;
     const { low, high } = each.range;
-    const isVector = layout.tensors[tensorIndexAt(layout, low)]!.shape.length < 2;
-    return { histogram, weight: (isVector ? VECTOR_WEIGHT : 1) * (high - low), need };
+    const { size } = layout.tensors[tensorIndexAt(layout, low)]!;
+    return { histogram, weight: size ** SIZE_EXPONENT * (high - low), need };
   });
   const allowed = waterFill(slices, rate * (range.high - range.low));
   const short = slices.flatMap(({ histogram, need }, index) =>

@@ -24,9 +24,9 @@ export class Agreement {
   readonly #received: Float32Array;
   #correlation = 0;
   #consensus = 0;
-  /** The recent peak of the mean square of a change, and the steps of the last one. */
+  /** The recent peak of the mean square of a change, and the length that the last one would have in a warm-up. */
   #peak = 0;
-  #steps = 1;
+  #length = 1;
 
   constructor({ low, high }: Range) {
     this.#offset = low;
@@ -63,29 +63,44 @@ export class Agreement {
     return { correlation: this.#correlation, consensus: this.#consensus };
   }
 
-  /** Measures how far a change of this many steps exceeds the recent ones. */
-  surge(meanSquare: number, steps: number): number {
+  /** Measures how far the change in the last `steps` of `takenSteps` exceeds the recent ones, beyond a linear warm-up. */
+  surge(meanSquare: number, steps: number, takenSteps: number): number {
     if (meanSquare === 0) return 0;
-    const expected = this.#peak * Math.max(1, steps / this.#steps) ** 2;
+    const length = Math.max(1, steps * (2 * takenSteps - steps));
+    const expected = this.#peak * Math.max(1, length / this.#length) ** 2;
     this.#peak = Math.max(RETENTION * this.#peak, meanSquare);
-    this.#steps = Math.max(1, steps);
+    this.#length = length;
     return ramp(meanSquare / (GROWTH * expected));
   }
 
-  /** Like a cosine with the received updates, but the same at any density. It is reduced by two standard errors. */
+  /** Estimates the correlation with the residuals that the received updates came from, less two standard errors. */
   #alignment(range: Range, valueAt: (index: number) => number): number | null {
-    let [signed, absolute, squares] = [0, 0, 0];
+    const products = { signed: 0, absolute: 0, squares: 0 };
+    const own = { count: 0, absolute: 0, squares: 0 };
+    const received = { count: 0, absolute: 0 };
     for (const { low, high, shift } of this.#runsIn(range)) {
       for (let at = low; at < high; at++) {
-        const product = valueAt(at - range.low) * this.#received[shift + at]!;
-        signed += product;
-        absolute += Math.abs(product);
-        squares += product * product;
+        const value = valueAt(at - range.low);
+        const other = this.#received[shift + at]!;
+        if (value === 0) continue;
+        own.count++;
+        own.absolute += Math.abs(value);
+        own.squares += value * value;
+        if (other === 0) continue;
+        received.count++;
+        received.absolute += Math.abs(other);
+        products.signed += value * other;
+        products.absolute += Math.abs(value * other);
+        products.squares += (value * other) ** 2;
       }
     }
-    return absolute === 0
-      ? null
-      : (Math.sign(signed) * Math.max(0, Math.abs(signed) - 2 * Math.sqrt(squares))) / absolute;
+    if (products.absolute === 0) return null;
+    // With full correlation, top-k would have selected the largest of this peer's values, which have about this size.
+    const mean = own.absolute / own.count;
+    const variance = Math.max(0, own.squares / own.count - mean ** 2);
+    const largest = mean + Math.sqrt(2 * variance * Math.log(own.count / received.count));
+    const significant = Math.max(0, Math.abs(products.signed) - 2 * Math.sqrt(products.squares));
+    return (Math.sign(products.signed) * significant) / Math.max(products.absolute, largest * received.absolute);
   }
 
   /** Yields the sampled runs within a range. A position plus `shift` is its index among the samples. */

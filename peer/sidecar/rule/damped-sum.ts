@@ -14,6 +14,8 @@ import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
 import { RowSharing, type SwarmCounts } from './row-sharing.ts';
 
+/** The factor on what is not dominant. It is above 1, because the top directions of a change take some of that with them. */
+const FLAT_GAIN = 1.3;
 /** The residual of a matrix keeps this fraction with each sync, so that old noise is forgotten. */
 const DECAY = 0.95;
 /** The multiple of that residual which a replica adds to the shared weights. */
@@ -24,14 +26,18 @@ const DECAY_COSINE = -0.99;
 const SETBACK = 0.5;
 
 export interface SyncConditions extends SwarmCounts {
-  /** The planned bits per parameter, step and receiver. */
-  readonly bits: number;
+  /** The planned bits per entry of an update. */
+  readonly rate: number;
+  /** This peer's steps, including those of the sync. */
+  readonly takenSteps: number;
   /** See `fairWeight`. */
   readonly weight: number;
   /** See `ShardConflict.level`. */
   readonly conflict: number;
   /** See `LoopFairness.swing`. */
   readonly swing: number;
+  /** The fraction of the other peers' latest changes that has been published, but will miss the next weights. */
+  readonly inFlight: number;
   /** Whether updates are being held back, so that the other peers learn the same in the meantime. */
   readonly isStalled: boolean;
   /** In the last sync of a run, how much the replicas of all other peers count, relative to this one. Otherwise null. */
@@ -61,6 +67,10 @@ export class DampedSum {
   readonly lookahead: Float32Array;
   /** Rows of the gradient for the current sync, if the optimizer orthogonalizes its steps. */
   gradient: Float32Array | null = null;
+  /** Whether most rows of the latest block are trained only now and then, as in an embedding table. */
+  isTable = false;
+  /** The energy in each row of the residual before it was last published. */
+  readonly #offered: Float32Array;
   readonly #isLayer: boolean;
   #syncs = 0;
   #surge = 0;
@@ -71,25 +81,28 @@ export class DampedSum {
     this.sharing = new RowSharing(range, this.view.columns);
     this.agreement = new Agreement(range);
     this.lookahead = new Float32Array(this.sharing.frequency.length).fill(1);
+    this.#offered = new Float32Array(this.lookahead.length);
     this.#isLayer = tensor.outputAxis !== undefined;
   }
 
   /** Adds a change to the residual. With non-IID shards, it returns a setback to subtract from the next weights. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
-    const { members, bits, weight, conflict, swing, isStalled } = conditions;
+    const { members, rate, weight, conflict, swing, inFlight, isStalled } = conditions;
     const { change, residual, energies, firstRow, isEdit, holdsEdit } = block;
-    const { peers, shares, isAveraged, surge, isTable } = this.#measureRows(block, conditions);
+    const { peers, shares, isAveraged, surge } = this.#measureRows(block, conditions);
+    const { isTable } = this;
     const energy = sumOf(energies);
     const hasDirections = members > 1 && change.rows > 1 && !this.view.isVector && !isTable && !isEdit;
     const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, change.columns) : null;
-    const dominant = hasDirections
-      ? dominantPart(change, { peers: members, bits, gradient, seed: this.#syncs++ })
-      : change;
+    const dominant = hasDirections ? dominantPart(change, { peers: members, gradient, seed: this.#syncs++ }) : change;
     const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual.values);
     const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
     // The lookahead that suits this change applies as far as the change outweighs the rest of the residual.
     const added = energy / (1 + (members - 1) * agreement) ** 2;
-    const renewal = added / (added + energyOf(residual)) || 0;
+    const left = energyOf(residual);
+    const renewal = added / (added + left) || 0;
+    const offered = this.#offered.subarray(firstRow, firstRow + change.rows);
+    const gain = hasDirections || isTable ? backlogGain(left / sumOf(offered), rate) : 1;
     const factors = empty(change.rows, 3);
     const scale = isEdit ? 1 : weight;
     for (let row = 0; row < change.rows; row++) {
@@ -100,21 +113,27 @@ export class DampedSum {
         lerp(lerp(1, LOOKAHEAD, common), 1 / (scale * share), Math.max(agreement, consensus)) *
         (isEdit || holdsEdit ? 1 : 1 - conflict * Math.min(1, 2 * common));
       const lookahead = lerp(this.lookahead[firstRow + row]!, wanted, renewal);
+      const flatGain = hasDirections ? lerp(1, FLAT_GAIN, common * (1 - conflict)) : 1;
       // Dividing by the lookahead keeps a replica from seeing more than its own steps.
-      const flat = isAveraged[row]
+      const most = isAveraged[row]
         ? share
-        : Math.max(share, 1 / Math.max(lookahead, lerp(1, peers[row]!, Math.max(agreement, surge, conflict - swing))));
+        : Math.max(share, 1 / Math.max(lookahead, lerp(1 / flatGain, peers[row]!, Math.max(agreement, surge))));
+      const damped = Math.min(most, gain * share);
+      const flat = lerp(most, damped, conflict - swing);
       this.lookahead[firstRow + row] = lookahead;
       factors.values[3 * row] = holdsEdit || lookahead > 1 ? 1 : lerp(1, DECAY, common);
       factors.values[3 * row + 1] = scale * flat;
-      factors.values[3 * row + 2] = scale * (share - flat);
+      factors.values[3 * row + 2] = scale * (damped - flat);
     }
     combineRows(residual, change, dominant, factors);
-    if (swing === 0 || isEdit || isTable || members === 1) return null;
+    if (change.columns === this.view.columns) offered.set(rowDots(residual, residual));
+    if ((swing === 0 && inFlight === 0) || isEdit || isTable || members === 1) return null;
     factors.values.fill(0);
-    for (let row = 0; row < change.rows; row++)
+    for (let row = 0; row < change.rows; row++) {
       factors.values[3 * row] = SETBACK * swing * (1 - surge) * commonness(shares[row]!, members);
-    combineRows(change, change, change, factors);
+      factors.values[3 * row + 1] = -inFlight * (1 - conflict) * (1 - surge) * (1 - shares[row]!);
+    }
+    combineRows(change, dominant, dominant, factors);
     return change;
   }
 
@@ -141,23 +160,35 @@ export class DampedSum {
   }
 
   /** Returns for each row how many peers train it, the factor on its dominant part, and whether it has only decayed. */
-  #measureRows({ weights, change, energies, firstRow, steps, isEdit }: SyncedBlock, swarm: SwarmCounts) {
+  #measureRows({ weights, change, energies, firstRow, steps, isEdit }: SyncedBlock, swarm: SyncConditions) {
     const { rows, columns } = change;
     const [peers, shares, isAveraged] = [empty(rows, 1).values, empty(rows, 1).values, empty(rows, 1).values];
     this.sharing.recordChange(firstRow, energies, swarm, peers);
     const frequency = this.sharing.frequency.subarray(firstRow, firstRow + rows);
     // A part of a row is too small to compare.
-    if (columns === this.view.columns) this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps);
+    if (columns === this.view.columns)
+      this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps, swarm.takenSteps);
     const surge = this.#surge;
     const [dots, squares] = [rowDots(change, weights), rowDots(weights, weights)];
+    this.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
+    // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
+    const [pooling, pooled] = [this.isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, this.sharing.overlap)];
     for (let row = 0; row < rows; row++) {
       const hasDecayed = !this.view.isVector && dots[row]! < DECAY_COSINE * Math.sqrt(energies[row]! * squares[row]!);
       const rarity = (1 - surge) * (1 - frequency[row]!) * (1 - frequency[row]!);
-      shares[row] = isEdit || hasDecayed ? 1 / swarm.members : lerp(1 / peers[row]!, 1, rarity);
+      shares[row] = isEdit || hasDecayed ? 1 / swarm.members : lerp(lerp(1 / peers[row]!, 1, rarity), pooled, pooling);
       isAveraged[row] = Number(hasDecayed);
     }
-    return { peers, shares, isAveraged, surge, isTable: !this.#isLayer && sumOf(frequency) < rows / 2 };
+    return { peers, shares, isAveraged, surge };
   }
+}
+
+/**
+ * A sparse update publishes only a fraction of the residual, which is a damping too. Returns the factor on the dominant
+ * part that makes up for it. The rate bounds that fraction from below, since an update may have been skipped.
+ */
+function backlogGain(unpublished: number, rate: number): number {
+  return Number.isFinite(unpublished) ? (1 - Math.min(unpublished, Math.exp(-rate))) ** -0.5 : 1;
 }
 
 /** Returns 1 for a row that all peers train, and 0 for one that only this peer does. */

@@ -9,21 +9,17 @@ import {
 } from '../../../src/compute/simd/matrices.ts';
 import { mixedBits } from '../../../src/support/random.ts';
 
-/** The number of directions that are damped. */
-const RANK = 32;
-/** With few bits, top-k drops damped directions in favor of noise. A small matrix then has a lower rank, down to this. */
-const SLOW_LINK = { bits: 0.04, rank: 12, sidePerRank: 16 };
+/** The number of directions that are damped grows with the side of a square of the block's size. */
+const RANK = { least: 16, most: 32, perSide: 1 / 16 };
 /** A direction with this multiple of the mean energy, divided by the number of peers, is half dominant. */
 const KNEE = 3;
 /** The knee for the directions of a gradient. An orthogonalized step is as long in its weaker ones as in the strongest. */
-const GRADIENT_KNEE = 0.7;
+const GRADIENT_KNEE = 0.6;
 /** The relative rounding error of a Gram matrix in float32. */
 const EPSILON = 1e-5;
 
 export interface DominantPartOptions {
   readonly peers: number;
-  /** The bits per parameter, step and receiver. */
-  readonly bits: number;
   /** Rows of a recent gradient, whose directions replace those of the change. */
   readonly gradient: Matrix | null;
   /** Seeds the random projection. */
@@ -34,21 +30,22 @@ export interface DominantPartOptions {
  * Returns the part of a change that lies in its top singular directions. A direction of energy `e` counts with the
  * weight `e / (e + knee)`. It takes one step of randomized subspace iteration, and keeps no state.
  */
-export function dominantPart(change: Matrix, { peers, bits, gradient, seed }: DominantPartOptions): Matrix {
+export function dominantPart(change: Matrix, { peers, gradient, seed }: DominantPartOptions): Matrix {
   const source = gradient ?? change;
   const energy = energyOf(source);
   // Beyond this range, the Gram matrices would underflow or overflow.
   if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
-  const knee = ((gradient ? GRADIENT_KNEE : KNEE) / peers) * (energy / Math.sqrt(change.values.length));
+  const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
+  const knee = ((gradient ? GRADIENT_KNEE : KNEE) / peers) * meanEnergy;
   // The factor has few rows, and about the same top singular values and right singular vectors as the source.
-  const factor = gradient ?? lowRankFactor(change, rankOf(change, bits), seed);
+  const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
   const directions = whitenRows(factor, knee);
   return matmul(matmul(change, transpose(directions)), directions);
 }
 
-function rankOf({ rows, columns }: Matrix, bits: number): number {
-  const lowered = Math.max(SLOW_LINK.rank, Math.floor(Math.min(rows, columns) / SLOW_LINK.sidePerRank));
-  return Math.min(RANK, columns, bits < SLOW_LINK.bits ? lowered : RANK);
+function rankOf({ values, columns }: Matrix): number {
+  const rank = Math.round(RANK.perSide * Math.sqrt(values.length));
+  return Math.min(columns, RANK.most, Math.max(RANK.least, rank));
 }
 
 function lowRankFactor(matrix: Matrix, rank: number, seed: number): Matrix {

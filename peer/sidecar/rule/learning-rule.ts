@@ -24,7 +24,7 @@ export class LearningRule {
   readonly #lookahead: Float32Array;
   /** For each tensor, the largest share in the last sync. */
   readonly #finalShares = new Map<number, number>();
-  /** The setbacks in the range of the sync, or null if the shards are IID. See `DampedSum.accumulate`. */
+  /** The setbacks in the range of the sync, or null if there are none. See `DampedSum.accumulate`. */
   #setback: Float32Array | null = null;
   #sync: Sync | null = null;
   /** The blocks of the sync that have not arrived in full, with the next one last. */
@@ -58,7 +58,7 @@ export class LearningRule {
   beginSync(sync: Sync): void {
     const slices = [...this.#slices(sync.range)];
     this.#sync = sync;
-    const hasSetback = sync.swing > 0 && sync.finalOthers === null;
+    const hasSetback = (sync.swing > 0 || sync.inFlight > 0) && sync.finalOthers === null;
     this.#setback = hasSetback ? new Float32Array(sync.range.high - sync.range.low) : null;
     this.#blocks = slices.flatMap((slice) => [...blocksOf(slice.rule.view, slice.offset, slice)]).reverse();
   }
@@ -106,6 +106,12 @@ export class LearningRule {
   /** See `RowSharing.overlap`. */
   overlapOf(tensor: number): number {
     return this.#tensors[tensor]!.sharing.overlap;
+  }
+
+  /** Whether all peers train the tensor at a position, and it is no sparse table. */
+  isCommon(position: number): boolean {
+    const { isTable, sharing } = this.#tensors[tensorIndexAt(this.#layout, position)]!;
+    return !isTable && sharing.overlap === 1;
   }
 
   /** After the last sync, returns the fraction of the replica's unpublished change to a tensor that the residual holds. */

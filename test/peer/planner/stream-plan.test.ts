@@ -37,7 +37,7 @@ test('more bandwidth never lengthens a pass, and ends in a sync per step with tw
   const plans = [0.015, 0.05, 0.35, 2, 100].map((bits) => planAt(4e6, bits, { streaming: 'auto' }));
   const passes = plans.map(({ steps, passRounds }) => steps * passRounds);
   expect(passes).toEqual(passes.toSorted((a, b) => b - a));
-  expect(plans.at(-1)).toMatchObject({ steps: 1, passRounds: 6, rate: 2 / 6 });
+  expect(plans.at(-1)).toMatchObject({ steps: 1, passRounds: 8, rate: 2 / 8 });
 });
 
 test('a small model is synced whole after each step, with a dense code', () => {

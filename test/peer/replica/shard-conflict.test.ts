@@ -5,7 +5,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 const SIZE = 100_000;
 
 /** Each update is a multiple of one fixed direction, plus noise. */
-function levelOf(own: number, others: number, density: number): number {
+function levelOf(own: number, others: number, density: number, isCommon = true): number {
   const random = seededRandom('updates');
   const conflict = new ShardConflict(SIZE);
   const update = (pull: number) => {
@@ -16,7 +16,7 @@ function levelOf(own: number, others: number, density: number): number {
   for (let window = 0; window < 6; window++) {
     conflict.published(update(own));
     conflict.received(update(others));
-    conflict.endWindow();
+    conflict.endWindow(() => isCommon);
   }
   return conflict.level;
 }
@@ -29,4 +29,8 @@ test.each([1, 0.1])('only opposite and persistent updates are a conflict, at a d
 
 test('persistent updates that the others do not follow are a conflict too', () => {
   expect(levelOf(0.5, 0, 1)).toBe(1);
+});
+
+test('persistent updates of a sparse table or a private tensor are no conflict', () => {
+  expect(levelOf(0.5, 0, 1, false)).toBe(0);
 });

@@ -45,7 +45,7 @@ scenario(
       };
     await Promise.all(loops.map((loop) => loop.train(200, pull(loop))));
     const { partition } = loops[0]!.sidecar.sync.plan;
-    expect(partition!.high - partition!.low).toBeLessThan(SLOW.size / 3);
+    expect(partition!.high - partition!.low).toBe(SLOW.size / 2);
     for (const { report } of await expectOneModel(loops))
       expect(report.bytesSent).toBeLessThan(1.1 * SLOW.budget * (world.clock.nowMs() / 1000));
     expect(world.clock.nowMs()).toBeLessThan(130_000);

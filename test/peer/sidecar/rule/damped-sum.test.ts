@@ -21,7 +21,7 @@ describe('the dominant part', () => {
   const partOf = (change: Float32Array, rows: Float32Array | null = null) =>
     withMatrices(() => {
       const gradient = rows && matrixOf(rows, SIDE);
-      return dominantPart(matrixOf(change, SIDE), { peers: 4, bits: 1, gradient, seed: 1 }).values.slice();
+      return dominantPart(matrixOf(change, SIDE), { peers: 4, gradient, seed: 1 }).values.slice();
     });
 
   test.each([1e-9, 1, 1e6])('holds a strong direction and little noise, at a scale of %f', (scale) => {
@@ -142,7 +142,17 @@ test('a common edit counts once at the end, even if only the other peer has publ
     const [weights, residual] = [matrixOf([0], 1), matrixOf([0], 1)];
     const block = { low: 0, high: 1, columns: 1, firstRow: 0, steps: 1, holdsEdit: false, weights, residual };
     const changeOf = (value: number) => ({ change: matrixOf([value], 1), energies: Float32Array.of(value ** 2) });
-    const swarm = { members: 2, receivedPasses: 1, bits: 1, weight: 1, conflict: 0, swing: 0, isStalled: false };
+    const swarm = {
+      members: 2,
+      receivedPasses: 1,
+      rate: 1,
+      takenSteps: 1,
+      inFlight: 0,
+      weight: 1,
+      conflict: 0,
+      swing: 0,
+      isStalled: false,
+    };
     rule.accumulate({ ...block, ...changeOf(40), isEdit: true }, { ...swarm, finalOthers: null });
     rule.sharing.recordUpdate('received', { positions: null, offset: 0, values: Int32Array.of(20) });
     rule.conclude({ ...block, ...changeOf(0), isEdit: false }, { ...swarm, finalOthers: 1 });
