@@ -314,8 +314,8 @@ export class LoopSync {
       finalOthers: this.#finalOthers,
       historyOf: (block) => ({
         steps: this.#cursor.stepsSince(block) + (this.#lastSteps ?? steps),
-        // The first change has nothing to be compared with, and may turn out to be a jump.
-        isEdit: hasJumped(block) || !this.#cursor.hasSynced(block),
+        isJump: hasJumped(block),
+        isFirst: !this.#cursor.hasSynced(block),
         holdsEdit: engine.rounds.hasJump(block),
       }),
     });

@@ -85,7 +85,7 @@ export class DampedSum {
     this.#isLayer = tensor.outputAxis !== undefined;
   }
 
-  /** Adds a change to the residual. With non-IID shards, it returns a setback to subtract from the next weights. */
+  /** Adds a change to the residual. Returns a setback to subtract from the next weights, which is negative for updates in flight. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
     const { members, rate, weight, conflict, swing, inFlight, isStalled } = conditions;
     const { change, residual, energies, firstRow, isEdit, holdsEdit } = block;

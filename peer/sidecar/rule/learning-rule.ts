@@ -7,11 +7,17 @@ import type { ModelTensor } from '../model-layout.ts';
 import { BLOCK_ENTRIES, type Block, blocksOf } from './blocks.ts';
 import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
 
+interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
+  readonly isJump: boolean;
+  /** Whether the block has never been synced. */
+  readonly isFirst: boolean;
+}
+
 export interface Sync extends SyncConditions {
   /** A partition, or the whole model. */
   readonly range: Range;
   /** Returns what has happened to a block since its last sync. */
-  readonly historyOf: (block: Range) => Pick<SyncedBlock, 'steps' | 'isEdit' | 'holdsEdit'>;
+  readonly historyOf: (block: Range) => BlockHistory;
 }
 
 /** Decides what a loop's steps add to the residual. It assembles uploaded chunks into blocks for each tensor's `DampedSum`. */
@@ -136,7 +142,10 @@ export class LearningRule {
     const energies = rowDots(change, change);
     if (!Number.isFinite(sumOf(energies))) this.#weights.reject(values, low);
     const residual = matrixOf(stored, columns);
-    const synced = { ...block, ...sync.historyOf(block), weights, change, energies, residual };
+    const { isJump, isFirst, ...history } = sync.historyOf(block);
+    // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
+    const isEdit = isJump || (isFirst && this.overlapOf(tensor) > 0);
+    const synced = { ...block, ...history, isEdit, weights, change, energies, residual };
     if (sync.finalOthers === null) {
       const setback = this.#tensors[tensor]!.accumulate(synced, sync);
       if (setback !== null) this.#setback!.set(setback.values, low - sync.range.low);

@@ -76,7 +76,7 @@ export class RowSharing {
     // A rare row has no history, but it is private if the others update none of this peer's rows.
     const total = sumOf(received);
     if (total > 0) this.overlap = Math.min(1, (CAUTION * common) / total);
-    const most = (members - 1) * (total > 0 ? this.overlap : 1);
+    const most = (members - 1) * (total > 0 || this.overlap === 0 ? this.overlap : 1);
     // A lack of updates means nothing until the others have synced these rows. Their first pass may skip some.
     const isCovered = receivedPasses >= 2 * (members - 1);
     // A sparse update may miss a row by chance, so each peer is assumed to have sent one more entry.
