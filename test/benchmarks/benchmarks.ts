@@ -4,8 +4,8 @@ import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
 import { rivals } from './rivals.ts';
+import { scaling } from './scaling.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
-import { sixteenPeers } from './sixteen-peers.ts';
 import { speedUp } from './speed-up/speed-up.ts';
 import { suite } from './suite/suite.ts';
 import { unequal } from './unequal.ts';
@@ -13,7 +13,7 @@ import { forwarding, swarmSize } from './uploads.ts';
 
 export const benchmarks: readonly Benchmark[] = [
   speedUp,
-  sixteenPeers,
+  scaling,
   largeModels,
   unequal,
   forwarding,

@@ -12,7 +12,6 @@ import contextlib
 import json
 import os
 import time
-from dataclasses import replace
 from pathlib import Path
 
 import models
@@ -21,15 +20,6 @@ import torch
 from workloads import Worker, Workload, load
 
 import murmuration
-
-
-def enlarged(name: str, workload: Workload) -> Workload:
-    if name == "gpt":
-        symbols = 1 + max(int(each.max()) for each in workload.shards)
-        return replace(workload, model=lambda: models.Gpt(symbols, 608), validation=workload.validation[:400])
-    if name == "diffusion":
-        return replace(workload, model=lambda: models.Diffusion(1408), validation=workload.validation[:4000], batch=64)
-    return replace(workload, model=lambda: models.Classifier(2864), batch=32)
 
 
 @torch.no_grad()
@@ -48,7 +38,7 @@ def main(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)
     peers = 1 if options.system == "alone" else options.peers
-    workload = enlarged(options.workload, load(options.workload, options.data, peers))
+    workload = load(f"large-{options.workload}", options.data, peers)
     worker = Worker(workload, options.rate, options.steps, options.seed)
     sources = [workload.batches(each, options.seed) for each in ([shard] if is_swarm else range(peers))]
     began = time.monotonic()

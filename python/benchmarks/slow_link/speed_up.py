@@ -59,10 +59,7 @@ REAL_STEP_SECONDS = {"gpt": 0.07, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "fin
 LENGTHS = (0.25, 0.5, 1, 2, 4)
 # The first seed chooses the learning rate. Seed 0 is reserved for tuning the exchange.
 SEEDS = (1, 2)
-# Some constants of the rule were chosen on seed 1.
-REPORTED_SEED = 2
 PEERS = 4
-MANY_PEERS = 16
 REFERENCES = Path(__file__).with_name("references.jsonl")
 
 
@@ -101,19 +98,25 @@ class Benchmark:
             print(json.dumps({"run": asdict(run), "result": result}), file=lines)
         return result
 
+    def mean(self, run: Run) -> dict[str, Any]:
+        """Returns the mean over the seeds, and the warnings of all."""
+        results = [self.result(replace(run, seed=seed)) for seed in SEEDS]
+        means = {key: statistics.fmean(each[key] for each in results) for key in results[0] if key != "warnings"}
+        return {**means, "warnings": sorted({code for each in results for code in each.get("warnings", [])})}
+
     def best(self, run: Run) -> Run:
         """Changes one learning rate at a time, until they beat all neighbors."""
         best = min([run, *run.neighbors()], key=lambda each: self.result(each)["loss"])
         return run if best == run else self.best(best)
 
     def tuned(self, run: Run) -> dict[str, Any]:
-        """Returns the result of the reported seed with the best learning rates."""
+        """Returns the mean over the seeds with the best learning rates."""
         run = self.best(run)
         # A rate at the edge of stability may fail on another seed.
         lower = replace(run, rate=run.rate / 2)
         if self.result(lower)["loss"] < self._mean_loss(run):
             run = min(run, lower, key=self._mean_loss)
-        return {**self.result(replace(run, seed=REPORTED_SEED)), "rate": run.rate, "outer_rate": run.outer_rate}
+        return {**self.mean(run), "rate": run.rate, "outer_rate": run.outer_rate}
 
     def references(self, workload: str) -> tuple[list[float], dict[str, Any]]:
         """Returns the losses of one machine at `LENGTHS`, and the result of DDP."""
@@ -128,21 +131,14 @@ class Benchmark:
     def measure(self, workload: str) -> list[dict[str, Any]]:
         losses, ddp = self.references(workload)
         rows = [{"system": "ddp", **ddp}]
-        rows += [{"system": "swarm", "limit": bits, **self.result(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
+        rows += [{"system": "swarm", "limit": bits, **self.mean(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
+        steps, rate = WORKLOADS[workload]
+        own_rate = self.tuned(Run(workload, "one machine", steps, rate, peers=1))["rate"]
+        unchanged = replace(swarm_run(workload, SWARM_BUDGETS[1]), rate=own_rate)
+        rows.append({"system": "unchanged", "limit": unchanged.bits, **self.mean(unchanged)})
         for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
             rows += self._tune_rival(workload, rival)
         return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
-
-    def measure_many_peers(self, workload: str) -> dict[str, Any]:
-        """Returns the speed-ups of DDP and of a large swarm, with 0.05 bits per receiver and one seed."""
-        losses, ddp = self.references(workload)
-        steps, _ = WORKLOADS[workload]
-        longer = self.tuned(Run(workload, "one machine", round(2 * LENGTHS[-1] * steps), ddp["rate"] / 2, peers=1))
-        many = Run(workload, "ddp", steps, ddp["rate"], peers=MANY_PEERS)
-        swarm = replace(swarm_run(workload, BUDGETS[0] * (MANY_PEERS - 1)), peers=MANY_PEERS)
-        results = {run.system: self.result(run) for run in (replace(self.best(many), seed=swarm.seed), swarm)}
-        speed_ups = {system: speed_up(each["loss"], [*losses, longer["loss"]]) for system, each in results.items()}
-        return {**speed_ups, "peers": MANY_PEERS, "bits": results["swarm"]["bits"]}
 
     def compare_with_real(self, workload: str) -> dict[str, Any]:
         """Returns the speed-ups of a simulated and of a real swarm, with 0.05 bits and one seed."""
@@ -163,10 +159,11 @@ class Benchmark:
         return rows
 
     def _mean_loss(self, run: Run) -> float:
-        return statistics.fmean(self.result(replace(run, seed=seed))["loss"] for seed in SEEDS)
+        return float(self.mean(run)["loss"])
 
     def _train(self, run: Run) -> dict[str, Any]:
-        data = {"resnet": self.cifar, "diffusion": self.mnist, "classes": self.mnist}.get(run.workload, self.text)
+        name = run.workload.removeprefix("large-")
+        data = {"resnet": self.cifar, "diffusion": self.mnist, "classes": self.mnist}.get(name, self.text)
         if run.system == "real":
             return _train_real_peers(run, data)
         workload = _load(run.workload, data, run.peers)
@@ -190,7 +187,7 @@ _load = functools.lru_cache(maxsize=1)(load)
 
 
 def swarm_run(workload: str, bits: float | None) -> Run:
-    return Run(workload, "swarm", WORKLOADS[workload][0], SWARM_RATES[workload], bits=bits, seed=REPORTED_SEED)
+    return Run(workload, "swarm", WORKLOADS[workload][0], SWARM_RATES[workload], bits=bits)
 
 
 def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:
@@ -204,9 +201,9 @@ def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:
     return next(dict(json.loads(line[len("[0] ") :])) for line in output.splitlines() if line.startswith("[0] {"))
 
 
-def speed_up(loss: float, losses: list[float]) -> float:
+def speed_up(loss: float, losses: list[float], shortest: float = LENGTHS[0]) -> float:
     """Returns the length at which one machine reaches a loss. The curve is linear in the logarithm of the length."""
-    segments = list(itertools.pairwise((LENGTHS[0] * 2**index, each) for index, each in enumerate(losses)))
+    segments = list(itertools.pairwise((shortest * 2**index, each) for index, each in enumerate(losses)))
     (short, high), (long, low) = next((each for each in segments if loss >= each[1][1]), segments[-1])
     return float(short * (long / short) ** ((high - loss) / (high - low)))
 
@@ -217,8 +214,6 @@ def main(options: argparse.Namespace) -> None:
     benchmark = Benchmark(options.text, options.mnist, options.cifar, options.cache)
     if options.real:
         print(json.dumps(benchmark.compare_with_real(options.workload)))
-    elif options.many_peers:
-        print(json.dumps(benchmark.measure_many_peers(options.workload)))
     else:
         for row in benchmark.measure(options.workload):
             print(json.dumps(row))
@@ -231,5 +226,4 @@ if __name__ == "__main__":
         parser.add_argument(f"--{name}", type=Path, required=True)
     parser.add_argument("--cache", type=Path, required=True, help="the file in which the swarm's runs are cached")
     parser.add_argument("--real", action="store_true", help="compare one simulated run with real peers")
-    parser.add_argument("--many-peers", action="store_true", help=f"measure {MANY_PEERS} peers instead of {PEERS}")
     main(parser.parse_args())

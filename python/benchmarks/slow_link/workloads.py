@@ -3,7 +3,7 @@
 import gzip
 import math
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
 
@@ -104,8 +104,11 @@ def read_bytes(*files: Path) -> Tensor:
 def load(name: str, data: Path, peers: int) -> Workload:
     """`data` is CIFAR-10's folder for `resnet`, MNIST's for `diffusion` and `classes`, and otherwise a text file.
 
-    The recommender generates its own data.
+    The recommender generates its own data. The prefix `large-` widens `gpt`, `diffusion` or `classes` beyond 2^23
+    parameters.
     """
+    if (small := name.removeprefix("large-")) != name:
+        return _enlarged(small, load(small, data, peers))
     if name == "resnet":
         return _images(data, peers)
     if name == "recommender":
@@ -119,6 +122,15 @@ def load(name: str, data: Path, peers: int) -> Workload:
     if name == "classes":
         return _digits_by_class(data, peers)
     return _characters(data, peers, muon if name == "muon" else adamw)
+
+
+def _enlarged(name: str, workload: Workload) -> Workload:
+    if name == "gpt":
+        symbols = 1 + max(int(each.max()) for each in workload.shards)
+        return replace(workload, model=lambda: models.Gpt(symbols, 608), validation=workload.validation[:400])
+    if name == "diffusion":
+        return replace(workload, model=lambda: models.Diffusion(1408), validation=workload.validation[:4000], batch=64)
+    return replace(workload, model=lambda: models.Classifier(2864), batch=32)
 
 
 def _characters(file: Path, peers: int, optimizers: Callable[[nn.Module, float], list[Optimizer]]) -> Workload:

@@ -10,7 +10,13 @@ export const WORKLOAD_TITLES = {
   recommender: 'long-tailed embeddings',
   classes: 'classes split by peer',
 };
-export const SYSTEM_TITLES = { ddp: 'DDP', swarm: 'Murmuration', sparseloco: 'SparseLoCo', diloco: 'DiLoCo' };
+export const SYSTEM_TITLES = {
+  ddp: 'DDP',
+  swarm: 'Murmuration',
+  unchanged: 'unchanged script',
+  sparseloco: 'SparseLoCo',
+  diloco: 'DiLoCo',
+};
 /** One machine's shortest run. Below it, a speed-up is an extrapolation, so it counts as this much. */
 export const LEAST_SPEED_UP = 0.25;
 
@@ -50,11 +56,11 @@ export interface Comparisons {
 }
 
 export function comparisonsOf(results: readonly SpeedUp[]): Comparisons {
-  const isRival = ({ system }: SpeedUp) => system !== 'ddp' && system !== 'swarm';
+  const isRival = ({ system }: SpeedUp) => system === 'sparseloco' || system === 'diloco';
   const shared = new Set(results.filter(isRival).map(({ workload }) => workload));
   return {
     all: seriesOf(results.filter((each) => !isRival(each))),
-    withRivals: seriesOf(results.filter(({ workload }) => shared.has(workload))),
+    withRivals: seriesOf(results.filter(({ workload, system }) => shared.has(workload) && system !== 'unchanged')),
   };
 }
 

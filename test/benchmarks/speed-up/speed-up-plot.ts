@@ -19,7 +19,7 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
   const panels = ['all IID workloads', `the ${withRivals[0]!.results.length} workloads with rivals`];
   const series = [all, withRivals].flatMap((each, index) => each.map((one) => ({ ...one, panel: panels[index]! })));
   const points = series
-    .filter(({ system }) => system !== 'ddp')
+    .filter(({ system }) => system !== 'ddp' && system !== 'unchanged')
     .map((each) => ({ ...each, title: SYSTEM_TITLES[each.system], bits: each.limit ?? meanBits(each, 'bits') }));
   const titles = [...new Set(points.map(({ title }) => title))];
   const ours = points.filter(({ system }) => system === 'swarm');

@@ -7,20 +7,19 @@ import { comparisonsOf, type RealComparison, type SpeedUp, WORKLOAD_TITLES } fro
 import { speedUpPlot } from './speed-up-plot.ts';
 import { realPeersTable, rivalTable, speedUpTable } from './speed-up-table.ts';
 
-const SCRIPT = 'python/benchmarks/slow_link/speed_up.py';
 /** The workloads that are repeated with real peers. */
 const REAL_WORKLOADS = ['gpt', 'diffusion', 'recommender'];
 
 /** Measures how many times fewer steps four peers need than one machine with all the data. It also draws the README's plot. */
 export const speedUp: Benchmark = {
   name: 'speed-up',
-  minutes: 50,
+  minutes: 40,
   isOptional: true,
   async run(options) {
     const names = Object.keys(WORKLOAD_TITLES);
     const fileOf = (name: string) => join(options.out, `${name}.jsonl`);
     const chosen = names.flatMap((name) => {
-      const command = speedUpCommand(name, options);
+      const command = slowLinkCommand('speed_up.py', name, options);
       return command !== null && (options.selection.workloads?.includes(name) ?? true) ? { name, command } : [];
     });
     await onAllCores(chosen, ({ name, command }) => cacheOutput(fileOf(name), command));
@@ -40,10 +39,15 @@ export const speedUp: Benchmark = {
   },
 };
 
-/** Returns the command that measures a workload, or null if nothing may run or a data set is missing. */
-export function speedUpCommand(workload: string, options: BenchmarkOptions): string[] | null {
+/** Returns the command that runs a script of that benchmark, or null if nothing may run or a data set is missing. */
+export function slowLinkCommand(script: string, argument: string, options: BenchmarkOptions): string[] | null {
   const { datasets, out, python, cachedOnly } = options;
   if (cachedOnly || Object.values(datasets).includes(undefined)) return null;
   const paths = Object.entries({ ...datasets, cache: join(out, 'runs.jsonl') });
-  return [python, SCRIPT, workload, ...paths.map(([name, path]) => `--${name}=${path}`)];
+  return [
+    python,
+    `python/benchmarks/slow_link/${script}`,
+    argument,
+    ...paths.map(([name, path]) => `--${name}=${path}`),
+  ];
 }

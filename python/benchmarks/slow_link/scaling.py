@@ -1,0 +1,57 @@
+"""Measures the speed-up with other numbers of peers, larger models and longer runs than those of speed_up.py.
+
+    python python/benchmarks/slow_link/scaling.py GROUP --text TEXT --mnist MNIST --cifar CIFAR --cache FILE
+
+Prints one JSON line per run, with one seed.
+"""
+
+import argparse
+import json
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any
+
+import torch
+from speed_up import Benchmark, Run, speed_up, swarm_run
+
+# Each run of the swarm comes with the lengths of one machine's runs. Each of those is twice the one before.
+GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
+    "two": [(replace(swarm_run(name, 0.35), peers=2), (1, 2, 4)) for name in ("gpt", "resnet", "diffusion")],
+    "sixteen": [(replace(swarm_run("gpt", bits), peers=16), (2, 4, 8)) for bits in (15 * 0.05, None)],
+    "large": [
+        (Run("large-gpt", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
+        (Run("large-diffusion", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
+    ],
+    "long": [
+        (replace(swarm_run("gpt", 0.05), steps=2400), (1, 2)),
+        (replace(swarm_run("muon", 0.05), steps=1200), (1, 2)),
+    ],
+}
+
+
+def measure(benchmark: Benchmark, run: Run, lengths: tuple[int, ...], has_ddp: bool) -> dict[str, Any]:
+    def best_loss(system: str, peers: int, steps: int) -> float:
+        reference = replace(run, system=system, peers=peers, steps=steps, bits=None)
+        return float(benchmark.result(benchmark.best(reference))["loss"])
+
+    losses = [best_loss("one machine", 1, length * run.steps) for length in lengths]
+    ddp = speed_up(best_loss("ddp", run.peers, run.steps), losses, lengths[0]) if has_ddp else None
+    return {**asdict(run), "swarm": speed_up(benchmark.result(run)["loss"], losses, lengths[0]), "ddp": ddp}
+
+
+def main(options: argparse.Namespace) -> None:
+    torch.set_num_threads(1)
+    torch.set_flush_denormal(True)
+    benchmark = Benchmark(options.text, options.mnist, options.cifar, options.cache)
+    for run, lengths in GROUPS[options.group]:
+        # Tuning DDP for the long runs would take longer than all the rest.
+        print(json.dumps(measure(benchmark, run, lengths, has_ddp=options.group != "long")), flush=True)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("group", choices=GROUPS)
+    for name in ("text", "mnist", "cifar"):
+        parser.add_argument(f"--{name}", type=Path, required=True)
+    parser.add_argument("--cache", type=Path, required=True, help="the file in which the swarm's runs are cached")
+    main(parser.parse_args())
