@@ -224,7 +224,8 @@ export class RoundPlanner {
         ? planRound(conditions)
         : planStream({ ...conditions, streaming, takenSteps }, this.estimate?.plan);
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
-    const budgeted = { ...conditions, link: NO_LINK, budget: this.#components.budget() };
+    // Mixed shards may look skewed for a few passes, so skew is no reason to warn at once.
+    const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };
     this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
     if (receivers > 0) this.#report(plan);

@@ -16,6 +16,8 @@ import { RowSharing, type SwarmCounts } from './row-sharing.ts';
 
 /** The factor on what is not dominant. It is above 1, because the top directions of a change take some of that with them. */
 const FLAT_GAIN = 1.3;
+/** Beyond this many peers, the sum grows only with the root of their number, as the best learning rate does with the batch. */
+const LINEAR_PEERS = 4;
 /** The residual of a matrix keeps this fraction with each sync, so that old noise is forgotten. */
 const DECAY = 0.95;
 /** The multiple of that residual which a replica adds to the shared weights. */
@@ -102,7 +104,8 @@ export class DampedSum {
     const left = energyOf(residual);
     const renewal = added / (added + left) || 0;
     const offered = this.#offered.subarray(firstRow, firstRow + change.rows);
-    const gain = hasDirections || isTable ? backlogGain(left / sumOf(offered), rate) : 1;
+    const crowding = Math.max(1, Math.sqrt(members / LINEAR_PEERS));
+    const gain = hasDirections || isTable ? Math.max(1, backlogGain(left / sumOf(offered), rate) / crowding) : 1;
     const factors = empty(change.rows, 3);
     const scale = isEdit ? 1 : weight;
     for (let row = 0; row < change.rows; row++) {
@@ -113,7 +116,7 @@ export class DampedSum {
         lerp(lerp(1, LOOKAHEAD, common), 1 / (scale * share), Math.max(agreement, consensus)) *
         (isEdit || holdsEdit ? 1 : 1 - conflict * Math.min(1, 2 * common));
       const lookahead = lerp(this.lookahead[firstRow + row]!, wanted, renewal);
-      const flatGain = hasDirections ? lerp(1, FLAT_GAIN, common * (1 - conflict)) : 1;
+      const flatGain = hasDirections ? lerp(1, FLAT_GAIN / crowding, common * (1 - conflict)) : 1;
       // Dividing by the lookahead keeps a replica from seeing more than its own steps.
       const most = isAveraged[row]
         ? share
