@@ -96,16 +96,18 @@ export class DampedSum {
     const energy = sumOf(energies);
     const hasDirections = members > 1 && change.rows > 1 && !this.view.isVector && !isTable && !isEdit;
     const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, change.columns) : null;
-    const dominant = hasDirections ? dominantPart(change, { peers: members, gradient, seed: this.#syncs++ }) : change;
+    const left = energyOf(residual);
+    const offered = this.#offered.subarray(firstRow, firstRow + change.rows);
+    const crowding = Math.max(1, Math.sqrt(members / LINEAR_PEERS));
+    // A sparse update is a damping too. Where there are directions, only the weaker ones can make up for it safely.
+    const backlog = Math.max(1, backlogOf(left / sumOf(offered), rate) / crowding ** 2);
+    const gain = lerp(1, Math.sqrt(backlog), hasDirections ? conflict : Number(isTable));
+    const dominant = hasDirections ? dominantPart(change, { peers: members / backlog, gradient, seed: this.#syncs++ }) : change;
     const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual.values);
     const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
     // The lookahead that suits this change applies as far as the change outweighs the rest of the residual.
     const added = energy / (1 + (members - 1) * agreement) ** 2;
-    const left = energyOf(residual);
     const renewal = added / (added + left) || 0;
-    const offered = this.#offered.subarray(firstRow, firstRow + change.rows);
-    const crowding = Math.max(1, Math.sqrt(members / LINEAR_PEERS));
-    const gain = hasDirections || isTable ? Math.max(1, backlogGain(left / sumOf(offered), rate) / crowding) : 1;
     const factors = empty(change.rows, 3);
     const scale = isEdit ? 1 : weight;
     for (let row = 0; row < change.rows; row++) {
@@ -186,12 +188,9 @@ export class DampedSum {
   }
 }
 
-/**
- * A sparse update publishes only a fraction of the residual, which is a damping too. Returns the factor on the dominant
- * part that makes up for it. The rate bounds that fraction from below, since an update may have been skipped.
- */
-function backlogGain(unpublished: number, rate: number): number {
-  return Number.isFinite(unpublished) ? (1 - Math.min(unpublished, Math.exp(-rate))) ** -0.5 : 1;
+/** Returns how many updates the residual's energy would fill. The rate bounds that, since one may have been skipped. */
+function backlogOf(unpublished: number, rate: number): number {
+  return Number.isFinite(unpublished) && rate > 0 ? 1 / (1 - Math.min(unpublished, Math.exp(-rate))) : 1;
 }
 
 /** Returns 1 for a row that all peers train, and 0 for one that only this peer does. */

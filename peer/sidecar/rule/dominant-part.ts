@@ -19,6 +19,7 @@ const GRADIENT_KNEE = 0.6;
 const EPSILON = 1e-5;
 
 export interface DominantPartOptions {
+  /** The number of peers, times the fraction of its residual that each publishes in a pass. */
   readonly peers: number;
   /** Rows of a recent gradient, whose directions replace those of the change. */
   readonly gradient: Matrix | null;
