@@ -68,12 +68,14 @@ export class ReplayedSidecar {
     const rounds: ArrivedFrame[][] = [];
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const range = partitionRange(partition, PARTITIONS, this.#size);
-      const historyOf = () => ({ steps: PARTITIONS, isEdit: false, holdsEdit: false });
+      const historyOf = () => ({ steps: PARTITIONS, isJump: false, isFirst: false, holdsEdit: false });
       const members = Math.max(2, 1 + arriving.length);
       this.#rule.beginSync({
         range,
         members,
-        bits: rate / PARTITIONS,
+        rate,
+        takenSteps: 1000,
+        inFlight: 0,
         weight: 1,
         conflict: 0,
         swing: 0,

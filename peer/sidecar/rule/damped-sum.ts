@@ -102,7 +102,9 @@ export class DampedSum {
     // A sparse update is a damping too. Where there are directions, only the weaker ones can make up for it safely.
     const backlog = Math.max(1, backlogOf(left / sumOf(offered), rate) / crowding ** 2);
     const gain = lerp(1, Math.sqrt(backlog), hasDirections ? conflict : Number(isTable));
-    const dominant = hasDirections ? dominantPart(change, { peers: members / backlog, gradient, seed: this.#syncs++ }) : change;
+    const dominant = hasDirections
+      ? dominantPart(change, { peers: members / backlog, gradient, seed: this.#syncs++ })
+      : change;
     const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual.values);
     const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
     // The lookahead that suits this change applies as far as the change outweighs the rest of the residual.

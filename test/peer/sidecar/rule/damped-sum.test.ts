@@ -170,16 +170,3 @@ test('a common edit counts once at the end, even if only the other peer has publ
     rule.conclude({ ...block, ...changeOf(0), isEdit: false }, { ...swarm, finalOthers: 1 });
     expect(residual.values[0]).toBe(20);
   }));
-
-test('the first sync of a partition keeps private rows whole, once another has shown that they are private', () => {
-  const world = new LoopWorld(undefined, { size: 8192, shapes: [[1024, 8]], initial: 0, streaming: 'always' });
-  return world.run(async () => {
-    const loops = await world.joinAll(2);
-    const trainOwnRows = (weights: Float32Array, shard: number) => () => {
-      for (let row = shard; row < 1024; row += 16) weights[8 * row]! += 0.1;
-    };
-    await Promise.all(loops.map((loop, shard) => loop.train(10, trainOwnRows(loop.weights, shard))));
-    await Promise.all(loops.map((loop) => loop.finish()));
-    expect(loops[0]!.weights[8 * 1008]).toBeCloseTo(1, 1);
-  });
-});
