@@ -25,8 +25,10 @@ const MIN_GAIN = 1.5;
  * severalfold for about ten seconds, during which even an equally slow member looks fast.
  */
 const MEDIAN_CHECKS = 60;
-/** A forwarder is given up after this many offers in a row that leave the peer with less than it had alone. */
+/** A forwarder is given up after this many offers that leave the peer with less than it had alone. */
 const POOR_OFFERS = 10;
+/** A good offer makes up for only this part of a poor one, because a clogged forwarder makes one whenever its queue drains. */
+const GOOD_OFFER_CREDIT = 0.5;
 /**
  * It is also given up this many offers after it has received the peer's last update. The peer then serves the rest
  * itself, because it must not exit while updates that only it and a relay have are still on their way.
@@ -154,7 +156,7 @@ export class ForwarderChoice {
         if (isFirst) this.#init.onChange();
         // The peer's own uplink may be congested, so only the offer is compared with the median rate.
         const isPoor = bytesPerSecond < minOffer || planner.allowedBytesPerSecond < directRate;
-        poorOffers = isPoor ? poorOffers + 1 : 0;
+        poorOffers = isPoor ? poorOffers + 1 : Math.max(0, poorOffers - GOOD_OFFER_CREDIT);
         const isDelivered = this.#init.isStopped() && exchange.source.hasAcknowledged(name, exchange.published);
         finalOffers = isDelivered ? finalOffers + 1 : 0;
         if (poorOffers >= POOR_OFFERS || finalOffers >= FINAL_OFFERS) return;
