@@ -56,7 +56,7 @@ class Pull(torch.optim.Optimizer):
             rows.add_(rows, alpha=-0.2)
 
 
-def train(gpu, options, devices):
+def train(gpu, options, devices, folder):
     model = _doctor.Model(devices[0])
     model.half_matrix = torch.nn.Parameter(model.half_matrix.data.cpu().to(devices[-1]))
     model.matrix.grad = torch.ones(2500, 2500).to(devices[0])
@@ -71,6 +71,10 @@ def train(gpu, options, devices):
         take_steps(100)
         counts, operators = dict(gpu.counts), {name.partition(".")[0] for name in gpu.operators}
         _doctor.train_to_target(swarm, model, take_steps)
+        # On busy cores, one peer reaches the target long before the other, which would rightly warn that it is alone.
+        (folder / str(swarm.shard)).touch()
+        while not (folder / str(1 - swarm.shard)).exists():
+            take_steps(1)
         others_rows = model.matrix.data.cpu()[1 - swarm.shard :: 16].std().item()
         (sidecar,) = psutil.Process().children()
         counts["nice"] = sidecar.nice()
@@ -79,12 +83,13 @@ def train(gpu, options, devices):
 
 
 @pytest.fixture(scope="module")
-def peers():
+def peers(tmp_path_factory):
     """One peer has its model on the second GPU, and the other on both. Neither reads a value in its counted steps."""
     first, second = places(2)
+    folder = tmp_path_factory.mktemp("arrived")
     with (
-        in_process(_install_and_run, train, (first, ["sim:1"])) as (_, receive_first),
-        in_process(_install_and_run, train, (second, ["sim:0", "sim:1"])) as (_, receive_second),
+        in_process(_install_and_run, train, (first, ["sim:1"], folder)) as (_, receive_first),
+        in_process(_install_and_run, train, (second, ["sim:0", "sim:1"], folder)) as (_, receive_second),
     ):
         return receive_first(), receive_second()
 

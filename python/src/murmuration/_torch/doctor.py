@@ -142,8 +142,8 @@ def run_peer(device: str, shard: int, port: int) -> dict[str, Any]:
 def train_to_target(swarm: Swarm, model: Model, train: Callable[[int], object]) -> None:
     """Takes more steps until this peer has synced the model twice, and its replica holds the rows of both peers.
 
-    The first sync of a partition averages its change, so the loop has to learn half of it again. On a busy machine,
-    the first pass may take most of a fixed number of steps.
+    The first sync of a partition may average its change, so the loop has to learn half of it again. On a busy
+    machine, the first pass may take most of a fixed number of steps.
     """
     size = sum(each.numel() for each in model.parameters())
     for _ in range(MAX_EXTRA_STEPS // STEPS_PER_CHECK):
