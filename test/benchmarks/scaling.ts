@@ -30,7 +30,7 @@ export const scaling: Benchmark = {
       if (command !== null) await cacheOutput(fileOf(group), command);
     });
     const results = await Promise.all(GROUPS.map((group) => readCachedOutput<Result>(fileOf(group))));
-    if (results.some(({ length }) => length === 0)) return NOT_MEASURED;
+    if (results.every(({ length }) => length === 0)) return NOT_MEASURED;
     return markdownTable([
       ['workload', 'peers', 'steps', 'budget in bits', 'Murmuration', 'DDP', "as a share of DDP's"],
       ...results.flat().map(rowOf),

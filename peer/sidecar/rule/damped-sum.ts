@@ -14,7 +14,7 @@ import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
 import { RowSharing, type SwarmCounts } from './row-sharing.ts';
 
-/** The factor on what is not dominant. It is above 1, because the top directions of a change take some of that with them. */
+/** The factor on what is not dominant. A change's own top directions take some of that with them, unlike a gradient's. */
 const FLAT_GAIN = 1.3;
 /** Beyond this many peers, the sum grows only with the root of their number, as the best learning rate does with the batch. */
 const LINEAR_PEERS = 4;
@@ -99,11 +99,12 @@ export class DampedSum {
     const left = energyOf(residual);
     const offered = this.#offered.subarray(firstRow, firstRow + change.rows);
     const crowding = Math.max(1, Math.sqrt(members / LINEAR_PEERS));
-    // A sparse update is a damping too. Where there are directions, only the weaker ones can make up for it safely.
+    // A sparse update is a damping too. A higher knee makes up for it without letting the strongest directions
+    // overshoot. Tables and orthogonalized steps have no such directions, and get a gain instead.
     const backlog = Math.max(1, backlogOf(left / sumOf(offered), rate) / crowding ** 2);
-    const gain = lerp(1, Math.sqrt(backlog), hasDirections ? conflict : Number(isTable));
+    const gain = lerp(1, Math.sqrt(backlog), isTable || gradient ? 1 : Number(hasDirections) * conflict);
     const dominant = hasDirections
-      ? dominantPart(change, { peers: members / backlog, gradient, seed: this.#syncs++ })
+      ? dominantPart(change, { peers: gradient ? members : members / backlog, gradient, seed: this.#syncs++ })
       : change;
     const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual.values);
     const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
@@ -120,7 +121,7 @@ export class DampedSum {
         lerp(lerp(1, LOOKAHEAD, common), 1 / (scale * share), Math.max(agreement, consensus)) *
         (isEdit || holdsEdit ? 1 : 1 - conflict * Math.min(1, 2 * common));
       const lookahead = lerp(this.lookahead[firstRow + row]!, wanted, renewal);
-      const flatGain = hasDirections ? lerp(1, FLAT_GAIN / crowding, common * (1 - conflict)) : 1;
+      const flatGain = hasDirections ? lerp(1, (gradient ? 1 : FLAT_GAIN) / crowding, common * (1 - conflict)) : 1;
       // Dividing by the lookahead keeps a replica from seeing more than its own steps.
       const most = isAveraged[row]
         ? share

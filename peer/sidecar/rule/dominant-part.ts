@@ -19,7 +19,7 @@ const GRADIENT_KNEE = 0.6;
 const EPSILON = 1e-5;
 
 export interface DominantPartOptions {
-  /** The number of peers, times the fraction of its residual that each publishes in a pass. */
+  /** The number of peers whose changes are summed. One that publishes only a part may count as a fraction. */
   readonly peers: number;
   /** Rows of a recent gradient, whose directions replace those of the change. */
   readonly gradient: Matrix | null;
