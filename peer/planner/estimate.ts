@@ -10,11 +10,12 @@ export interface SpeedUpRange {
 
 /** The speed-ups of four peers by the bits that they sent per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
-  { bits: 0.043, lowest: 0.7, highest: 2.5 },
-  { bits: 0.3, lowest: 1.9, highest: 4.3 },
+  { bits: 0.014, lowest: 0.5, highest: 2.2 },
+  { bits: 0.045, lowest: 1.2, highest: 3.4 },
+  { bits: 0.3, lowest: 2.1, highest: 4.3 },
 ];
 const MEASURED_PEERS = 4;
-/** With fewer bits than this, several of the measured workloads are slower than on one machine. */
+/** With fewer bits than this, some of the measured workloads are slower than on one machine, or barely faster. */
 const LEAST_BITS = 0.025;
 /** The same for non-IID shards. */
 const LEAST_SKEWED_BITS = 0.15;

@@ -29,8 +29,8 @@ test("the ranges are those of the manual's table, without the classes that are s
   const table = page.slice(page.indexOf('<!-- speed-up -->'), page.indexOf('| classes split by peer | 5'));
   const rows = table.trim().split('\n').slice(3);
   expect(rows).toHaveLength(7);
-  for (const [column, bits] of [0.3, 0.043].entries()) {
-    const speedUps = rows.map((row) => Number(row.split('|')[3 + column]));
+  for (const [column, bits] of [0.3, 0.045, 0.014].entries()) {
+    const speedUps = rows.map((row) => Number(row.split('|')[4 + column]));
     expect(speedUpOf((1.0001 * bits * 124) / 0.3)).toEqual({
       lowest: expect.closeTo(Math.min(...speedUps)),
       highest: expect.closeTo(Math.max(...speedUps)),
