@@ -8,11 +8,10 @@ Prints one JSON line per run, with one seed.
 import argparse
 import json
 from dataclasses import asdict, replace
-from pathlib import Path
 from typing import Any
 
 import torch
-from speed_up import Benchmark, Run, speed_up, swarm_run
+from speed_up import Benchmark, Run, argument_parser, speed_up, swarm_run
 
 # Each run of the swarm comes with the lengths of one machine's runs. Each of those is twice the one before.
 GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
@@ -49,9 +48,6 @@ def main(options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argument_parser(__doc__)
     parser.add_argument("group", choices=GROUPS)
-    for name in ("text", "mnist", "cifar"):
-        parser.add_argument(f"--{name}", type=Path, required=True)
-    parser.add_argument("--cache", type=Path, required=True, help="the file in which the swarm's runs are cached")
     main(parser.parse_args())

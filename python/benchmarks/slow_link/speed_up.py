@@ -208,6 +208,15 @@ def speed_up(loss: float, losses: list[float], shortest: float = LENGTHS[0]) -> 
     return float(short * (long / short) ** ((high - loss) / (high - low)))
 
 
+def argument_parser(description: str) -> argparse.ArgumentParser:
+    """Returns a parser with the paths that a `Benchmark` needs."""
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    for name in ("text", "mnist", "cifar"):
+        parser.add_argument(f"--{name}", type=Path, required=True)
+    parser.add_argument("--cache", type=Path, required=True, help="the file in which the swarm's runs are cached")
+    return parser
+
+
 def main(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)
@@ -220,10 +229,7 @@ def main(options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argument_parser(__doc__)
     parser.add_argument("workload", choices=WORKLOADS)
-    for name in ("text", "mnist", "cifar"):
-        parser.add_argument(f"--{name}", type=Path, required=True)
-    parser.add_argument("--cache", type=Path, required=True, help="the file in which the swarm's runs are cached")
     parser.add_argument("--real", action="store_true", help="compare one simulated run with real peers")
     main(parser.parse_args())
