@@ -1,29 +1,15 @@
-import {
-  combineRows,
-  empty,
-  energyOf,
-  type Matrix,
-  matrixOf,
-  rowDots,
-  sumOf,
-} from '../../../src/compute/simd/matrices.ts';
+import { combineRows, empty, energyOf, type Matrix, matrixOf, sumOf } from '../../../src/compute/simd/matrices.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { ModelTensor } from '../model-layout.ts';
 import { Agreement } from './agreement.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
+import type { Change } from './change.ts';
 import { dominantPart } from './dominant-part.ts';
+import { type BlockState, type Directions, lerp, RowFactors } from './row-factors.ts';
 import { RowSharing, type SwarmCounts } from './row-sharing.ts';
 
-/** The factor on what is not dominant. A change's own top directions take some of that with them, unlike a gradient's. */
-const FLAT_GAIN = 1.3;
 /** Beyond this many peers, the sum grows only with the root of their number, as the best learning rate does with the batch. */
 const LINEAR_PEERS = 4;
-/** The residual of a matrix keeps this fraction with each sync, so that old noise is forgotten. */
-const DECAY = 0.95;
-/** The multiple of that residual which a replica adds to the shared weights. */
-const LOOKAHEAD = 0.5;
-/** A row whose change has a lower cosine with its weights has only decayed. */
-const DECAY_COSINE = -0.99;
 /** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
 const SETBACK = 0.5;
 
@@ -47,14 +33,10 @@ export interface SyncConditions extends SwarmCounts {
 }
 
 /** A block of the loop's weights in a sync. */
-export interface SyncedBlock extends Block {
-  /** The weights as they were handed out, and their change in the `steps` since. */
-  readonly weights: Matrix;
-  readonly change: Matrix;
+export interface SyncedBlock extends Block, Change {
+  /** The steps that have made the change. */
   readonly steps: number;
-  /** The sum of the squares in each row of the change. */
-  readonly energies: Float32Array;
-  readonly residual: Matrix;
+  readonly residual: Float32Array;
   /** Whether the change may be an edit that all peers have made, and whether the residual holds one. */
   readonly isEdit: boolean;
   readonly holdsEdit: boolean;
@@ -89,60 +71,24 @@ export class DampedSum {
 
   /** Adds a change to the residual. Returns a setback to subtract from the next weights, which is negative for updates in flight. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
-    const { members, rate, weight, conflict, swing, inFlight, isStalled } = conditions;
-    const { change, residual, energies, firstRow, isEdit, holdsEdit } = block;
-    const { peers, shares, isAveraged, surge } = this.#measureRows(block, conditions);
-    const { isTable } = this;
-    const energy = sumOf(energies);
-    const hasDirections = members > 1 && change.rows > 1 && !this.view.isVector && !isTable && !isEdit;
-    const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, change.columns) : null;
-    const left = energyOf(residual);
-    const offered = this.#offered.subarray(firstRow, firstRow + change.rows);
-    const crowding = Math.max(1, Math.sqrt(members / LINEAR_PEERS));
-    // A sparse update is a damping too. A higher knee makes up for it without letting the strongest directions
-    // overshoot. Tables and orthogonalized steps have no such directions, and get a gain instead.
-    const backlog = Math.max(1, backlogOf(left / sumOf(offered), rate) / crowding ** 2);
-    const gain = lerp(1, Math.sqrt(backlog), isTable || gradient ? 1 : Number(hasDirections) * conflict);
-    const dominant = hasDirections
-      ? dominantPart(change, { peers: gradient ? members : members / backlog, gradient, seed: this.#syncs++ })
-      : change;
-    const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual.values);
-    const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
-    // The lookahead that suits this change applies as far as the change outweighs the rest of the residual.
-    const added = energy / (1 + (members - 1) * agreement) ** 2;
-    const renewal = added / (added + left) || 0;
+    const { change, residual, firstRow, hasDecayed } = block;
+    const { peers, shares } = this.#measureRows(block, conditions);
+    const { dominant, state, renewal } = this.#measureBlock(block, conditions);
+    const rule = new RowFactors(state);
     const factors = empty(change.rows, 3);
-    const scale = isEdit ? 1 : weight;
     for (let row = 0; row < change.rows; row++) {
       const share = shares[row]!;
-      // Only what other peers learn too may be hidden from the replica, or forgotten.
-      const common = isTable || members === 1 ? 0 : commonness(share, members);
-      const wanted =
-        lerp(lerp(1, LOOKAHEAD, common), 1 / (scale * share), Math.max(agreement, consensus)) *
-        (isEdit || holdsEdit ? 1 : 1 - conflict * Math.min(1, 2 * common));
-      const lookahead = lerp(this.lookahead[firstRow + row]!, wanted, renewal);
-      const flatGain = hasDirections ? lerp(1, (gradient ? 1 : FLAT_GAIN) / crowding, common * (1 - conflict)) : 1;
-      // Dividing by the lookahead keeps a replica from seeing more than its own steps.
-      const most = isAveraged[row]
-        ? share
-        : Math.max(share, 1 / Math.max(lookahead, lerp(1 / flatGain, peers[row]!, Math.max(agreement, surge))));
-      const damped = Math.min(most, gain * share);
-      const flat = lerp(most, damped, conflict - swing);
+      const lookahead = lerp(this.lookahead[firstRow + row]!, rule.lookahead(share), renewal);
+      const limit = hasDecayed[row] && !this.view.isVector ? share : rule.limit(share, peers[row]!, lookahead);
+      const flat = rule.flat(share, limit);
       this.lookahead[firstRow + row] = lookahead;
-      factors.values[3 * row] = holdsEdit || lookahead > 1 ? 1 : lerp(1, DECAY, common);
-      factors.values[3 * row + 1] = scale * flat;
-      factors.values[3 * row + 2] = scale * (damped - flat);
+      factors.values[3 * row] = rule.decay(share, lookahead);
+      factors.values[3 * row + 1] = state.weight * flat;
+      factors.values[3 * row + 2] = state.weight * (rule.dominant(share, limit) - flat);
     }
-    combineRows(residual, change, dominant, factors);
-    if (change.columns === this.view.columns) offered.set(rowDots(residual, residual));
-    if ((swing === 0 && inFlight === 0) || isEdit || isTable || members === 1) return null;
-    factors.values.fill(0);
-    for (let row = 0; row < change.rows; row++) {
-      factors.values[3 * row] = SETBACK * swing * (1 - surge) * commonness(shares[row]!, members);
-      factors.values[3 * row + 1] = -inFlight * (1 - conflict) * (1 - surge) * (1 - shares[row]!);
-    }
-    combineRows(change, dominant, dominant, factors);
-    return change;
+    const offered = combineRows(residual, change, dominant, factors);
+    if (change.columns === this.view.columns) this.#offered.set(offered, firstRow);
+    return this.#setback(block, conditions, { dominant, shares, rule });
   }
 
   /**
@@ -167,40 +113,73 @@ export class DampedSum {
     return shares;
   }
 
-  /** Returns for each row how many peers train it, the factor on its dominant part, and whether it has only decayed. */
-  #measureRows({ weights, change, energies, firstRow, steps, isEdit }: SyncedBlock, swarm: SyncConditions) {
+  #directionsOf({ change, isEdit }: SyncedBlock, members: number): Directions {
+    if (this.isTable) return 'rows';
+    if (members === 1 || change.rows === 1 || this.view.isVector || isEdit) return 'none';
+    return this.gradient === null ? 'change' : 'gradient';
+  }
+
+  /** Finds the dominant part. The `renewal` is how far the change outweighs the residual, and so decides the lookahead. */
+  #measureBlock(block: SyncedBlock, { members, rate, weight, conflict, swing, isStalled }: SyncConditions) {
+    const { change, columns, residual, energies, firstRow, isEdit, holdsEdit } = block;
+    const directions = this.#directionsOf(block, members);
+    const left = energyOf({ values: residual, columns });
+    const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
+    const crowding = Math.max(1, Math.sqrt(members / LINEAR_PEERS));
+    const backlog = Math.max(1, backlogOf(left / offered, rate) / crowding ** 2);
+    const gradient = directions === 'gradient' ? matrixOf(this.gradient!, columns) : null;
+    // A sparse update is a damping too. A higher knee makes up for it without letting the strongest directions overshoot.
+    const dominant =
+      gradient || directions === 'change'
+        ? dominantPart(block, { peers: gradient ? members : members / backlog, gradient, seed: this.#syncs++ })
+        : change;
+    const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual);
+    const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
+    const added = sumOf(energies) / (1 + (members - 1) * agreement) ** 2;
+    const measured = { directions, crowding, backlog, agreement, consensus, surge: this.#surge };
+    const state: BlockState = { ...measured, members, weight: isEdit ? 1 : weight, conflict, swing, isEdit, holdsEdit };
+    return { dominant, state, renewal: added / (added + left) || 0 };
+  }
+
+  /** Turns the change into the setback, if there is one. */
+  #setback(
+    { change, isEdit }: SyncedBlock,
+    { members, conflict, swing, inFlight }: SyncConditions,
+    { dominant, shares, rule }: { dominant: Matrix; shares: Float32Array; rule: RowFactors },
+  ): Matrix | null {
+    if ((swing === 0 && inFlight === 0) || isEdit || this.isTable || members === 1) return null;
+    const factors = empty(change.rows, 3);
+    for (let row = 0; row < change.rows; row++) {
+      factors.values[3 * row] = SETBACK * swing * (1 - this.#surge) * rule.commonness(shares[row]!);
+      factors.values[3 * row + 1] = -inFlight * (1 - conflict) * (1 - this.#surge) * (1 - shares[row]!);
+      factors.values[3 * row + 2] = 0;
+    }
+    combineRows(change.values, dominant, dominant, factors);
+    return change;
+  }
+
+  /** Returns for each row how many peers train it, and the factor on its dominant part. */
+  #measureRows({ change, energies, hasDecayed, firstRow, steps, isEdit }: SyncedBlock, swarm: SyncConditions) {
     const { rows, columns } = change;
-    const [peers, shares, isAveraged] = [empty(rows, 1).values, empty(rows, 1).values, empty(rows, 1).values];
+    const [peers, shares] = [empty(rows, 1).values, empty(rows, 1).values];
     this.sharing.recordChange(firstRow, energies, swarm, peers);
     const frequency = this.sharing.frequency.subarray(firstRow, firstRow + rows);
     // A part of a row is too small to compare.
     if (columns === this.view.columns)
       this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps, swarm.takenSteps);
-    const surge = this.#surge;
-    const [dots, squares] = [rowDots(change, weights), rowDots(weights, weights)];
     this.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
     // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
     const [pooling, pooled] = [this.isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, this.sharing.overlap)];
     for (let row = 0; row < rows; row++) {
-      const hasDecayed = !this.view.isVector && dots[row]! < DECAY_COSINE * Math.sqrt(energies[row]! * squares[row]!);
-      const rarity = (1 - surge) * (1 - frequency[row]!) * (1 - frequency[row]!);
-      shares[row] = isEdit || hasDecayed ? 1 / swarm.members : lerp(lerp(1 / peers[row]!, 1, rarity), pooled, pooling);
-      isAveraged[row] = Number(hasDecayed);
+      const isAveraged = isEdit || (hasDecayed[row] && !this.view.isVector);
+      const rarity = (1 - this.#surge) * (1 - frequency[row]!) * (1 - frequency[row]!);
+      shares[row] = isAveraged ? 1 / swarm.members : lerp(lerp(1 / peers[row]!, 1, rarity), pooled, pooling);
     }
-    return { peers, shares, isAveraged, surge };
+    return { peers, shares };
   }
 }
 
 /** Returns how many updates the residual's energy would fill. The rate bounds that, since one may have been skipped. */
 function backlogOf(unpublished: number, rate: number): number {
   return Number.isFinite(unpublished) && rate > 0 ? 1 / (1 - Math.min(unpublished, Math.exp(-rate))) : 1;
-}
-
-/** Returns 1 for a row that all peers train, and 0 for one that only this peer does. */
-function commonness(share: number, members: number): number {
-  return (1 - share) / (1 - 1 / members);
-}
-
-function lerp(from: number, to: number, fraction: number): number {
-  return from + fraction * (to - from);
 }

@@ -2,12 +2,15 @@ import {
   addRow,
   empty,
   energyOf,
+  int16Matmul,
   type Matrix,
   matmul,
   matrixOf,
+  sumOf,
   transpose,
 } from '../../../src/compute/simd/matrices.ts';
 import { mixedBits } from '../../../src/support/random.ts';
+import type { Change } from './change.ts';
 
 /** The number of directions that are damped grows with the side of a square of the block's size. */
 const RANK = { least: 16, most: 32, perSide: 1 / 16 };
@@ -31,17 +34,22 @@ export interface DominantPartOptions {
  * Returns the part of a change that lies in its top singular directions. A direction of energy `e` counts with the
  * weight `e / (e + knee)`. It takes one step of randomized subspace iteration, and keeps no state.
  */
-export function dominantPart(change: Matrix, { peers, gradient, seed }: DominantPartOptions): Matrix {
-  const source = gradient ?? change;
-  const energy = energyOf(source);
+export function dominantPart({ change, energies }: Change, { peers, gradient, seed }: DominantPartOptions): Matrix {
+  const energy = gradient ? energyOf(gradient) : sumOf(energies);
   // Beyond this range, the Gram matrices would underflow or overflow.
   if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
   const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
   const knee = ((gradient ? GRADIENT_KNEE : KNEE) / peers) * meanEnergy;
-  // The factor has few rows, and about the same top singular values and right singular vectors as the source.
+  // The factor has few rows, and about the same top singular values and right singular vectors as the change.
   const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
   const directions = whitenRows(factor, knee);
-  return matmul(matmul(change, transpose(directions)), directions);
+  const multiply = productFor(change);
+  return multiply(multiply(change, transpose(directions)), directions);
+}
+
+/** Rounding the factors pays off most at the full rank. Gram matrices need the precision of float32. */
+function productFor(block: Matrix): typeof int16Matmul {
+  return rankOf(block) === RANK.most ? int16Matmul : matmul;
 }
 
 function rankOf({ values, columns }: Matrix): number {
@@ -51,9 +59,10 @@ function rankOf({ values, columns }: Matrix): number {
 
 function lowRankFactor(matrix: Matrix, rank: number, seed: number): Matrix {
   if (matrix.rows <= rank) return matrix;
-  const projected = matmul(matrix, transpose(whitenRows(countSketch(matrix, rank, seed), 0)));
+  const multiply = productFor(matrix);
+  const projected = multiply(matrix, transpose(whitenRows(countSketch(matrix, rank, seed), 0)));
   const left = matmul(inverseCholesky(matmul(transpose(projected), projected), 0), transpose(projected));
-  return matmul(left, matrix);
+  return multiply(left, matrix);
 }
 
 /** Adds the rows of a matrix into fewer ones, with random weights. */

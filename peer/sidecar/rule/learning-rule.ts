@@ -1,10 +1,11 @@
 import { extentOf } from '../../../src/codecs/gaps.ts';
-import { matrixOf, rowDots, subtract, sumOf, withMatrices } from '../../../src/compute/simd/matrices.ts';
+import { sumOf, withMatrices } from '../../../src/compute/simd/matrices.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../loop-weights.ts';
 import type { ModelTensor } from '../model-layout.ts';
 import { BLOCK_ENTRIES, type Block, blocksOf } from './blocks.ts';
+import { changeOf } from './change.ts';
 import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
 
 interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
@@ -135,25 +136,18 @@ export class LearningRule {
     const { low, columns } = block;
     const sync = this.#sync!;
     const tensor = tensorIndexAt(this.#layout, low);
-    const stored = this.#weights.residual(block);
-    const weights = matrixOf(this.#weights.handedOut(low, values.length), columns);
-    const change = matrixOf(values, columns);
-    subtract(change, weights);
-    const energies = rowDots(change, change);
-    if (!Number.isFinite(sumOf(energies))) this.#weights.reject(values, low);
-    const residual = matrixOf(stored, columns);
+    const change = changeOf(this.#weights.handedOut(low, values.length), values, columns);
+    if (!Number.isFinite(sumOf(change.energies))) this.#weights.reject(values, low);
     const { isJump, isFirst, ...history } = sync.historyOf(block);
     // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
     const isEdit = isJump || (isFirst && this.overlapOf(tensor) > 0);
-    const synced = { ...block, ...history, isEdit, weights, change, energies, residual };
+    const synced = { ...block, ...history, ...change, isEdit, residual: this.#weights.residual(block) };
     if (sync.finalOthers === null) {
       const setback = this.#tensors[tensor]!.accumulate(synced, sync);
       if (setback !== null) this.#setback!.set(setback.values, low - sync.range.low);
-      stored.set(residual.values);
       return;
     }
     const shares = this.#tensors[tensor]!.conclude(synced, sync);
-    stored.set(residual.values);
     this.#finalShares.set(tensor, Math.max(this.#finalShares.get(tensor) ?? 0, sumOf(shares) / shares.length));
     if (!synced.holdsEdit) this.#weights.limitByQueued(block, (at) => shares[Math.floor((at - low) / columns)]!);
   }

@@ -244,3 +244,4 @@ int EXPORT(dequantize)(int count, int* values, const uint8_t* payload, int lengt
 
 #include "dead-zone.c"
 #include "matrices.c"
+#include "int16-matmul.c"

@@ -74,13 +74,21 @@ void EXPORT(addMultiple)(int count, float* into, const float* values, float fact
   for (int i = count & ~3; i < count; i++) into[i] += factor * values[i];
 }
 
+// Each addition waits for the one before, so it sums several rows at once.
 void EXPORT(rowDots)(int rows, int columns, float* dots, const float* a, const float* b) {
-  for (int row = 0; row < rows; row++, a += columns, b += columns) {
-    v128_t sums = wasm_f32x4_splat(0);
-    EACH(i, columns & ~3) sums = MUL_ADD(sums, LOAD(a + i), LOAD(b + i));
-    float sum = floatLaneSum(sums);
-    for (int i = columns & ~3; i < columns; i++) sum += a[i] * b[i];
-    dots[row] = sum;
+  for (int first = 0; first < rows; first += TILE_ROWS) {
+    int starts[TILE_ROWS];
+    v128_t sums[TILE_ROWS] = {0};
+    for (int r = 0; r < TILE_ROWS; r++) starts[r] = smaller(first + r, rows - 1) * columns;
+    EACH(i, columns & ~3) {
+      for (int r = 0; r < TILE_ROWS; r++) sums[r] = MUL_ADD(sums[r], LOAD(a + starts[r] + i), LOAD(b + starts[r] + i));
+    }
+#pragma clang loop unroll(full)
+    for (int r = 0; r < TILE_ROWS; r++) {
+      float sum = floatLaneSum(sums[r]);
+      for (int i = columns & ~3; i < columns; i++) sum += a[starts[r] + i] * b[starts[r] + i];
+      dots[smaller(first + r, rows - 1)] = sum;
+    }
   }
 }
 

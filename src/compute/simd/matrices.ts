@@ -3,9 +3,11 @@ import { instantiate, type Kernels, PAGE_BYTES } from './tiles.ts';
 /** The size of the workspace. Only the pages that are used take memory. */
 const WORKSPACE_BYTES = 2 ** 26;
 /** See matrices.c. */
+const TILE_ROWS = 4;
 const TILE_COLUMNS = 8;
 const PANEL_COLUMNS = 64;
 const CACHE_LINE_BYTES = 64;
+const STRIP_ENTRIES = 2 ** 14;
 
 /** A row-major matrix in the kernels' memory. It is valid until the enclosing `withMatrices` returns. */
 export interface Matrix {
@@ -45,6 +47,22 @@ export function matrixOf(values: ArrayLike<number>, columns: number): Matrix {
   return matrix;
 }
 
+/** Returns a view of consecutive rows. */
+export function rowsOf({ values, columns }: Matrix, first: number, rows: number): Matrix {
+  return { values: values.subarray(first * columns, (first + rows) * columns), rows, columns };
+}
+
+/** Copies a few rows at a time into a matrix, which stays in the cache for all the kernels that `visit` runs on it. */
+export function forEachStrip(
+  values: Float32Array,
+  columns: number,
+  visit: (strip: Matrix, firstRow: number) => void,
+): void {
+  const rows = TILE_ROWS * Math.ceil(STRIP_ENTRIES / TILE_ROWS / columns);
+  for (let row = 0; row * columns < values.length; row += rows)
+    withMatrices(() => visit(matrixOf(values.subarray(row * columns, (row + rows) * columns), columns), row));
+}
+
 export function transpose(transposed: Matrix): Factor {
   return { transposed };
 }
@@ -55,6 +73,22 @@ export function matmul(left: Factor, right: Factor): Matrix {
   withMatrices(() => {
     const panel = empty(b.rows, Math.min(PANEL_COLUMNS, b.columns + TILE_COLUMNS));
     run('matmul', a.rows, b.columns, b.rows, addressOf(product), ...a.operand, ...b.operand, addressOf(panel));
+  });
+  return product;
+}
+
+/**
+ * Like `matmul`, but rounds the factors to int16, which is faster for large ones. An entry's error is about 1e-5 of the
+ * product of the norms of its row and its column.
+ */
+export function int16Matmul(left: Matrix, right: Factor): Matrix {
+  const { rows: depth, columns, operand } = strided(right);
+  const product = empty(left.rows, columns);
+  withMatrices(() => {
+    const stripLength = 1 + 4 * Math.ceil(depth / 8);
+    const strips = [TILE_ROWS, columns + TILE_COLUMNS].map((count) => addressOf(empty(count, stripLength)));
+    const factors = [addressOf(left), operand[0]!, Number('transposed' in right)];
+    run('int16Matmul', left.rows, columns, depth, addressOf(product), ...factors, ...strips);
   });
   return product;
 }
@@ -76,9 +110,11 @@ export function rowDots(a: Matrix, b: Matrix): Float32Array {
   return dots.values;
 }
 
-/** Returns the sum of the squares of all entries. */
-export function energyOf(matrix: Matrix): number {
-  return withMatrices(() => sumOf(rowDots(matrix, matrix)));
+/** Returns the sum of the squares of all entries, which may be anywhere in memory. */
+export function energyOf({ values, columns }: Omit<Matrix, 'rows'>): number {
+  const energies = empty(values.length / columns, 1).values;
+  forEachStrip(values, columns, (strip, first) => energies.set(rowDots(strip, strip), first));
+  return sumOf(energies);
 }
 
 export function sumOf(values: Float32Array): number {
@@ -88,11 +124,18 @@ export function sumOf(values: Float32Array): number {
 }
 
 /**
- * Replaces each row of `a` with a linear combination of that row of `a`, `b` and `c`. A row of `factors` has the three
- * coefficients. Results below 2^-60 are flushed to zero.
+ * Replaces each row of `a`, which may be anywhere in memory, with a linear combination of that row of `a`, `b` and `c`. A row
+ * of `factors` has the three coefficients. Results below 2^-60 are flushed to zero. Returns the sum of the squares in each row.
  */
-export function combineRows(a: Matrix, b: Matrix, c: Matrix, factors: Matrix): void {
-  run('combineRows', a.rows, a.columns, addressOf(a), addressOf(b), addressOf(c), addressOf(factors));
+export function combineRows(a: Float32Array, b: Matrix, c: Matrix, factors: Matrix): Float32Array {
+  const energies = empty(b.rows, 1).values;
+  forEachStrip(a, b.columns, (strip, first) => {
+    const operands = [b, c, factors].map((each) => addressOf(each, first));
+    run('combineRows', strip.rows, strip.columns, addressOf(strip), ...operands);
+    a.set(strip.values, first * strip.columns);
+    energies.set(rowDots(strip, strip), first);
+  });
+  return energies;
 }
 
 function run(kernel: string, ...operands: number[]): void {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { matmul, matrixOf, transpose, withMatrices } from '../../../src/compute/simd/matrices.ts';
+import { empty, int16Matmul, matmul, matrixOf, transpose, withMatrices } from '../../../src/compute/simd/matrices.ts';
 import { SOURCE_HASH } from '../../../src/compute/simd/module.ts';
 import { gather, nextWeights, roundTo } from '../../../src/compute/simd/simd.ts';
 import { TILE } from '../../../src/compute/simd/tiles.ts';
@@ -36,7 +36,12 @@ test.each([
 test('the inlined module was built from the current source', () => {
   const read = (name: string) => readFileSync(new URL(`../../../src/compute/simd/${name}`, import.meta.url));
   expect(
-    createHash('sha256').update(read('kernels.c')).update(read('dead-zone.c')).update(read('matrices.c')).digest('hex'),
+    createHash('sha256')
+      .update(read('kernels.c'))
+      .update(read('dead-zone.c'))
+      .update(read('matrices.c'))
+      .update(read('int16-matmul.c'))
+      .digest('hex'),
   ).toBe(SOURCE_HASH);
 });
 
@@ -70,6 +75,33 @@ test('multiplies matrices of any shape, also if they are transposed', () => {
   );
   fc.assert(property);
 });
+
+test('multiplies in int16 with an error that is relative to each row, whatever the memory held before', () => {
+  const side = fc.integer({ min: 1, max: 80 });
+  const property = fc.property(side, side, side, fc.boolean(), (rows, depth, columns, flips) => {
+    withMatrices(() => empty(256, 256).values.fill(Number.NaN));
+    const scaleOf = (row: number) => [1, 1e-9, 0, 1e9][row % 4]!;
+    return withMatrices(() => {
+      const left = matrixOf(
+        normals(rows * depth).map((value, at) => value * scaleOf(Math.floor(at / depth))),
+        depth,
+      );
+      const stored = matrixOf(normals(depth * columns), flips ? depth : columns);
+      const right = flips ? transpose(stored) : stored;
+      const exact = matmul(left, right).values;
+      return int16Matmul(left, right).values.every(
+        (value, at) => Math.abs(value - exact[at]!) <= 0.02 * scaleOf(Math.floor(at / columns)),
+      );
+    });
+  });
+  fc.assert(property);
+});
+
+test('the longest sum of int16 products does not overflow', () =>
+  withMatrices(() => {
+    const ones = matrixOf(new Float32Array(2 ** 16).fill(1), 2 ** 16);
+    expect(int16Matmul(ones, transpose(ones)).values[0]! / 2 ** 16).toBeCloseTo(1, 2);
+  }));
 
 test.each(LENGTHS)('gathers the large entries among %i', (length) => {
   const values = normals(length);

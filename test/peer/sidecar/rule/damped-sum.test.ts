@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { blocksOf, matrixViewOf } from '../../../../peer/sidecar/rule/blocks.ts';
-import { DampedSum } from '../../../../peer/sidecar/rule/damped-sum.ts';
+import { changeOf } from '../../../../peer/sidecar/rule/change.ts';
+import { DampedSum, type SyncConditions } from '../../../../peer/sidecar/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sidecar/rule/dominant-part.ts';
 import { matrixOf, withMatrices } from '../../../../src/compute/simd/matrices.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -15,13 +16,17 @@ const dot = (a: Float32Array, b: Float32Array) => a.reduce((sum, value, at) => s
 const multipleOf = (direction: Float32Array, vector: Float32Array) =>
   dot(direction, vector) / dot(direction, direction);
 
-describe('the dominant part', () => {
-  const [left, right, noise] = [normals(SIDE), normals(SIDE), normals(SIZE)];
-  const spike = noise.map((_, at) => left[Math.floor(at / SIDE)]! * right[at % SIDE]!);
+describe.each([SIDE, 520])('the dominant part of a matrix with %i rows', (side) => {
+  const [left, right, noise] = [normals(side), normals(side), normals(side ** 2)];
+  const spike = noise.map((_, at) => left[Math.floor(at / side)]! * right[at % side]!);
   const partOf = (change: Float32Array, rows: Float32Array | null = null) =>
     withMatrices(() => {
-      const gradient = rows && matrixOf(rows, SIDE);
-      return dominantPart(matrixOf(change, SIDE), { peers: 4, gradient, seed: 1 }).values.slice();
+      const gradient = rows && matrixOf(rows, side);
+      return dominantPart(changeOf(new Float32Array(change.length), change, side), {
+        peers: 4,
+        gradient,
+        seed: 1,
+      }).values.slice();
     });
 
   test.each([1e-9, 1, 1e6])('holds a strong direction and little noise, at a scale of %f', (scale) => {
@@ -35,8 +40,8 @@ describe('the dominant part', () => {
   });
 
   test('follows the gradient if there is one', () => {
-    const other = noise.map((_, at) => left[Math.floor(at / SIDE)]! * noise[at % SIDE]!);
-    const gradient = spike.subarray(0, 8 * SIDE);
+    const other = noise.map((_, at) => left[Math.floor(at / side)]! * noise[at % side]!);
+    const gradient = spike.subarray(0, 8 * side);
     expect(multipleOf(spike, partOf(spike, gradient))).toBeCloseTo(1, 1);
     expect(multipleOf(other, partOf(other, gradient))).toBeLessThan(0.1);
   });
@@ -140,33 +145,66 @@ test.each([
   });
 });
 
-test('a common edit counts once at the end, even if only the other peer has published its half', () =>
-  withMatrices(() => {
-    const rule = new DampedSum({
-      name: 'w',
-      shape: [1],
-      role: 'trainable',
-      precision: 'float32',
-      probe: [],
-      offset: 0,
-      size: 1,
+/** One peer's rule for a square layer, without a swarm. */
+function layerOf(side: number, conditions: Partial<SyncConditions>) {
+  const size = side ** 2;
+  const tensor = { name: 'w', shape: [side, side], probe: [], offset: 0, size };
+  const rule = new DampedSum({ ...tensor, outputAxis: 'first', role: 'trainable', precision: 'float32' });
+  const residual = new Float32Array(size);
+  const block = { low: 0, high: size, columns: side, firstRow: 0, steps: 1, holdsEdit: false, residual };
+  const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
+  const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
+  const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
+    withMatrices(() => {
+      const synced = { ...block, ...changeOf(new Float32Array(size), values, side), isEdit };
+      rule[finalOthers === null ? 'accumulate' : 'conclude'](synced, { ...swarm, finalOthers });
     });
-    const [weights, residual] = [matrixOf([0], 1), matrixOf([0], 1)];
-    const block = { low: 0, high: 1, columns: 1, firstRow: 0, steps: 1, holdsEdit: false, weights, residual };
-    const changeOf = (value: number) => ({ change: matrixOf([value], 1), energies: Float32Array.of(value ** 2) });
-    const swarm = {
-      members: 2,
-      receivedPasses: 1,
-      rate: 1,
-      takenSteps: 1,
-      inFlight: 0,
-      weight: 1,
-      conflict: 0,
-      swing: 0,
-      isStalled: false,
-    };
-    rule.accumulate({ ...block, ...changeOf(40), isEdit: true }, { ...swarm, finalOthers: null });
-    rule.sharing.recordUpdate('received', { positions: null, offset: 0, values: Int32Array.of(20) });
-    rule.conclude({ ...block, ...changeOf(0), isEdit: false }, { ...swarm, finalOthers: 1 });
-    expect(residual.values[0]).toBe(20);
-  }));
+  return { rule, residual, sync };
+}
+
+test('a common edit counts once at the end, even if only the other peer has published its half', () => {
+  const { rule, residual, sync } = layerOf(1, { members: 2 });
+  sync(Float32Array.of(40), { isEdit: true });
+  rule.sharing.recordUpdate('received', { positions: null, offset: 0, values: Int32Array.of(20) });
+  sync(Float32Array.of(0), { finalOthers: 1 });
+  expect(residual[0]).toBe(20);
+});
+
+describe('the factor on a direction', () => {
+  const [left, right] = [normals(SIDE), normals(SIDE)];
+  const spike = Float32Array.from({ length: SIZE }, (_, at) => left[Math.floor(at / SIDE)]! * right[at % SIDE]!);
+
+  /** Syncs noise and a spike, after an update that has published this fraction of the residual's energy. */
+  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false }) {
+    const { rule, residual, sync } = layerOf(SIDE, { members });
+    const noise = normals(SIZE);
+    sync(
+      normals(SIZE).map((value) => value * Math.hypot(1, strength)),
+      { isEdit: true },
+    );
+    residual.set(residual.map((value) => value * Math.sqrt(1 - published)));
+    const before = residual.slice();
+    rule.gradient = isOrthogonalized ? spike.slice(0, 8 * SIDE) : null;
+    sync(noise.map((value, at) => value + strength * spike[at]!));
+    const added = residual.map((value, at) => value - before[at]!);
+    return { dominant: multipleOf(spike, added) / strength, flat: multipleOf(noise, added) };
+  }
+
+  test('is that of a mean if it is strong, also on a slow link', () => {
+    for (const published of [1, 0.25]) expect(factorsOf({ published }).dominant).toBeCloseTo(1 / 4, 1);
+  });
+
+  test('rises on a slow link if it is only moderately strong', () => {
+    const [fast, slow] = [1, 0.1].map((published) => factorsOf({ published, strength: 0.4 }).dominant);
+    expect(slow! / fast!).toBeGreaterThan(1.5);
+  });
+
+  test('rises with the root of the backlog under Muon', () => {
+    expect(factorsOf({ isOrthogonalized: true }).dominant).toBeCloseTo(1 / 4, 1);
+    expect(factorsOf({ isOrthogonalized: true, published: 0.25 }).dominant).toBeCloseTo(1 / 2, 1);
+  });
+
+  test('that is not dominant is halved from four peers to sixteen', () => {
+    expect(factorsOf({ members: 16 }).flat / factorsOf({ members: 4 }).flat).toBeCloseTo(1 / 2, 0.7);
+  });
+});
