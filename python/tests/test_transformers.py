@@ -306,15 +306,22 @@ def train_for_best(send, place, folder, scores):
         model, folder, callback, load_best_model_at_end=True, metric_for_best_model="score", **settings
     )
 
+    # Each peer trains one entry of this bias, and only after its second checkpoint.
+    marks = model.transformer.ln_f.bias
+    marks.register_hook(lambda _: (torch.eye(len(marks))[place.get("shard", 0)] * (len(states) == 2)))
+
+    def state():
+        return [*marks.tolist(), *model.lm_head.weight.flatten().tolist()]
+
     def score(_):
-        states.append(model.lm_head.weight.tolist())
+        states.append(state())
         return {"score": scores[place.get("shard", 0)][len(states) - 1]}
 
     trainer.compute_metrics = score
     trainer.train()
     saved = load_file(Path(trainer.state.best_model_checkpoint) / "model.safetensors")
     assert_same_bits(saved, {name: model.state_dict()[name] for name in saved})
-    send((callback.summary, trainer.state.best_metric, model.lm_head.weight.tolist(), states))
+    send((callback.summary, trainer.state.best_metric, state(), states))
 
 
 @pytest.mark.parametrize(
@@ -328,9 +335,7 @@ def test_all_peers_end_with_the_best_checkpoint_of_any(scores, best, tmp_path):
     assert metrics == (7, 7)
     assert finals[0] == finals[1]
     if best is None:
-        # Steps that are averaged leave the final model halfway along each peer's, so only the mean has to approach it.
-        distances = [torch.dist(torch.tensor(finals[0]), each) for each in torch.tensor(states).mean(0)]
-        assert finals[0] not in [*states[0][:-1], *states[1][:-1]]
-        assert min(distances) == distances[-1]
+        # The final model holds the last steps of both peers, whole or averaged.
+        assert all(0.45 < finals[0][shard] / states[shard][-1][shard] < 1.05 for shard in range(2))
     else:
         assert finals[0] == states[best[0]][best[1]]
