@@ -9,6 +9,7 @@ const BYTES_PER_PARAMETER = 12;
 const BASE_BYTES = 140e6;
 /** A sidecar's milliseconds per parameter on one core of 2 GHz, from the profile of the `sidecar-speed` benchmark. */
 const COPY_MS = 8e-6;
+const FILTER_MS = 18e-6;
 const ENCODING_MS = 5e-6;
 
 export interface LoopSetup {
@@ -34,7 +35,7 @@ export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }
   const receivers = peers - 1;
   const bytesPerMs = uplinkBytesPerSecond / 1000 / receivers;
   const link = { latencyMs: 0, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY };
-  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters };
+  const streamCosts = { copyMs: (COPY_MS + FILTER_MS) * parameters, encodingMs: ENCODING_MS * parameters };
   const costs = {
     fixedMs: 0,
     denseCodingMs: 0,

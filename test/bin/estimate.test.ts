@@ -9,13 +9,13 @@ test('GPT-2 on a home uplink is streamed', async () => {
   const { status, stdout } = await estimate('124M', '300ms', '20mbit');
   expect(status).toBe(0);
   expect(stdout).toMatch(
-    /0\.048 bits per parameter and step.*one of 12 partitions after each step.*1\.67 GB.*speed-up +1\.2 to 3\.\d/s,
+    /0\.048 bits per parameter and step.*one of 24 partitions after each step.*1\.67 GB.*speed-up +1\.2 to 3\.\d/s,
   );
 });
 
 test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
   const { stdout, stderr } = await estimate('1B', '300ms', '10gbit');
-  expect(stdout).toMatch(/one of \d\d partitions.*busy for \d+%.*speed-up +0\.\d to 2\.\d/s);
+  expect(stdout).toMatch(/one of \d\d partitions.*busy for \d+%.*speed-up +below the measured range/s);
   expect(stderr).toContain('syncs cannot keep up');
 });
 
