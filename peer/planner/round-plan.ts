@@ -11,7 +11,7 @@ export const WAITING_SHARE = 0.09;
 /** A round that waits must be dense. Link estimates are noisy, so it may need this many times the estimated time. */
 const WAITING_TOLERANCE = 1.3;
 /** Rounds of fewer steps than this learn best. Beyond it, a lower rate costs less accuracy than a longer round. */
-const FEW_STEPS = 4;
+export const FEW_STEPS = 4;
 /** The most local steps in a round. Peers drift too far apart in a longer one. */
 export const MAX_STEPS = 64;
 /**
@@ -107,8 +107,13 @@ export function planRound(conditions: PlanningConditions): RoundPlan {
 }
 
 /** Returns the cost of encoding and decoding at a rate, relative to a dense update. Top-k is slow at high densities. */
+export function streamCodingCost(rate: number): number {
+  return rate >= MIN_DENSE_RATE ? 1 : 0.2 + 2.5 * rate;
+}
+
+/** The same for a learner, whose sparse code ends at `MAX_SPARSE_RATE`. */
 export function relativeCodingCost(rate: number): number {
-  return rate >= MIN_DENSE_RATE ? 1 : 0.2 + 2.5 * Math.min(rate, MAX_SPARSE_RATE);
+  return streamCodingCost(rate >= MIN_DENSE_RATE ? rate : Math.min(rate, MAX_SPARSE_RATE));
 }
 
 function isLongEnough(steps: number, conditions: PlanningConditions): boolean {

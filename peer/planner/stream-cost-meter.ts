@@ -1,5 +1,5 @@
 import { MovingAverage } from '../../src/support/moving-average.ts';
-import { relativeCodingCost, type StreamCosts } from './round-plan.ts';
+import { type StreamCosts, streamCodingCost } from './round-plan.ts';
 
 /** Weight of the latest round. Partitions differ in their costs, so the average has to span most of a pass. */
 const SMOOTHING = 0.15;
@@ -23,7 +23,7 @@ export class StreamCostMeter {
   }
 
   encoded(ms: number, rate: number, share: number): void {
-    addBounded(this.#encodingMs, ms / share / relativeCodingCost(rate));
+    addBounded(this.#encodingMs, ms / share / streamCodingCost(rate));
   }
 }
 

@@ -1,13 +1,14 @@
 import { MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import {
+  FEW_STEPS,
   linkRate,
   MAX_ROUND_MS,
   MAX_STEPS,
   type PlanningConditions,
   ROUND_OVERHEAD_BYTES,
   type RoundPlan,
-  relativeCodingCost,
   type StreamCosts,
+  streamCodingCost,
   WAITING_SHARE,
 } from './round-plan.ts';
 
@@ -23,6 +24,11 @@ const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
 const SPARSE_RATES = [2, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
 /** Slow coding lowers the rate, but not below this times the root of the steps per pass, since a long pass changes more. */
 const LEAST_PASS_RATE = 0.05;
+/** Updates of this many bits per entry leave little backlog. Non-IID shards need that, and so does a run that ends early. */
+const PROMPT_RATE = 1.25;
+const EARLY_STEPS = 50;
+/** A large swarm learns more from sparser updates. A pass has at most the total from all senders, unless that leaves each too little. */
+const RECEIVED_RATE = { total: 6, each: 0.4 };
 /** The fewest partitions of a model that is always streamed. */
 const MIN_STREAMED_PARTITIONS = 8;
 /** The loop holds a partition as float32, on a GPU even two. Up to 2^33 parameters, none is larger than this. */
@@ -52,8 +58,10 @@ export interface StreamConditions extends PlanningConditions {
 
 /** Chooses the pass and the rate with which an own loop is expected to reach a result soonest. See README.md. */
 export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
-  const { plan, time } = fastestPlan(conditions, last);
-  const free = fastestPlan({ ...conditions, fixedMs: 0, streamCosts: NO_COSTS }, null);
+  const costless = { ...conditions, fixedMs: 0, streamCosts: NO_COSTS };
+  const free = fastestOf(candidates(costless), costless, last);
+  const choices = candidates(conditions).filter((plan) => !conditions.isSkewed || suitsSkew(plan, free.plan));
+  const { plan, time } = fastestOf(choices, conditions, last);
   return {
     ...plan,
     rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
@@ -67,15 +75,29 @@ export function planStream(conditions: StreamConditions, last: RoundPlan | null 
  * receiving an entry to take as long as sending one.
  */
 export function passCodingMs({ encodingMs }: StreamCosts, rate: number, senders: number): number {
-  const cost = relativeCodingCost(rate);
-  return encodingMs * (cost + senders * (cost - relativeCodingCost(0)));
+  const cost = streamCodingCost(rate);
+  return encodingMs * (cost + senders * (cost - streamCodingCost(0)));
 }
 
-function fastestPlan(conditions: StreamConditions, last: RoundPlan | null): { plan: RoundPlan; time: number } {
+/** With non-IID shards, a peer with shorter passes pulls the model toward its own data, so its costs must hardly affect them. */
+function suitsSkew(plan: RoundPlan, free: RoundPlan): boolean {
+  return hasSamePass(plan, free) || (plan.passRounds === 1 && plan.steps <= FEW_STEPS);
+}
+
+function hasSamePass(plan: RoundPlan, other: RoundPlan | null): boolean {
+  return plan.steps === other?.steps && plan.passRounds === other.passRounds;
+}
+
+function fastestOf(
+  plans: readonly RoundPlan[],
+  conditions: StreamConditions,
+  last: RoundPlan | null,
+): { plan: RoundPlan; time: number } {
   let best: { plan: RoundPlan; time: number } | null = null;
-  for (const plan of candidates(conditions)) {
-    const isLast = plan.steps === last?.steps && plan.passRounds === last.passRounds;
-    const time = (relativeSteps(plan, conditions) * relativeStepTime(plan, conditions)) / (isLast ? HYSTERESIS : 1);
+  for (const plan of plans) {
+    const time =
+      (relativeSteps(plan, conditions) * relativeStepTime(plan, conditions)) /
+      (hasSamePass(plan, last) ? HYSTERESIS : 1);
     if (best === null || time < best.time) best = { plan, time };
   }
   return best!;
@@ -125,12 +147,15 @@ function entryRates(
   allowed: number,
   isWhole: boolean,
   passSteps: number,
-  { receivers, maxRate = MAX_RATE }: StreamConditions,
+  { receivers, takenSteps, isSkewed, maxRate = MAX_RATE }: StreamConditions,
 ): number[] {
   // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
   if (receivers === 0) return [maxRate];
-  const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, SPARSE_RATES[0]!);
-  return [highest, ...SPARSE_RATES.filter((rate) => rate < highest && rate >= LEAST_PASS_RATE * Math.sqrt(passSteps))];
+  const useful = isWhole || isSkewed ? allowed : Math.max(RECEIVED_RATE.each, RECEIVED_RATE.total / receivers);
+  const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, SPARSE_RATES[0]!);
+  const prompt = PROMPT_RATE * (isSkewed ? 1 : Math.min(1, EARLY_STEPS / takenSteps));
+  const lowest = Math.max(LEAST_PASS_RATE * Math.sqrt(passSteps), prompt);
+  return [highest, ...SPARSE_RATES.filter((rate) => rate < highest && rate >= lowest)];
 }
 
 /** Returns the steps that a swarm needs with a plan, relative to one with exact and immediate updates. */

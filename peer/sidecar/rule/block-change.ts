@@ -4,7 +4,7 @@ import { empty, forEachStrip, type Matrix, rowDots, rowsOf, subtract } from '../
 const DECAY_COSINE = -0.99;
 
 /** What a loop has done to a block of its weights. It lives as long as a matrix. */
-export interface Change {
+export interface BlockChange {
   readonly change: Matrix;
   /** For each row, the sum of its squares. */
   readonly energies: Float32Array;
@@ -12,7 +12,7 @@ export interface Change {
   readonly hasDecayed: Float32Array;
 }
 
-export function changeOf(before: Float32Array, after: Float32Array, columns: number): Change {
+export function blockChangeOf(before: Float32Array, after: Float32Array, columns: number): BlockChange {
   const change = empty(after.length / columns, columns);
   const [energies, hasDecayed] = [empty(change.rows, 1).values, empty(change.rows, 1).values];
   forEachStrip(before, columns, (weights, first) => {

@@ -2,8 +2,8 @@ import { combineRows, empty, energyOf, type Matrix, matrixOf, sumOf } from '../.
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { ModelTensor } from '../model-layout.ts';
 import { Agreement } from './agreement.ts';
+import type { BlockChange } from './block-change.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
-import type { Change } from './change.ts';
 import { dominantPart } from './dominant-part.ts';
 import { type BlockState, type Directions, lerp, RowFactors } from './row-factors.ts';
 import { RowSharing, type SwarmCounts } from './row-sharing.ts';
@@ -33,7 +33,7 @@ export interface SyncConditions extends SwarmCounts {
 }
 
 /** A block of the loop's weights in a sync. */
-export interface SyncedBlock extends Block, Change {
+export interface SyncedBlock extends Block, BlockChange {
   /** The steps that have made the change. */
   readonly steps: number;
   readonly residual: Float32Array;
@@ -125,8 +125,10 @@ export class DampedSum {
     const directions = this.#directionsOf(block, members);
     const left = energyOf({ values: residual, columns });
     const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
-    const crowding = Math.max(1, Math.sqrt(members / LINEAR_PEERS));
-    const backlog = Math.max(1, backlogOf(left / offered, rate) / crowding ** 2);
+    // A peer that publishes a fraction of its residual counts as that fraction of a peer.
+    const publishers = members / backlogOf(left / offered, rate);
+    const crowding = Math.max(1, Math.sqrt(publishers / LINEAR_PEERS));
+    const backlog = Math.max(1, backlogOf(left / offered, rate) * Math.min(1, LINEAR_PEERS / members));
     const gradient = directions === 'gradient' ? matrixOf(this.gradient!, columns) : null;
     // A sparse update is a damping too. A higher knee makes up for it without letting the strongest directions overshoot.
     const dominant =

@@ -10,7 +10,7 @@ import {
   transpose,
 } from '../../../src/compute/simd/matrices.ts';
 import { mixedBits } from '../../../src/support/random.ts';
-import type { Change } from './change.ts';
+import type { BlockChange } from './block-change.ts';
 
 /** The number of directions that are damped grows with the side of a square of the block's size. */
 const RANK = { least: 16, most: 32, perSide: 1 / 16 };
@@ -34,7 +34,10 @@ export interface DominantPartOptions {
  * Returns the part of a change that lies in its top singular directions. A direction of energy `e` counts with the
  * weight `e / (e + knee)`. It takes one step of randomized subspace iteration, and keeps no state.
  */
-export function dominantPart({ change, energies }: Change, { peers, gradient, seed }: DominantPartOptions): Matrix {
+export function dominantPart(
+  { change, energies }: BlockChange,
+  { peers, gradient, seed }: DominantPartOptions,
+): Matrix {
   const energy = gradient ? energyOf(gradient) : sumOf(energies);
   // Beyond this range, the Gram matrices would underflow or overflow.
   if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;

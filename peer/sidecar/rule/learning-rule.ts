@@ -4,8 +4,8 @@ import type { Delta, Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../loop-weights.ts';
 import type { ModelTensor } from '../model-layout.ts';
+import { blockChangeOf } from './block-change.ts';
 import { BLOCK_ENTRIES, type Block, blocksOf } from './blocks.ts';
-import { changeOf } from './change.ts';
 import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
 
 interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
@@ -136,7 +136,7 @@ export class LearningRule {
     const { low, columns } = block;
     const sync = this.#sync!;
     const tensor = tensorIndexAt(this.#layout, low);
-    const change = changeOf(this.#weights.handedOut(low, values.length), values, columns);
+    const change = blockChangeOf(this.#weights.handedOut(low, values.length), values, columns);
     if (!Number.isFinite(sumOf(change.energies))) this.#weights.reject(values, low);
     const { isJump, isFirst, ...history } = sync.historyOf(block);
     // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.

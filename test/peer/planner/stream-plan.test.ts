@@ -70,3 +70,23 @@ test('a sidecar that cannot move the model fast enough takes longer passes, and 
   expect(planOf(600)).toMatchObject({ steps: 1, passRounds: 8, isSidecarBound: false });
   expect(planOf(3600)).toMatchObject({ steps: 1, passRounds: 48, isSidecarBound: true });
 });
+
+test.each([
+  ['early in a run', { takenSteps: 40 }],
+  ['with non-IID shards', { isSkewed: true }],
+])('slow coding leaves updates dense %s', (_, conditions) => {
+  const { rate, passRounds } = planAt(1e8, 4, { ...costs(600), ...conditions });
+  expect(rate * passRounds).toBeCloseTo(1.25);
+});
+
+test('sixteen peers receive as many bits in a pass as four', () => {
+  for (const receivers of [3, 15]) {
+    const { rate, passRounds } = planAt(1e8, 100, { receivers });
+    expect(receivers * rate * passRounds).toBeCloseTo(6);
+  }
+});
+
+test('with non-IID shards, fast and slow sidecars have the same pass', () => {
+  for (const copyMs of [0, 600, 6000])
+    expect(planAt(1e8, 4, { ...costs(600, copyMs), isSkewed: true })).toMatchObject({ steps: 1, passRounds: 12 });
+});

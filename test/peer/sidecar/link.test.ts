@@ -100,3 +100,22 @@ test('a short pause of the receiver does not lower the rate of a mostly frozen m
     expect(sidecar.activity.estimate!.bits).toBeGreaterThan(0.7 * before);
   });
 });
+
+test('a budget that is too low only for non-IID shards is reported once they have conflicted for a minute', () => {
+  const init = { ...LARGE, size: 2 ** 17, stepMs: 250, budget: 2_500 };
+  const world = new LoopWorld();
+  const random = seededRandom(4);
+  const target = Float32Array.from({ length: 2_000 }, () => random.normal());
+  return world.run(async () => {
+    const loops = await world.joinAll(2, () => init);
+    const pull = ({ weights }: SimulatedLoop, sign: number) => {
+      for (let at = 0; at < target.length; at++) weights[at]! += 0.01 * (sign * target[at]! - weights[at]!);
+    };
+    const train = (steps: number) =>
+      Promise.all(loops.map((loop, shard) => loop.train(steps, () => pull(loop, 2 * shard - 1))));
+    await train(200);
+    expect(loops[0]!.warnings).not.toContain('LINK_TOO_SLOW');
+    await train(400);
+    expect(loops[0]!.warnings).toContain('LINK_TOO_SLOW');
+  });
+});

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { blockChangeOf } from '../../../../peer/sidecar/rule/block-change.ts';
 import { blocksOf, matrixViewOf } from '../../../../peer/sidecar/rule/blocks.ts';
-import { changeOf } from '../../../../peer/sidecar/rule/change.ts';
 import { DampedSum, type SyncConditions } from '../../../../peer/sidecar/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sidecar/rule/dominant-part.ts';
 import { matrixOf, withMatrices } from '../../../../src/compute/simd/matrices.ts';
@@ -22,7 +22,7 @@ describe.each([SIDE, 520])('the dominant part of a matrix with %i rows', (side) 
   const partOf = (change: Float32Array, rows: Float32Array | null = null) =>
     withMatrices(() => {
       const gradient = rows && matrixOf(rows, side);
-      return dominantPart(changeOf(new Float32Array(change.length), change, side), {
+      return dominantPart(blockChangeOf(new Float32Array(change.length), change, side), {
         peers: 4,
         gradient,
         seed: 1,
@@ -156,7 +156,7 @@ function layerOf(side: number, conditions: Partial<SyncConditions>) {
   const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
   const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
     withMatrices(() => {
-      const synced = { ...block, ...changeOf(new Float32Array(size), values, side), isEdit };
+      const synced = { ...block, ...blockChangeOf(new Float32Array(size), values, side), isEdit };
       rule[finalOthers === null ? 'accumulate' : 'conclude'](synced, { ...swarm, finalOthers });
     });
   return { rule, residual, sync };
