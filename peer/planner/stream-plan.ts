@@ -65,7 +65,7 @@ export function planStream(conditions: StreamConditions, last: RoundPlan | null 
   return {
     ...plan,
     rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
-    isRateReduced: plan.rate < linkRate(plan.steps, conditions),
+    isRateReduced: plan.rate / plan.steps < free.plan.rate / free.plan.steps,
     isSidecarBound: conditions.streaming !== 'never' && time > SIDECAR_BOUND * free.time,
   };
 }
