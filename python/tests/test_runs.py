@@ -102,7 +102,9 @@ def test_a_script_prints_its_lines_above_the_progress_bar():
     env = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
     result = subprocess.run([sys.executable, "-c", SCRIPT], env=env, capture_output=True, timeout=TIMEOUT, check=True)
     # A terminal shows what follows the last carriage return.
-    joined, finished, bar = (line.rpartition("\r")[2] for line in result.stderr.decode().rstrip().split("\n"))
+    joined, *rest, finished, bar = (line.rpartition("\r")[2] for line in result.stderr.decode().rstrip().split("\n"))
+    # A run that lasts ten seconds also reports its progress.
+    assert [line for line in rest if not line.startswith("murmuration: step ")] == []
     assert joined == "murmuration: joined as shard 0 of 1, training alone; starting at step 0 with this peer's weights"
     assert finished.startswith("murmuration: finished 1 step in ")
     assert (bar, result.stdout) == ("BAR", b"")
