@@ -308,7 +308,7 @@ def train_for_best(send, place, folder, scores):
 
     # Each peer trains one entry of this bias, and only after its second checkpoint.
     marks = model.transformer.ln_f.bias
-    marks.register_hook(lambda _: (torch.eye(len(marks))[place.get("shard", 0)] * (len(states) == 2)))
+    marks.register_hook(lambda _: torch.eye(len(marks))[place.get("shard", 0)] * (len(states) == 2))
 
     def state():
         return [*marks.tolist(), *model.lm_head.weight.flatten().tolist()]
