@@ -27,7 +27,7 @@ const LEAST_PASS_RATE = 0.05;
 /** Updates of this many bits per entry leave little backlog. Non-IID shards need that, and so does a run that ends early. */
 const PROMPT_RATE = 1.25;
 const EARLY_STEPS = 50;
-/** A large swarm learns more from sparser updates. A pass has at most the total from all senders, unless that leaves each too little. */
+/** A large swarm learns more from sparser updates. The senders share `total` bits per entry, but get at least `each`. */
 const RECEIVED_RATE = { total: 6, each: 0.4 };
 /** The fewest partitions of a model that is always streamed. */
 const MIN_STREAMED_PARTITIONS = 8;

@@ -125,10 +125,11 @@ export class DampedSum {
     const directions = this.#directionsOf(block, members);
     const left = energyOf({ values: residual, columns });
     const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
+    const ownBacklog = backlogOf(left / offered, rate);
     // A peer that publishes a fraction of its residual counts as that fraction of a peer.
-    const publishers = members / backlogOf(left / offered, rate);
+    const publishers = members / ownBacklog;
     const crowding = Math.max(1, Math.sqrt(publishers / LINEAR_PEERS));
-    const backlog = Math.max(1, backlogOf(left / offered, rate) * Math.min(1, LINEAR_PEERS / members));
+    const backlog = Math.max(1, ownBacklog * Math.min(1, LINEAR_PEERS / members));
     const gradient = directions === 'gradient' ? matrixOf(this.gradient!, columns) : null;
     // A sparse update is a damping too. A higher knee makes up for it without letting the strongest directions overshoot.
     const dominant =

@@ -15,7 +15,7 @@ export interface BlockState {
   readonly weight: number;
   /** By how much the sum of a large swarm is reduced. */
   readonly crowding: number;
-  /** How many updates the residual's energy would fill. */
+  /** How many updates the residual's energy would fill, scaled down in a large swarm. */
   readonly backlog: number;
   readonly agreement: number;
   readonly consensus: number;
