@@ -1,9 +1,10 @@
 /** Builds the JavaScript of the Python package. python/hatch_build.py calls this without the rest of the build. */
-import { cpSync, existsSync, mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 
 const PACKAGE = 'python/src/murmuration';
+export const SIMD_ADDONS = ['avx2', 'avx512'].map((build) => `src/compute/simd/simd-${build}.node`);
 
 /** Loads the optional native addon of WebRTC with `require`, so that it is needed only once WebRTC is used. */
 export const optionalAddon: Plugin = {
@@ -43,6 +44,11 @@ export async function bundleForPython(): Promise<void> {
     minifySyntax: true,
     logLevel: 'warning',
   });
+  for (const addon of SIMD_ADDONS) {
+    // Overwriting the file in place would crash a sidecar that has loaded it.
+    rmSync(join(PACKAGE, basename(addon)), { force: true });
+    cpSync(addon, join(PACKAGE, basename(addon)));
+  }
   copyAddon();
 }
 

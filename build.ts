@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
-import { bundleForPython, optionalAddon } from './build-python.ts';
+import { bundleForPython, optionalAddon, SIMD_ADDONS } from './build-python.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -173,6 +173,7 @@ for (const { path, text } of outputFiles) {
   else writeFileSync(path, first + entryCode(code));
 }
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
+for (const addon of SIMD_ADDONS) cpSync(addon, join(made, addon));
 const external = 'runner/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 await bundleForPython();

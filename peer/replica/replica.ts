@@ -1,3 +1,4 @@
+import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { writeFloats } from '../../src/sum/fixed-point.ts';
@@ -61,8 +62,10 @@ export class Replica {
 
   /** Takes ownership of `start`, the initial weights in fixed point. */
   constructor(start: Int32Array, init: ReplicaInit) {
+    adviseHugePages(start);
     this.sum = new ReplicatedSum(start, init.hashSeed, init.hasCarries);
     this.residual = new Float32Array(start.length);
+    adviseHugePages(this.residual);
     this.unit = init.unit;
     this.#origin = init.origin;
     this.#peer = peerOf(init.origin);

@@ -1,6 +1,9 @@
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
-import { nextWeights, roundTo, sharedWeights } from '../../src/compute/simd/simd.ts';
+import { scaleAndAddEntries } from '../../src/compute/simd/scatter.ts';
+import { roundTo, sharedWeights } from '../../src/compute/simd/simd.ts';
+import { nextWeights, type RowScaling } from '../../src/compute/simd/vectors.ts';
+import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
@@ -69,9 +72,14 @@ export class LoopWeights {
     this.#replica = replica;
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = new Float32Array(layout.size);
+    adviseHugePages(this.#handedOut);
     // Page faults would make the first pass several times as slow. The largest models accept that, so that tensors
     // which never change take no memory here.
     if (layout.size <= SLICE_SIZE) for (const vector of [replica.residual, replica.sum.values]) vector.fill(0);
+  }
+
+  get unit(): number {
+    return this.#replica.unit;
   }
 
   /** Returns a view of the residual. */
@@ -79,10 +87,9 @@ export class LoopWeights {
     return this.#replica.residual.subarray(low, high);
   }
 
-  /** Whether these weights are those that were handed out, and nothing of them is left to publish. */
-  isIdle(weights: Float32Array, offset: number): boolean {
-    const range = { low: offset, high: offset + weights.length };
-    return isSame(this.handedOut(offset, weights.length), weights) && isZero(this.residual(range));
+  /** Whether anything of a range is left to publish. */
+  hasResidual(range: Range): boolean {
+    return !isZero(this.residual(range));
   }
 
   /**
@@ -172,11 +179,18 @@ export class LoopWeights {
   }
 
   /** Computes the weights to train on next, which `handedOut` then returns. */
-  handOut(offset: number, lookahead: Float32Array, setback: Float32Array | null): void {
+  handOut(chunk: Range, slices: readonly (Range & { lookahead: RowScaling })[], setback: Float32Array | null): void {
     const { sum, residual, unit } = this.#replica;
-    const count = lookahead.length;
-    const parts = { sum: sum.values.subarray(offset), residual: residual.subarray(offset), lookahead };
-    nextWeights(this.handedOut(offset, count), { ...parts, start: this.#readBase(offset, count) }, unit);
+    const [offset, count] = [chunk.low, chunk.high - chunk.low];
+    const base = this.#readBase(offset, count);
+    for (const { low, high, lookahead } of slices) {
+      const parts = {
+        start: base.subarray(low - offset),
+        sum: sum.values.subarray(low),
+        residual: residual.subarray(low),
+      };
+      nextWeights(this.handedOut(low, high - low), { ...parts, lookahead }, unit);
+    }
     if (setback !== null) addScaled(this.handedOut(offset, count), setback, -1);
     this.#round(offset, count);
   }
@@ -236,10 +250,7 @@ export class LoopWeights {
     const mask = this.compressor?.maskOf(name);
     if (mask) for (let k = 0; k < changes.length; k++) changes[k]! *= mask[positions[k]!]!;
     if (precision !== 'bfloat16' && precision !== 'float16') {
-      for (let k = 0; k < changes.length; k++) {
-        changes[k]! *= unit;
-        handedOut[positions[k]!]! += changes[k]!;
-      }
+      scaleAndAddEntries(handedOut, { positions, values: changes }, unit);
       return;
     }
     const weights = this.#startChunk.subarray(0, changes.length);

@@ -1,5 +1,6 @@
-import { countBelow } from '../../src/codecs/gaps.ts';
+import { shiftEntries } from '../../src/compute/simd/vectors.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
+import { countBelow } from '../../src/support/count-below.ts';
 
 /** The queue holds at most this fraction of the model's entries, or the minimum, at 8 bytes each. */
 const MAX_SHARE = 1 / 8;
@@ -80,11 +81,7 @@ export class UpdateQueue {
   take(part: Range, origin: number, into: EntrySums): number {
     const updates = this.#remove(part);
     if (updates.length > 1) return merge(updates, blockOf(part.low) * BLOCK_POSITIONS, origin, into);
-    for (const { positions, offset, values } of updates) {
-      const shift = offset - origin;
-      for (let k = 0; k < positions.length; k++) into.positions[k] = shift + positions[k]!;
-      into.values.set(values);
-    }
+    for (const update of updates) shiftEntries(into, update, update.offset - origin);
     return updates[0]?.values.length ?? 0;
   }
 

@@ -53,6 +53,7 @@ def test_a_wheel_from_the_sdist_trains_in_a_fresh_environment_without_node(tmp_p
     packages = Path(sysconfig.get_path("purelib", vars={"base": prefix}))
     (packages / "dependencies.pth").write_text("\n".join([*site.getsitepackages(), site.getusersitepackages()]))
     assert (packages / "murmuration/py.typed").exists()
+    assert (packages / "murmuration/simd-avx2.node").exists()
     assert len(list((packages / "murmuration").glob("node_modules/**/node_datachannel.node"))) == 1
 
     place = {"cwd": tmp_path, "env": {**environment, "PATH": str(python.parent)}}

@@ -1,4 +1,4 @@
-import { FoundEntries } from '../compute/simd/simd.ts';
+import { FoundEntries } from '../compute/simd/vectors.ts';
 import { tensorIndexAt, tensorSlices } from '../sum/tensor-layout.ts';
 import { type Candidates, estimateFirstBin, findCandidates } from './candidates.ts';
 import { deadZoneCodec, encodeEntries } from './dead-zone.ts';
@@ -66,11 +66,10 @@ export function encodeCandidates(
   );
   if (short.length > 0) return short;
 
-  selection.reserve(candidates.reduce((count, { values }) => count + values.length, 0));
-  const { positions, values } = selection;
-  let count = 0;
-  for (const [index, { histogram }] of slices.entries()) count = histogram.select(allowed[index]!, selection, count);
-  return { code: deadZoneCodec.id, ...encodeEntries({ positions: positions.slice(0, count), values }, context) };
+  selection.length = 0;
+  for (const [index, { histogram }] of slices.entries()) histogram.select(allowed[index]!, selection);
+  const { positions, values, length } = selection;
+  return { code: deadZoneCodec.id, ...encodeEntries({ positions: positions.slice(0, length), values }, context) };
 }
 
 function floorBinOf({ energy, range }: Candidates, unit: number): number {

@@ -1,6 +1,15 @@
-import { fromLevels, type Levels, magnitudeRange, readGaps, toLevels, writeGaps } from '../compute/simd/dead-zone.ts';
+import {
+  findHigher,
+  fromLevels,
+  type Levels,
+  type ListFormat,
+  magnitudeRange,
+  readGaps,
+  toLevels,
+  writeGaps,
+} from '../compute/simd/dead-zone.ts';
+import type { Entries } from '../compute/simd/vectors.ts';
 import { BitReader, BitWriter, invalidCode } from '../entropy-coding/bits.ts';
-import { AdaptiveRice, readRice, writeRice } from '../entropy-coding/rice.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, isMagnitude, isWithin, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
 import { countBits, everyPosition, readCount, runsByTensor } from './gaps.ts';
@@ -10,12 +19,6 @@ import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec }
 export const DEAD_ZONE = 0.7;
 /** A level has at most this many bits, which bounds its code. */
 const MAX_LEVEL_BITS = 20;
-
-/** Entries of the residual at ascending positions. `values` may be longer than `positions`. */
-export interface Entries {
-  readonly positions: Uint32Array;
-  readonly values: Float32Array;
-}
 
 /**
  * A uniform quantizer with a dead zone, as in video codecs. The smallest selected entry of a tensor marks the end of its
@@ -87,41 +90,35 @@ function dequantize(
 }
 
 function write(entries: Levels, range: Range): Uint8Array {
-  const { levels } = entries;
-  const writer = new BitWriter(2 * levels.length);
-  writer.writeLong(levels.length, countBits(range));
-  writer.delegate((partial, writeBytes) => writeGaps(entries, range, partial, writeBytes));
-  const higher: number[] = [];
-  for (let i = 0; i < levels.length; i++) if (levels[i]! > 1 || levels[i]! < -1) higher.push(i);
-  writer.writeLong(higher.length, countBits({ low: 0, high: levels.length }));
-  const higherRice = new AdaptiveRice(levels.length, higher.length);
-  let next = 0;
-  for (const i of higher) {
-    writeRice(writer, i - next, higherRice);
-    next = i + 1;
-    // This is Elias's gamma code.
-    const excess = Math.abs(levels[i]!) - 1;
-    const bits = 31 - Math.clz32(excess);
-    writer.writeUnary(bits);
-    writer.write(excess - (1 << bits), bits);
-  }
+  const count = entries.levels.length;
+  const writer = new BitWriter(2 * count);
+  const writeList = (list: Levels, format: ListFormat) => {
+    writer.writeLong(list.levels.length, countBits(format));
+    writer.delegate((partial, writeBytes) => writeGaps(list, format, partial, writeBytes));
+  };
+  writeList(entries, { ...range, hasSigns: true });
+  writeList(findHigher(entries.levels), { low: 0, high: count, hasSigns: false });
   return writer.finish();
 }
 
 function read(payload: Uint8Array, range: Range): Levels {
-  const count = readCount(new BitReader(payload), range);
-  const [positions, levels] = [new Uint32Array(count), new Int32Array(count)];
-  const end = readGaps(payload, countBits(range), range, { positions, levels });
+  const entries = readList(payload, 0, { ...range, hasSigns: true });
+  const higher = readList(payload, entries.end, { low: 0, high: entries.levels.length, hasSigns: false });
+  readerAt(payload, higher.end).finish();
+  for (let k = 0; k < higher.levels.length; k++) entries.levels[higher.positions[k]!]! *= higher.levels[k]!;
+  return entries;
+}
+
+function readList(payload: Uint8Array, firstBit: number, format: ListFormat): Levels & { readonly end: number } {
+  const count = readCount(readerAt(payload, firstBit), format);
+  const list = { positions: new Uint32Array(count), levels: new Int32Array(count) };
+  const end = readGaps(payload, firstBit + countBits(format), format, list);
   if (typeof end === 'string') throw invalidCode(end);
-  const reader = new BitReader(payload.subarray(Math.floor(end / 8)));
-  reader.read(end % 8);
-  const higher = readCount(reader, { low: 0, high: count });
-  const higherRice = new AdaptiveRice(count, higher);
-  for (let k = 0, next = 0; k < higher; k++) {
-    next += readRice(reader, higherRice, count - next - (higher - k));
-    const bits = reader.readUnary(MAX_LEVEL_BITS - 1);
-    levels[next++]! *= 1 + (1 << bits) + reader.read(bits);
-  }
-  reader.finish();
-  return { positions, levels };
+  return { ...list, end };
+}
+
+function readerAt(payload: Uint8Array, bit: number): BitReader {
+  const reader = new BitReader(payload.subarray(Math.floor(bit / 8)));
+  reader.read(bit % 8);
+  return reader;
 }

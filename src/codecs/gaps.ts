@@ -1,6 +1,7 @@
 import type { BitReader } from '../entropy-coding/bits.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { type TensorLayout, tensorIndexAt } from '../sum/tensor-layout.ts';
+import { countBelow } from '../support/count-below.ts';
 import { invalidUpdate } from './update-codec.ts';
 
 /** Returns the number of bits needed to store an entry count for the range. */
@@ -68,17 +69,6 @@ export function* runsByTensor(positions: Uint32Array, layout: TensorLayout): Gen
     high = countBelow(positions, offset + size);
     yield { low, high };
   }
-}
-
-/** Returns how many of the ascending positions are below a limit. */
-export function countBelow(positions: Uint32Array, limit: number): number {
-  let [low, high] = [0, positions.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (positions[middle]! < limit) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** Returns the range of the model from a delta's first entry to its last. */

@@ -1,6 +1,7 @@
+import { countBins, type FoundEntries, selectBins } from '../compute/simd/vectors.ts';
 import { sparseSignBits } from '../entropy-coding/entropy.ts';
 import type { Candidates } from './candidates.ts';
-import { DEAD_ZONE, type Entries } from './dead-zone.ts';
+import { DEAD_ZONE } from './dead-zone.ts';
 import { BIN_SHIFT, binOf, edgeOf } from './magnitude-bins.ts';
 
 /** The histogram covers 24 octaves upward from its floor. */
@@ -16,24 +17,17 @@ const BISECTIONS = 30;
  */
 export class MagnitudeHistogram {
   readonly #candidates: Candidates;
-  readonly #words: Int32Array;
   readonly #firstBin: number;
   /** The number of entries in each bin and all higher ones. */
   readonly #tails = new Uint32Array(BINS + 1);
 
   /** @param floorBin Entries in lower bins are never selected. */
   constructor(candidates: Candidates, floorBin: number) {
-    const { buffer, byteOffset, length } = candidates.values;
-    const words = new Int32Array(buffer, byteOffset, length);
     const firstBin = Math.max(floorBin, candidates.firstBin);
     const tails = this.#tails;
-    for (let k = 0; k < length; k++) {
-      const bin = ((words[k]! & 0x7fffffff) >> BIN_SHIFT) - firstBin;
-      if (bin >= 0) tails[bin < BINS ? bin : BINS - 1]!++;
-    }
+    countBins(tails, candidates.values, BIN_SHIFT, firstBin);
     for (let bin = BINS - 1; bin >= 0; bin--) tails[bin]! += tails[bin + 1]!;
     this.#candidates = candidates;
-    this.#words = words;
     this.#firstBin = firstBin;
   }
 
@@ -52,9 +46,9 @@ export class MagnitudeHistogram {
 
   /**
    * Top-k selection, with the largest k that fits in this many bits. It selects at least one entry above the floor.
-   * Writes the entries to `into` from `at` on, and returns where they end. There must be room for all candidates.
+   * Appends the entries to `into`.
    */
-  select(bits: number, into: Entries, at: number): number {
+  select(bits: number, into: FoundEntries): void {
     let [low, high] = [0, this.bitsAt(0) <= bits ? 0 : BINS];
     for (let round = 0; round < BISECTIONS && high > 0; round++) {
       const middle = (low + high) / 2;
@@ -64,22 +58,7 @@ export class MagnitudeHistogram {
     const bin = Math.min(BINS - 1, Math.floor(low));
     const [above, within] = [this.#tails[bin + 1]!, this.#tails[bin]! - this.#tails[bin + 1]!];
     const wanted = Math.round(this.#countAt(low)) - above;
-    const [words, lastBin] = [this.#words, this.#firstBin + bin];
-    const { positions, values } = this.#candidates;
-    let end = at;
-    // It keeps `wanted` entries of the last bin, evenly spread. A branch on the other bins would be mispredicted.
-    for (let k = 0, credit = 0; k < words.length; k++) {
-      const distance = ((words[k]! & 0x7fffffff) >> BIN_SHIFT) - lastBin;
-      into.positions[end] = positions[k]!;
-      into.values[end] = values[k]!;
-      end += -distance >>> 31;
-      if (distance !== 0) continue;
-      credit += wanted;
-      if (credit < within) continue;
-      credit -= within;
-      end++;
-    }
-    return end;
+    selectBins(this.#candidates, { shift: BIN_SHIFT, lastBin: this.#firstBin + bin, wanted, within }, into);
   }
 
   #countAt(threshold: number): number {

@@ -1,4 +1,5 @@
 import { nativeLoop } from '../compute/native-loop.ts';
+import { addScaledEntries } from '../compute/simd/scatter.ts';
 import * as simd from '../compute/simd/simd.ts';
 
 /**
@@ -23,7 +24,7 @@ export const subtractFrom = nativeLoop('subtractFrom', (into: Int32Array, values
 export function addInUnits(into: Float32Array, { positions, offset, values }: Delta, unit: number): void {
   const target = into.subarray(offset);
   if (positions === null) addUnits(target.subarray(0, values.length), values, unit);
-  else for (let k = 0; k < values.length; k++) target[positions[k]!]! += values[k]! * unit;
+  else addScaledEntries(target, positions, values, unit);
 }
 
 const addUnits = nativeLoop('addUnits', simd.addUnits);

@@ -1,5 +1,6 @@
 import { nativeLoop } from '../compute/native-loop.ts';
 import * as simd from '../compute/simd/simd.ts';
+import { hashedEntries, hashedSum } from '../compute/simd/vectors.ts';
 import type { Delta } from './delta.ts';
 
 /**
@@ -54,13 +55,13 @@ export class LinearHash {
   #hash({ positions, offset, values }: Delta): Fingerprint {
     const seed = this.#seed;
     if (positions === null && offset + values.length > MAX_CACHED) {
-      return [simd.hashedSum(values, offset, seed) >>> 0, simd.hashedSum(values, offset + LANE_OFFSET, seed) >>> 0];
+      return [hashedSum(values, offset, seed) >>> 0, hashedSum(values, offset + LANE_OFFSET, seed) >>> 0];
     }
     if (positions === null) {
       const { first, second } = cachedWeights(seed, offset + values.length);
       return [weightedSum(values, first.subarray(offset)) >>> 0, weightedSum(values, second.subarray(offset)) >>> 0];
     }
-    const lane = (shift: number) => simd.hashedEntries(values, positions, offset + shift, seed) >>> 0;
+    const lane = (shift: number) => hashedEntries(values, positions, offset + shift, seed) >>> 0;
     return [lane(0), lane(LANE_OFFSET)];
   }
 }

@@ -1,5 +1,5 @@
 import { nativeLoop } from '../compute/native-loop.ts';
-import * as simd from '../compute/simd/simd.ts';
+import * as simd from '../compute/simd/vectors.ts';
 import { MurmurError } from '../support/errors.ts';
 
 /**

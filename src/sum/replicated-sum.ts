@@ -1,3 +1,4 @@
+import { addIntegerEntries } from '../compute/simd/scatter.ts';
 import { Carries } from './carries.ts';
 import { addTo, type Delta } from './delta.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFingerprint } from './fingerprint.ts';
@@ -103,13 +104,5 @@ function addDelta(values: Int32Array, delta: Delta, carries: Carries | null): vo
     addTo(values.subarray(offset, offset + added.length), added);
     return;
   }
-  const target = values.subarray(offset);
-  for (let k = 0; k < added.length; k++) {
-    const index = positions[k]!;
-    const before = target[index]!;
-    const after = (before + added[k]!) | 0;
-    target[index] = after;
-    // A sum has overflowed if its sign differs from those of both terms.
-    if (((before ^ after) & (added[k]! ^ after)) < 0) carries?.add(offset + index, Math.sign(before));
-  }
+  addIntegerEntries(values.subarray(offset), positions, added, (at, direction) => carries?.add(offset + at, direction));
 }

@@ -4,7 +4,7 @@ import type { ModelTensor } from '../model-layout.ts';
 
 /** The most entries in a block, and the most rows or columns. They bound the kernels' memory. */
 export const BLOCK_ENTRIES = 2 ** 20;
-const MAX_SIDE = 2 ** 16;
+export const MAX_SIDE = 2 ** 16;
 /** The leading axes of a tensor count as a stack if its last two have this length. A convolution's window is shorter. */
 const MIN_STACKED_SIDE = 32;
 

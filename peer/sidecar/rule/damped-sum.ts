@@ -1,8 +1,15 @@
-import { combineRows, empty, energyOf, type Matrix, matrixOf, sumOf } from '../../../src/compute/simd/matrices.ts';
+import {
+  combineRows,
+  type Difference,
+  empty,
+  energyOf,
+  type Matrix,
+  matrixOf,
+  sumOf,
+} from '../../../src/compute/simd/matrices.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { ModelTensor } from '../model-layout.ts';
 import { Agreement } from './agreement.ts';
-import type { BlockChange } from './block-change.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
 import { type BlockState, type Directions, lerp, RowFactors } from './row-factors.ts';
@@ -12,6 +19,8 @@ import { RowSharing, type SwarmCounts } from './row-sharing.ts';
 const LINEAR_PEERS = 4;
 /** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
 const SETBACK = 0.5;
+/** A row whose change has a lower cosine with its weights has only decayed. */
+const DECAY_COSINE = -0.99;
 
 export interface SyncConditions extends SwarmCounts {
   /** The planned bits per entry of an update. */
@@ -33,7 +42,7 @@ export interface SyncConditions extends SwarmCounts {
 }
 
 /** A block of the loop's weights in a sync. */
-export interface SyncedBlock extends Block, BlockChange {
+export interface SyncedBlock extends Block, Difference {
   /** The steps that have made the change. */
   readonly steps: number;
   readonly residual: Float32Array;
@@ -56,10 +65,13 @@ export class DampedSum {
   /** The energy in each row of the residual before it was last published. */
   readonly #offered: Float32Array;
   readonly #isLayer: boolean;
+  readonly #unitEnergy: number;
   #syncs = 0;
   #surge = 0;
 
-  constructor(tensor: Placed<ModelTensor>) {
+  /** @param unit The value of one fixed-point step. */
+  constructor(tensor: Placed<ModelTensor>, unit: number) {
+    this.#unitEnergy = unit ** 2;
     const range = { low: tensor.offset, high: tensor.offset + tensor.size };
     this.view = matrixViewOf(tensor);
     this.sharing = new RowSharing(range, this.view.columns);
@@ -71,7 +83,7 @@ export class DampedSum {
 
   /** Adds a change to the residual. Returns a setback to subtract from the next weights, which is negative for updates in flight. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
-    const { change, residual, firstRow, hasDecayed } = block;
+    const { change, residual, firstRow, cosines } = block;
     const { peers, shares } = this.#measureRows(block, conditions);
     const { dominant, state, renewal } = this.#measureBlock(block, conditions);
     const rule = new RowFactors(state);
@@ -79,7 +91,8 @@ export class DampedSum {
     for (let row = 0; row < change.rows; row++) {
       const share = shares[row]!;
       const lookahead = lerp(this.lookahead[firstRow + row]!, rule.lookahead(share), renewal);
-      const limit = hasDecayed[row] && !this.view.isVector ? share : rule.limit(share, peers[row]!, lookahead);
+      const limit =
+        cosines[row]! < DECAY_COSINE && !this.view.isVector ? share : rule.limit(share, peers[row]!, lookahead);
       const flat = rule.flat(share, limit);
       this.lookahead[firstRow + row] = lookahead;
       factors.values[3 * row] = rule.decay(share, lookahead);
@@ -162,21 +175,35 @@ export class DampedSum {
   }
 
   /** Returns for each row how many peers train it, and the factor on its dominant part. */
-  #measureRows({ change, energies, hasDecayed, firstRow, steps, isEdit }: SyncedBlock, swarm: SyncConditions) {
+  #measureRows({ change, energies, cosines, firstRow, steps, isEdit }: SyncedBlock, swarm: SyncConditions) {
     const { rows, columns } = change;
     const [peers, shares] = [empty(rows, 1).values, empty(rows, 1).values];
+    const recent = empty(rows, 1).values;
+    const mayBeTable = !this.#isLayer && !this.view.isVector;
+    for (let row = 0; row < rows && mayBeTable; row++)
+      recent[row] = this.sharing.recentOthers(firstRow + row, energies[row]! / this.#unitEnergy);
     this.sharing.recordChange(firstRow, energies, swarm, peers);
     const frequency = this.sharing.frequency.subarray(firstRow, firstRow + rows);
     // A part of a row is too small to compare.
     if (columns === this.view.columns)
       this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps, swarm.takenSteps);
     this.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
+    const calm = 1 - this.#surge;
     // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
     const [pooling, pooled] = [this.isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, this.sharing.overlap)];
     for (let row = 0; row < rows; row++) {
-      const isAveraged = isEdit || (hasDecayed[row] && !this.view.isVector);
-      const rarity = (1 - this.#surge) * (1 - frequency[row]!) * (1 - frequency[row]!);
-      shares[row] = isAveraged ? 1 / swarm.members : lerp(lerp(1 / peers[row]!, 1, rarity), pooled, pooling);
+      const isAveraged = isEdit || (cosines[row]! < DECAY_COSINE && !this.view.isVector);
+      const often = frequency[row]!;
+      // In a table, the updates show whether the others have trained a row too, unless it is trained all the time.
+      const share =
+        this.isTable && mayBeTable
+          ? lerp(
+              1 / peers[row]!,
+              1 / Math.min(peers[row]!, 1 + recent[row]!),
+              calm * (1 - often * often * often * often),
+            )
+          : lerp(1 / peers[row]!, 1, calm * (1 - often) * (1 - often));
+      shares[row] = isAveraged ? 1 / swarm.members : lerp(share, pooled, pooling);
     }
     return { peers, shares };
   }

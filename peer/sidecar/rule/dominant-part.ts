@@ -1,5 +1,6 @@
 import {
-  addRow,
+  addRows,
+  type Difference,
   empty,
   energyOf,
   int16Matmul,
@@ -10,7 +11,6 @@ import {
   transpose,
 } from '../../../src/compute/simd/matrices.ts';
 import { mixedBits } from '../../../src/support/random.ts';
-import type { BlockChange } from './block-change.ts';
 
 /** The number of directions that are damped grows with the side of a square of the block's size. */
 const RANK = { least: 16, most: 32, perSide: 1 / 16 };
@@ -35,7 +35,7 @@ export interface DominantPartOptions {
  * weight `e / (e + knee)`. It takes one step of randomized subspace iteration, and keeps no state.
  */
 export function dominantPart(
-  { change, energies }: BlockChange,
+  { change, energies }: Pick<Difference, 'change' | 'energies'>,
   { peers, gradient, seed }: DominantPartOptions,
 ): Matrix {
   const energy = gradient ? energyOf(gradient) : sumOf(energies);
@@ -72,10 +72,12 @@ function lowRankFactor(matrix: Matrix, rank: number, seed: number): Matrix {
 function countSketch(matrix: Matrix, rows: number, seed: number): Matrix {
   const sketch = empty(rows, matrix.columns);
   sketch.values.fill(0);
+  const routes = empty(matrix.rows, 2);
   for (let row = 0; row < matrix.rows; row++) {
-    const bucket = (row + mixedBits(~seed, Math.floor(row / rows))) % rows;
-    addRow(sketch, bucket, matrix, row, mixedBits(seed, row) / 2 ** 31 - 1);
+    routes.values[2 * row] = (row + mixedBits(~seed, Math.floor(row / rows))) % rows;
+    routes.values[2 * row + 1] = mixedBits(seed, row) / 2 ** 31 - 1;
   }
+  addRows(sketch, matrix, routes);
   return sketch;
 }
 

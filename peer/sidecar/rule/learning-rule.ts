@@ -1,11 +1,12 @@
 import { extentOf } from '../../../src/codecs/gaps.ts';
-import { sumOf, withMatrices } from '../../../src/compute/simd/matrices.ts';
+import { sumOf } from '../../../src/compute/simd/matrices.ts';
+import { withWorkspace } from '../../../src/compute/simd/workspace.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
-import { CHUNK_VALUES, type LoopWeights } from '../loop-weights.ts';
+import type { LoopWeights } from '../loop-weights.ts';
 import type { ModelTensor } from '../model-layout.ts';
-import { blockChangeOf } from './block-change.ts';
-import { BLOCK_ENTRIES, type Block, blocksOf } from './blocks.ts';
+import { BlockChange } from './block-change.ts';
+import { type Block, blocksOf } from './blocks.ts';
 import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
 
 interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
@@ -26,9 +27,7 @@ export class LearningRule {
   readonly #layout: TensorLayout<ModelTensor>;
   readonly #weights: LoopWeights;
   readonly #tensors: readonly DampedSum[];
-  /** Holds a block that spans several chunks. */
-  readonly #staged: Float32Array;
-  readonly #lookahead: Float32Array;
+  readonly #change: BlockChange;
   /** For each tensor, the largest share in the last sync. */
   readonly #finalShares = new Map<number, number>();
   /** The setbacks in the range of the sync, or null if there are none. See `DampedSum.accumulate`. */
@@ -40,9 +39,8 @@ export class LearningRule {
   constructor(layout: TensorLayout<ModelTensor>, weights: LoopWeights) {
     this.#layout = layout;
     this.#weights = weights;
-    this.#tensors = layout.tensors.map((tensor) => new DampedSum(tensor));
-    this.#staged = new Float32Array(Math.min(BLOCK_ENTRIES, layout.size));
-    this.#lookahead = new Float32Array(Math.min(CHUNK_VALUES, layout.size));
+    this.#tensors = layout.tensors.map((tensor) => new DampedSum(tensor, weights.unit));
+    this.#change = new BlockChange(weights, layout.size);
   }
 
   published(delta: Delta): void {
@@ -73,13 +71,14 @@ export class LearningRule {
   /** Takes the next chunk of the loop's weights. Throws TRAINING_DIVERGED if one is not finite. */
   upload(values: Float32Array, offset: number): void {
     const end = offset + values.length;
-    for (let block = this.#blocks.at(-1); block !== undefined && block.low < end; block = this.#blocks.at(-1)) {
+    while ((this.#blocks.at(-1)?.low ?? end) < end) {
+      const block = this.#blocks.at(-1)!;
       const { low, high } = block;
       const part = values.subarray(Math.max(0, low - offset), high - offset);
-      const isWhole = part.length === high - low;
-      if (!isWhole) this.#staged.set(part, Math.max(0, offset - low));
+      this.#change.add(block, part, Math.max(0, offset - low), this.#sync!.finalOthers !== null);
       if (high > end) return;
-      this.#take(this.#blocks.pop()!, isWhole ? part : this.#staged.subarray(0, high - low));
+      this.#blocks.pop();
+      if (!this.#change.isZero || this.#weights.hasResidual(block)) withWorkspace(() => this.#updateResidual(block));
     }
     if (this.#blocks.length === 0) for (const { rule } of this.#slices(this.#sync!.range)) rule.gradient = null;
   }
@@ -87,27 +86,20 @@ export class LearningRule {
   /** Computes a chunk of the weights to train on next. */
   handOut(first: number, count: number): void {
     const at = first - (this.#sync?.range.low ?? 0);
-    this.#weights.handOut(first, this.lookahead(first, count), this.#setback?.subarray(at, at + count) ?? null);
+    const range = { low: first, high: first + count };
+    const slices = Array.from(this.#slices(range), ({ rule, offset, low, high }) => ({
+      low,
+      high,
+      lookahead: { factors: rule.lookahead, columns: rule.view.columns, first: low - offset },
+    }));
+    this.#weights.handOut(range, slices, this.#setback?.subarray(at, at + count) ?? null);
   }
 
-  /** Returns the multiple of the residual that each weight of a chunk gets. The next call overwrites the result. */
-  lookahead(first: number, count: number): Float32Array {
-    const factors = this.#lookahead.subarray(0, count);
-    for (const { rule, offset, low, high } of this.#slices({ low: first, high: first + count })) {
-      const { lookahead, view } = rule;
-      if (view.columns === 1) {
-        factors.set(lookahead.subarray(low - offset, high - offset), low - first);
-        continue;
-      }
-      for (let at = low, row = Math.floor((low - offset) / view.columns); at < high; ) {
-        const factor = lookahead[row++]!;
-        while (lookahead[row] === factor && offset + row * view.columns < high) row++;
-        const end = Math.min(high, offset + row * view.columns);
-        factors.fill(factor, at - first, end - first);
-        at = end;
-      }
-    }
-    return factors;
+  /** Returns the multiple of the residual that a weight gets. */
+  lookaheadAt(position: number): number {
+    const tensor = tensorIndexAt(this.#layout, position);
+    const { lookahead, view } = this.#tensors[tensor]!;
+    return lookahead[Math.floor((position - this.#layout.tensors[tensor]!.offset) / view.columns)]!;
   }
 
   /** See `RowSharing.overlap`. */
@@ -126,18 +118,11 @@ export class LearningRule {
     return this.#finalShares.get(tensor) ?? 1;
   }
 
-  #take(block: Block, values: Float32Array): void {
-    const weights = this.#weights;
-    if (!weights.isIdle(values, block.low)) withMatrices(() => this.#updateResidual(block, values));
-    if (this.#sync!.finalOthers !== null) weights.keepLast(values, block.low);
-  }
-
-  #updateResidual(block: Block, values: Float32Array): void {
+  #updateResidual(block: Block): void {
     const { low, columns } = block;
     const sync = this.#sync!;
     const tensor = tensorIndexAt(this.#layout, low);
-    const change = blockChangeOf(this.#weights.handedOut(low, values.length), values, columns);
-    if (!Number.isFinite(sumOf(change.energies))) this.#weights.reject(values, low);
+    const change = this.#change.result(block);
     const { isJump, isFirst, ...history } = sync.historyOf(block);
     // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
     const isEdit = isJump || (isFirst && this.overlapOf(tensor) > 0);

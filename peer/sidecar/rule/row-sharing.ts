@@ -1,5 +1,6 @@
 import { entriesBefore } from '../../../src/codecs/gaps.ts';
 import { sumOf } from '../../../src/compute/simd/matrices.ts';
+import { addRowMagnitudes } from '../../../src/compute/simd/vectors.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
 
 /** The fraction of its past that a row's record keeps with each sync. */
@@ -24,6 +25,8 @@ export class RowSharing {
   overlap = 1;
   /** Decaying sums of the magnitudes in each row, in this peer's updates and in those of the others. */
   readonly #mass: Record<'published' | 'received', Float32Array>;
+  /** What the received sums were after each row's last sync. */
+  readonly #receivedBefore: Float32Array;
   /** The mean magnitude of an entry in the latest update. */
   #entryMass = 1;
   readonly #range: Range;
@@ -33,6 +36,7 @@ export class RowSharing {
     const perRow = () => new Float32Array(Math.ceil((range.high - range.low) / columns));
     this.frequency = perRow().fill(Number.NaN);
     this.#mass = { published: perRow(), received: perRow() };
+    this.#receivedBefore = perRow();
     this.#range = range;
     this.#columns = columns;
   }
@@ -41,17 +45,18 @@ export class RowSharing {
     const { positions, offset, values } = delta;
     const [mass, columns, shift] = [this.#mass[kind], this.#columns, offset - this.#range.low];
     const [first, end] = [entriesBefore(delta, this.#range.low), entriesBefore(delta, this.#range.high)];
-    let total = 0;
-    for (let k = first; k < end; ) {
-      const row = Math.floor((shift + (positions === null ? k : positions[k]!)) / columns);
-      const rowEnd = (row + 1) * columns - shift;
-      let sum = 0;
-      if (positions === null) for (const last = Math.min(end, rowEnd); k < last; k++) sum += Math.abs(values[k]!);
-      else for (; k < end && positions[k]! < rowEnd; k++) sum += Math.abs(values[k]!);
-      mass[row]! += sum;
-      total += sum;
-    }
+    const part = values.subarray(first, end);
+    const total =
+      positions === null
+        ? addDenseRowMagnitudes(mass, columns, part, shift + first)
+        : addRowMagnitudes(mass, columns, { positions: positions.subarray(first, end), values: part }, shift);
     if (kind === 'published' && total > 0) this.#entryMass = total / (end - first);
+  }
+
+  /** Estimates how many other peers have changed a row since its last sync, from the energy of this peer's change in fixed-point units. */
+  recentOthers(row: number, energy: number): number {
+    const received = this.#mass.received[row]! - this.#receivedBefore[row]!;
+    return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.#columns) : 0;
   }
 
   /**
@@ -91,5 +96,18 @@ export class RowSharing {
       published[row]! *= RETENTION;
       received[row]! *= RETENTION;
     }
+    this.#receivedBefore.set(received, firstRow);
   }
+}
+
+/** Like `addRowMagnitudes`, for consecutive entries from the index `first` on. */
+function addDenseRowMagnitudes(sums: Float32Array, columns: number, values: Int32Array, first: number): number {
+  let total = 0;
+  for (let k = 0, row = Math.floor(first / columns); k < values.length; row++) {
+    let sum = 0;
+    for (const end = Math.min(values.length, (row + 1) * columns - first); k < end; k++) sum += Math.abs(values[k]!);
+    sums[row]! += sum;
+    total += sum;
+  }
+  return total;
 }

@@ -1,10 +1,13 @@
-import { forEachTile, simd, TILE } from './tiles.ts';
+import { forEachTile } from './tiles.ts';
+import { FoundEntries, forEachStrip } from './vectors.ts';
+import { allocate, run, sliceOf, withWorkspace } from './workspace.ts';
 
-/** An entry takes at most 58 bits, so the code of this many fits in an operand. */
-const CODED_AT_ONCE = TILE / 2;
-/** The words of a `GapList` that hold the incomplete byte. */
-const BITS_WORD = 3;
-const HELD_WORD = 4;
+/** An entry takes at most 96 bits. The kernels access up to as many beyond the last one. */
+const ENTRY_WORDS = 3;
+/** The size of a `GapList`, and its words that hold the incomplete byte. */
+const LIST_WORDS = 8;
+const BITS_WORD = 2;
+const HELD_WORD = 3;
 /** By the negated result of the kernel. */
 const PROBLEMS = [
   'is truncated',
@@ -25,19 +28,23 @@ export interface PartialByte {
   readonly held: number;
 }
 
-type Bounds = { readonly low: number; readonly high: number };
+/** The range of a list's positions, and whether each is followed by the sign of its level or by a magnitude above 1. */
+export interface ListFormat {
+  readonly low: number;
+  readonly high: number;
+  readonly hasSigns: boolean;
+}
+
+const list = new Int32Array(LIST_WORDS);
+const higher = new FoundEntries();
 
 /** Returns the smallest and the largest magnitude. The largest is NaN if any entry is. */
 export function magnitudeRange(entries: Float32Array): { least: number; most: number } {
-  const { kernels, operands } = simd();
-  const [a] = operands;
-  let [least, most] = [Number.POSITIVE_INFINITY, 0];
-  forEachTile(entries.length, (low, count) => {
-    kernels['magnitudeRange']!(count, a.load(entries, low, count));
-    least = Math.min(least, a.floats[0]!);
-    most = Math.max(most, a.floats[1]!);
-  });
-  return { least, most };
+  const range = Float32Array.of(Number.POSITIVE_INFINITY, 0);
+  forEachStrip(entries.length, (low, high) =>
+    run('magnitudeRange', [range], [entries.subarray(low, high)], high - low),
+  );
+  return { least: range[0]!, most: range[1]! };
 }
 
 /**
@@ -49,70 +56,81 @@ export function toLevels(
   levels: Int32Array,
   { largest, step, offset }: Record<'largest' | 'step' | 'offset', number>,
 ): { ones: number; sum: number } {
-  const { kernels, operands } = simd();
-  const [a, b] = operands;
   let [ones, sum] = [0, 0];
-  forEachTile(entries.length, (low, count) => {
-    ones += kernels['toLevels']!(count, a.load(entries, low, count), b.address, largest, step, offset);
-    sum += a.floats[0]!;
-    b.store(levels, low, count);
-  });
+  forEachTile(entries.length, (low, count) =>
+    withWorkspace(() => {
+      const sizes = allocate(count + 3);
+      const outputs = [sliceOf(levels, low, low + count), sizes];
+      ones += run('toLevels', outputs, [entries.subarray(low, low + count)], count, largest, step, offset);
+      sum += sizes[0]!;
+    }),
+  );
   return { ones, sum };
 }
 
 /** Replaces each level with `first + (|level| - 1) * step`, up to 2^28 and with its sign. The step must be positive. */
 export function fromLevels(levels: Int32Array, first: number, step: number): void {
-  const { kernels, operands } = simd();
-  forEachTile(levels.length, (low, count) => {
-    kernels['fromLevels']!(count, operands[0].load(levels, low, count), first, step);
-    operands[0].store(levels, low, count);
+  forEachStrip(levels.length, (low, high) =>
+    run('fromLevels', [levels.subarray(low, high)], [], high - low, first, step),
+  );
+}
+
+/** Returns the indices and the magnitudes of the levels above 1. The next call overwrites the result. */
+export function findHigher(levels: Int32Array): Levels {
+  higher.length = 0;
+  forEachStrip(levels.length, (low, high) => {
+    higher.length += run('findHigher', higher.reserve(high - low), [levels.subarray(low, high)], high - low, low);
   });
+  const { positions, values, length } = higher;
+  return { positions: positions.subarray(0, length), levels: new Int32Array(values.buffer, 0, length) };
 }
 
 /**
- * Writes the gap before each position in the adaptive Rice code, followed by its sign. It continues a partial byte, and
+ * Writes the gap before each position in the adaptive Rice code, followed by its level. It continues a partial byte, and
  * returns the next one. `write` must copy the complete bytes.
  */
 export function writeGaps(
   { positions, levels }: Levels,
-  { low, high }: Bounds,
+  { low, high, hasSigns }: ListFormat,
   { bits, held }: PartialByte,
   write: (bytes: Uint8Array) => void,
 ): PartialByte {
-  const { kernels, operands } = simd();
-  const [list, a, b, c] = operands;
-  kernels['beginGaps']!(list.address, low, high, positions.length, bits, held);
-  for (let at = 0; at < positions.length; at += CODED_AT_ONCE) {
-    const count = Math.min(CODED_AT_ONCE, positions.length - at);
-    const addresses = [list.address, a.load(positions, at, count), b.load(levels, at, count), c.address];
-    write(c.bytes.subarray(0, kernels['writeGaps']!(count, ...addresses)));
-  }
-  return { bits: list.words[BITS_WORD]!, held: list.words[HELD_WORD]! };
+  run('beginGaps', [list], [], low, high, positions.length, bits, held);
+  forEachStrip(positions.length, (from, to) =>
+    withCodeBuffer(to - from, (words, bytes) => {
+      const inputs = [positions.subarray(from, to), sliceOf(levels, from, to)];
+      write(bytes.subarray(0, run('writeGaps', [list, words], inputs, to - from, Number(hasSigns))));
+    }),
+  );
+  return { bits: list[BITS_WORD]!, held: list[HELD_WORD]! };
 }
 
-/**
- * The inverse of `writeGaps`, from a bit of the payload on. Each level becomes 1 or -1. Returns the position of the next
- * bit, or what is wrong with the payload.
- */
+/** The inverse of `writeGaps`, from a bit of the payload on. Returns the position of the next bit, or what is wrong. */
 export function readGaps(
   payload: Uint8Array,
   firstBit: number,
-  { low, high }: Bounds,
+  { low, high, hasSigns }: ListFormat,
   { positions, levels }: Levels,
 ): number | string {
-  const { kernels, operands } = simd();
-  const [list, a, b, c] = operands;
-  kernels['beginGaps']!(list.address, low, high, positions.length, firstBit % 8, 0);
-  let byte = Math.floor(firstBit / 8);
-  for (let at = 0; at < positions.length; at += CODED_AT_ONCE) {
-    const count = Math.min(CODED_AT_ONCE, positions.length - at);
-    const piece = payload.subarray(byte, byte + 8 * count + 1).subarray(0, c.bytes.length);
-    c.bytes.set(piece);
-    const read = kernels['readGaps']!(count, list.address, a.address, b.address, c.address, piece.length);
-    if (read < 0) return PROBLEMS[-read - 1]!;
-    a.store(positions, at, count);
-    b.store(levels, at, count);
-    byte += read;
-  }
-  return 8 * byte + list.words[BITS_WORD]!;
+  run('beginGaps', [list], [], low, high, positions.length, firstBit % 8, 0);
+  let [byte, read] = [Math.floor(firstBit / 8), 0];
+  forEachStrip(positions.length, (from, to) => {
+    if (read < 0) return;
+    withCodeBuffer(to - from, (words, bytes) => {
+      const piece = payload.subarray(byte, byte + bytes.length);
+      bytes.set(piece);
+      const outputs = [list, positions.subarray(from, to), sliceOf(levels, from, to)];
+      read = run('readGaps', outputs, [words], to - from, 8 * piece.length, Number(hasSigns));
+      byte += read;
+    });
+  });
+  return read < 0 ? PROBLEMS[-read - 1]! : 8 * byte + list[BITS_WORD]!;
+}
+
+/** Lends `bytes` for the code of this many entries after a partial byte. `words` includes the kernels' padding. */
+function withCodeBuffer(entries: number, use: (words: Float32Array, bytes: Uint8Array) => void): void {
+  withWorkspace(() => {
+    const words = allocate(ENTRY_WORDS * (entries + 2));
+    use(words, new Uint8Array(words.buffer, words.byteOffset, 4 * ENTRY_WORDS * entries + 1));
+  });
 }

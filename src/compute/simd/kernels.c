@@ -13,11 +13,6 @@ static inline int laneSum(v128_t v) {
   return wasm_i32x4_extract_lane(wasm_i32x4_add(v, wasm_i32x4_shuffle(v, v, 1, 0, 3, 2)), 0);
 }
 
-static inline float floatLaneSum(v128_t v) {
-  v = wasm_f32x4_add(v, wasm_i32x4_shuffle(v, v, 2, 3, 0, 1));
-  return wasm_f32x4_extract_lane(v, 0) + wasm_f32x4_extract_lane(v, 1);
-}
-
 // The bits of a float without its sign sort like its magnitude, with NaN above infinity.
 static inline v128_t magnitudeBits(v128_t floats) { return wasm_v128_and(floats, wasm_i32x4_splat(0x7fffffff)); }
 #define INFINITY_BITS 0x7f800000
@@ -40,51 +35,10 @@ void EXPORT(addUnits)(int count, float* into, const int* values, double unit) {
   }
 }
 
-int EXPORT(largestMagnitude)(int count, const int* values) {
-  v128_t largest = wasm_i32x4_splat(0);
-  EACH(i, count) largest = wasm_u32x4_max(largest, wasm_i32x4_abs(LOAD(values + i)));
-  largest = wasm_u32x4_max(largest, wasm_i32x4_shuffle(largest, largest, 2, 3, 0, 1));
-  return wasm_i32x4_extract_lane(wasm_u32x4_max(largest, wasm_i32x4_shuffle(largest, largest, 1, 0, 3, 2)), 0);
-}
-
 int EXPORT(weightedSum)(int count, const int* values, const int* weights) {
   v128_t sum = wasm_i32x4_splat(0);
   EACH(i, count) sum = wasm_i32x4_add(sum, wasm_i32x4_mul(LOAD(values + i), LOAD(weights + i)));
   return laneSum(sum);
-}
-
-static inline v128_t oddWeights(v128_t keys, int seed) {
-  v128_t h = wasm_v128_xor(keys, wasm_i32x4_splat(seed));
-  h = wasm_i32x4_mul(wasm_v128_xor(h, wasm_u32x4_shr(h, 16)), wasm_i32x4_splat(0x85ebca6b));
-  h = wasm_i32x4_mul(wasm_v128_xor(h, wasm_u32x4_shr(h, 13)), wasm_i32x4_splat(0xc2b2ae35));
-  return wasm_v128_or(wasm_v128_xor(h, wasm_u32x4_shr(h, 16)), wasm_i32x4_splat(1));
-}
-
-int EXPORT(hashedSum)(int count, const int* values, int first, int seed) {
-  v128_t sum = wasm_i32x4_splat(0);
-  v128_t index = wasm_i32x4_add(wasm_i32x4_splat(first), wasm_i32x4_make(0, 1, 2, 3));
-  EACH(i, count) {
-    sum = wasm_i32x4_add(sum, wasm_i32x4_mul(LOAD(values + i), oddWeights(index, seed)));
-    index = wasm_i32x4_add(index, wasm_i32x4_splat(4));
-  }
-  return laneSum(sum);
-}
-
-int EXPORT(hashedEntries)(int count, const int* values, const int* positions, int shift, int seed) {
-  v128_t sum = wasm_i32x4_splat(0);
-  EACH(i, count) {
-    const v128_t keys = wasm_i32x4_add(LOAD(positions + i), wasm_i32x4_splat(shift));
-    sum = wasm_i32x4_add(sum, wasm_i32x4_mul(LOAD(values + i), oddWeights(keys, seed)));
-  }
-  return laneSum(sum);
-}
-
-void EXPORT(nextWeights)(int count, float* start, const int* sum, const float* residual, const float* lookahead, float unit) {
-  EACH(i, count) {
-    const v128_t shared = wasm_f32x4_mul(wasm_f32x4_convert_i32x4(LOAD(sum + i)), wasm_f32x4_splat(unit));
-    const v128_t own = wasm_f32x4_mul(LOAD(residual + i), LOAD(lookahead + i));
-    STORE(start + i, wasm_f32x4_add(LOAD(start + i), wasm_f32x4_add(shared, own)));
-  }
 }
 
 void EXPORT(sharedWeights)(int count, float* start, const int* sum, float unit) {
@@ -123,36 +77,6 @@ int EXPORT(gather)(int count, const float* values, unsigned* positions, float th
     EACH(i, 64) hits |= (uint64_t)wasm_i32x4_bitmask(wasm_f32x4_ge(wasm_f32x4_abs(LOAD(values + low + i)), least)) << i;
     for (; hits != 0; hits &= hits - 1) positions[found++] = first + low + __builtin_ctzll(hits);
   }
-  return found;
-}
-
-// Like `gather`, but also writes the entries that it finds. Afterward, `values[0]` is the sum of all squares.
-int EXPORT(scan)(int count, float* values, unsigned* positions, float* entries, float threshold, unsigned first) {
-  const v128_t least = wasm_f32x4_splat(threshold);
-  v128_t energy = wasm_f32x4_splat(0);
-  int found = 0;
-  for (int low = 0; low < count; low += 64) {
-    uint64_t hits = 0;
-    for (int part = 0; part < 64; part += 16) {
-      v128_t isHit[4], squares[4];
-      for (int k = 0; k < 4; k++) {
-        const v128_t value = LOAD(values + low + part + 4 * k);
-        isHit[k] = wasm_f32x4_ge(magnitudeBits(value), least);
-        squares[k] = wasm_f32x4_mul(value, value);
-      }
-      energy = wasm_f32x4_add(
-        energy, wasm_f32x4_add(wasm_f32x4_add(squares[0], squares[1]), wasm_f32x4_add(squares[2], squares[3])));
-      const v128_t bytes = wasm_i8x16_narrow_i16x8(
-        wasm_i16x8_narrow_i32x4(isHit[0], isHit[1]), wasm_i16x8_narrow_i32x4(isHit[2], isHit[3]));
-      hits |= (uint64_t)wasm_i8x16_bitmask(bytes) << part;
-    }
-    for (; hits != 0; hits &= hits - 1) {
-      const int at = low + __builtin_ctzll(hits);
-      positions[found] = first + at;
-      entries[found++] = values[at];
-    }
-  }
-  values[0] = floatLaneSum(energy);
   return found;
 }
 
@@ -242,6 +166,8 @@ int EXPORT(dequantize)(int count, int* values, const uint8_t* payload, int lengt
   return at;
 }
 
+#include "portable.h"
 #include "dead-zone.c"
 #include "matrices.c"
 #include "int16-matmul.c"
+#include "vectors.c"

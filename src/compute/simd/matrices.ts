@@ -1,15 +1,12 @@
-import { instantiate, type Kernels, PAGE_BYTES } from './tiles.ts';
+import { allocate, run, sliceOf, stripEntries, withWorkspace } from './workspace.ts';
 
-/** The size of the workspace. Only the pages that are used take memory. */
-const WORKSPACE_BYTES = 2 ** 26;
-/** See matrices.c. */
+/** Bounds on the constants of matrices.c and int16-matmul.c. */
 const TILE_ROWS = 4;
-const TILE_COLUMNS = 8;
+const TILE_COLUMNS = 32;
 const PANEL_COLUMNS = 64;
-const CACHE_LINE_BYTES = 64;
-const STRIP_ENTRIES = 2 ** 14;
+const FEW_ROWS = 32;
 
-/** A row-major matrix in the kernels' memory. It is valid until the enclosing `withMatrices` returns. */
+/** A row-major matrix. One that a function here returns is valid until the enclosing `withWorkspace` returns. */
 export interface Matrix {
   readonly values: Float32Array;
   readonly rows: number;
@@ -19,25 +16,18 @@ export interface Matrix {
 /** An operand of `matmul`. */
 type Factor = Matrix | { readonly transposed: Matrix };
 
-let workspace: { readonly kernels: Kernels; readonly memory: ArrayBuffer } | undefined;
-let usedBytes = PAGE_BYTES;
-
-/** Runs a computation, and then frees the matrices that it has allocated. */
-export function withMatrices<T>(compute: () => T): T {
-  const before = usedBytes;
-  try {
-    return compute();
-  } finally {
-    usedBytes = before;
-  }
+/** The difference between two matrices. */
+export interface Difference {
+  readonly change: Matrix;
+  /** For each row, the sum of its squares. */
+  readonly energies: Float32Array;
+  /** For each row, its cosine with that of the subtracted matrix. */
+  readonly cosines: Float32Array;
 }
 
 /** Allocates a matrix without initializing it. */
 export function empty(rows: number, columns: number): Matrix {
-  workspace ??= instantiate(WORKSPACE_BYTES);
-  const values = new Float32Array(workspace.memory, usedBytes, rows * columns);
-  usedBytes += CACHE_LINE_BYTES * (1 + Math.ceil(values.byteLength / CACHE_LINE_BYTES));
-  return { values, rows, columns };
+  return { values: allocate(rows * columns), rows, columns };
 }
 
 /** Copies values into a new matrix. */
@@ -47,22 +37,6 @@ export function matrixOf(values: ArrayLike<number>, columns: number): Matrix {
   return matrix;
 }
 
-/** Returns a view of consecutive rows. */
-export function rowsOf({ values, columns }: Matrix, first: number, rows: number): Matrix {
-  return { values: values.subarray(first * columns, (first + rows) * columns), rows, columns };
-}
-
-/** Copies a few rows at a time into a matrix, which stays in the cache for all the kernels that `visit` runs on it. */
-export function forEachStrip(
-  values: Float32Array,
-  columns: number,
-  visit: (strip: Matrix, firstRow: number) => void,
-): void {
-  const rows = TILE_ROWS * Math.ceil(STRIP_ENTRIES / TILE_ROWS / columns);
-  for (let row = 0; row * columns < values.length; row += rows)
-    withMatrices(() => visit(matrixOf(values.subarray(row * columns, (row + rows) * columns), columns), row));
-}
-
 export function transpose(transposed: Matrix): Factor {
   return { transposed };
 }
@@ -70,9 +44,9 @@ export function transpose(transposed: Matrix): Factor {
 export function matmul(left: Factor, right: Factor): Matrix {
   const [a, b] = [strided(left), strided(right)];
   const product = empty(a.rows, b.columns);
-  withMatrices(() => {
-    const panel = empty(b.rows, Math.min(PANEL_COLUMNS, b.columns + TILE_COLUMNS));
-    run('matmul', a.rows, b.columns, b.rows, addressOf(product), ...a.operand, ...b.operand, addressOf(panel));
+  withWorkspace(() => {
+    const panel = allocate(b.rows * Math.min(PANEL_COLUMNS, b.columns + TILE_COLUMNS));
+    run('matmul', [product.values, panel], [a.values, b.values], a.rows, b.columns, b.rows, ...a.strides, ...b.strides);
   });
   return product;
 }
@@ -82,39 +56,43 @@ export function matmul(left: Factor, right: Factor): Matrix {
  * product of the norms of its row and its column.
  */
 export function int16Matmul(left: Matrix, right: Factor): Matrix {
-  const { rows: depth, columns, operand } = strided(right);
+  const { rows: depth, columns, values } = strided(right);
   const product = empty(left.rows, columns);
-  withMatrices(() => {
-    const stripLength = 1 + 4 * Math.ceil(depth / 8);
-    const strips = [TILE_ROWS, columns + TILE_COLUMNS].map((count) => addressOf(empty(count, stripLength)));
-    const factors = [addressOf(left), operand[0]!, Number('transposed' in right)];
-    run('int16Matmul', left.rows, columns, depth, addressOf(product), ...factors, ...strips);
+  withWorkspace(() => {
+    const [words, padded] = [1 + Math.ceil(depth / 2), columns + TILE_COLUMNS];
+    const scratch = [FEW_ROWS * words + TILE_COLUMNS, padded * words, padded].map(allocate);
+    const isTransposed = Number('transposed' in right);
+    run('int16Matmul', [product.values, ...scratch], [left.values, values], left.rows, columns, depth, isTransposed);
   });
   return product;
 }
 
-/** Computes `from -= matrix`. */
-export function subtract(from: Matrix, matrix: Matrix): void {
-  run('addMultiple', from.values.length, addressOf(from), addressOf(matrix), -1);
+/** Adds a multiple of each row of a matrix to a row of `into`. A row of `routes` has that row's index and the factor. */
+export function addRows(into: Matrix, { values, rows, columns }: Matrix, routes: Matrix): void {
+  run('addRows', [into.values], [values, routes.values], rows, columns);
 }
 
-/** Adds a multiple of a row of `from` to a row of `into`. */
-export function addRow(into: Matrix, intoRow: number, from: Matrix, fromRow: number, factor: number): void {
-  run('addMultiple', into.columns, addressOf(into, intoRow), addressOf(from, fromRow), factor);
+/** Writes `after - before` to the rows of a difference from `firstRow` on. */
+export function subtractRows(into: Difference, firstRow: number, before: Float32Array, after: Float32Array): void {
+  const { columns } = into.change;
+  const change = into.change.values.subarray(firstRow * columns);
+  const [energies, cosines] = [into.energies.subarray(firstRow), into.cosines.subarray(firstRow)];
+  forEachStrip(after.length / columns, columns, (rows, of) => {
+    run('subtractRows', [of(change), of(energies, 1), of(cosines, 1)], [of(before), of(after)], rows, columns);
+  });
 }
 
-/** Returns the dot product of each row of `a` with that of `b`. The result lives as long as a matrix. */
-export function rowDots(a: Matrix, b: Matrix): Float32Array {
-  const dots = empty(a.rows, 1);
-  run('rowDots', a.rows, a.columns, addressOf(dots), addressOf(a), addressOf(b));
-  return dots.values;
+/** Returns the sum of the squares in each row. The result lives as long as a matrix. */
+export function rowEnergies({ values, columns }: Omit<Matrix, 'rows'>): Float32Array {
+  const energies = allocate(values.length / columns);
+  forEachStrip(energies.length, columns, (rows, of) =>
+    run('rowEnergies', [of(energies, 1)], [of(values)], rows, columns),
+  );
+  return energies;
 }
 
-/** Returns the sum of the squares of all entries, which may be anywhere in memory. */
-export function energyOf({ values, columns }: Omit<Matrix, 'rows'>): number {
-  const energies = empty(values.length / columns, 1).values;
-  forEachStrip(values, columns, (strip, first) => energies.set(rowDots(strip, strip), first));
-  return sumOf(energies);
+export function energyOf(matrix: Omit<Matrix, 'rows'>): number {
+  return withWorkspace(() => sumOf(rowEnergies(matrix)));
 }
 
 export function sumOf(values: Float32Array): number {
@@ -124,31 +102,33 @@ export function sumOf(values: Float32Array): number {
 }
 
 /**
- * Replaces each row of `a`, which may be anywhere in memory, with a linear combination of that row of `a`, `b` and `c`. A row
- * of `factors` has the three coefficients. Results below 2^-60 are flushed to zero. Returns the sum of the squares in each row.
+ * Replaces each row of `a` with a linear combination of that row of `a`, `b` and `c`. A row of `factors` has the three
+ * coefficients. Results below 2^-60 are flushed to zero. Returns the sum of the squares in each row.
  */
 export function combineRows(a: Float32Array, b: Matrix, c: Matrix, factors: Matrix): Float32Array {
-  const energies = empty(b.rows, 1).values;
-  forEachStrip(a, b.columns, (strip, first) => {
-    const operands = [b, c, factors].map((each) => addressOf(each, first));
-    run('combineRows', strip.rows, strip.columns, addressOf(strip), ...operands);
-    a.set(strip.values, first * strip.columns);
-    energies.set(rowDots(strip, strip), first);
+  const energies = allocate(b.rows);
+  forEachStrip(b.rows, b.columns, (rows, of) => {
+    run('combineRows', [of(a), of(energies, 1)], [of(b.values), of(c.values), of(factors.values, 3)], rows, b.columns);
   });
   return energies;
 }
 
-function run(kernel: string, ...operands: number[]): void {
-  workspace!.kernels[kernel]!(...operands);
+/** Visits a few rows at a time. `of` returns those rows of an array. */
+function forEachStrip(
+  rows: number,
+  columns: number,
+  visit: (rows: number, of: (values: Float32Array, width?: number) => Float32Array) => void,
+): void {
+  const atOnce = TILE_ROWS * Math.ceil(stripEntries() / TILE_ROWS / columns);
+  for (let first = 0; first < rows; first += atOnce) {
+    const end = Math.min(rows, first + atOnce);
+    visit(end - first, (values, width = columns) => sliceOf(values, first * width, end * width));
+  }
 }
 
-function addressOf({ values, columns }: Matrix, row = 0): number {
-  return values.byteOffset + values.BYTES_PER_ELEMENT * row * columns;
-}
-
-/** Returns the shape of a factor, and its address with the strides of its rows and columns. */
-function strided(factor: Factor): { rows: number; columns: number; operand: number[] } {
-  if (!('transposed' in factor)) return { ...factor, operand: [addressOf(factor), factor.columns, 1] };
-  const { rows, columns } = factor.transposed;
-  return { rows: columns, columns: rows, operand: [addressOf(factor.transposed), 1, columns] };
+/** Returns the shape of a factor, and the strides of its rows and columns. */
+function strided(factor: Factor): Matrix & { readonly strides: readonly number[] } {
+  if (!('transposed' in factor)) return { ...factor, strides: [factor.columns, 1] };
+  const { values, rows, columns } = factor.transposed;
+  return { values, rows: columns, columns: rows, strides: [1, columns] };
 }

@@ -20,15 +20,6 @@ export function addUnits(into: Float32Array, values: Int32Array, unit: number): 
   });
 }
 
-export function largestMagnitude(values: Int32Array): number {
-  const { kernels, operands } = simd();
-  let largest = 0;
-  forEachTile(values.length, (low, count) => {
-    largest = Math.max(largest, kernels['largestMagnitude']!(count, operands[0].load(values, low, count)) >>> 0);
-  });
-  return largest;
-}
-
 /** Returns the dot product of two integer vectors modulo 2^32. */
 export function weightedSum(values: Int32Array, weights: Int32Array): number {
   const { kernels, operands } = simd();
@@ -38,50 +29,6 @@ export function weightedSum(values: Int32Array, weights: Int32Array): number {
     sum = (sum + kernels['weightedSum']!(count, a.load(values, low, count), b.load(weights, low, count))) | 0;
   });
   return sum;
-}
-
-/** Like `weightedSum`, with the weight `oddWeight((first + i) ^ seed)` for entry `i`. See src/sum/fingerprint.ts. */
-export function hashedSum(values: Int32Array, first: number, seed: number): number {
-  const { kernels, operands } = simd();
-  let sum = 0;
-  forEachTile(values.length, (low, count) => {
-    sum = (sum + kernels['hashedSum']!(count, operands[0].load(values, low, count), first + low, seed)) | 0;
-  });
-  return sum;
-}
-
-/** Like `hashedSum`, for entries at these positions, to each of which `shift` is added. */
-export function hashedEntries(values: Int32Array, positions: Uint32Array, shift: number, seed: number): number {
-  const { kernels, operands } = simd();
-  const [a, b] = operands;
-  let sum = 0;
-  forEachTile(values.length, (low, count) => {
-    const addresses = [a.load(values, low, count), b.load(positions, low, count)];
-    sum = (sum + kernels['hashedEntries']!(count, ...addresses, shift, seed)) | 0;
-  });
-  return sum;
-}
-
-export interface WeightParts {
-  readonly start: Float32Array;
-  readonly sum: Int32Array;
-  readonly residual: Float32Array;
-  readonly lookahead: Float32Array;
-}
-
-/** Writes `start + sum * unit + lookahead * residual` to `weights`. */
-export function nextWeights(
-  weights: Float32Array,
-  { start, sum, residual, lookahead }: WeightParts,
-  unit: number,
-): void {
-  const { kernels, operands } = simd();
-  const [a, b, c, d] = operands;
-  forEachTile(weights.length, (low, count) => {
-    const own = [c.load(residual, low, count), d.load(lookahead, low, count)];
-    kernels['nextWeights']!(count, a.load(start, low, count), b.load(sum, low, count), ...own, unit);
-    a.store(weights, low, count);
-  });
 }
 
 /** Replaces `start` with `start + sum * unit`. Where the sum is 0, the bits stay as they are. */
@@ -118,39 +65,6 @@ export function gather(values: Float32Array, threshold: number, first: number, p
     total += found;
   });
   return total;
-}
-
-/** Memory for the entries that `scan` finds. It grows, and a caller may reuse it by setting `length` to 0. */
-export class FoundEntries {
-  positions = new Uint32Array(TILE);
-  values = new Float32Array(TILE);
-  length = 0;
-
-  /** Makes room for this many more. Views of the earlier ones stay valid. */
-  reserve(count: number): void {
-    const { positions, values } = this;
-    if (this.length + count <= values.length) return;
-    this.positions = new Uint32Array(2 * (this.length + count));
-    this.values = new Float32Array(this.positions.length);
-    this.positions.set(positions);
-    this.values.set(values);
-  }
-}
-
-/** Like `gather`, but appends the positions and the entries to `into`. Returns the sum of the squares of all values. */
-export function scan(values: Float32Array, threshold: number, first: number, into: FoundEntries): number {
-  const { kernels, operands } = simd();
-  const [a, b, c] = operands;
-  let energy = 0;
-  forEachTile(values.length, (low, count) => {
-    const found = kernels['scan']!(count, a.load(values, low, count), b.address, c.address, threshold, first + low);
-    into.reserve(found);
-    b.store(into.positions, into.length, found);
-    c.store(into.values, into.length, found);
-    into.length += found;
-    energy += a.floats[0]!;
-  });
-  return energy;
 }
 
 /**

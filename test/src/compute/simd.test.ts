@@ -1,13 +1,17 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { empty, int16Matmul, matmul, matrixOf, transpose, withMatrices } from '../../../src/compute/simd/matrices.ts';
+import { empty, int16Matmul, matmul, matrixOf, transpose } from '../../../src/compute/simd/matrices.ts';
 import { SOURCE_HASH } from '../../../src/compute/simd/module.ts';
-import { gather, nextWeights, roundTo } from '../../../src/compute/simd/simd.ts';
+import { gather, roundTo } from '../../../src/compute/simd/simd.ts';
 import { TILE } from '../../../src/compute/simd/tiles.ts';
+import { nextWeights } from '../../../src/compute/simd/vectors.ts';
+import { isNative, withBuild, withWorkspace } from '../../../src/compute/simd/workspace.ts';
+import { addScaled } from '../../../src/compute/vectors.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { LoopWorld } from '../../support/simulated-loops.ts';
 
 /** Rounds to `digits` significant bits with ties to even, and to a spacing of at least 2^`minExponent`. */
 function reference(value: number, digits: number, minExponent: number): number {
@@ -33,16 +37,42 @@ test.each([
   fc.assert(property, { numRuns: 2000 });
 });
 
-test('the inlined module was built from the current source', () => {
-  const read = (name: string) => readFileSync(new URL(`../../../src/compute/simd/${name}`, import.meta.url));
-  expect(
-    createHash('sha256')
-      .update(read('kernels.c'))
-      .update(read('dead-zone.c'))
-      .update(read('matrices.c'))
-      .update(read('int16-matmul.c'))
-      .digest('hex'),
-  ).toBe(SOURCE_HASH);
+test('the inlined module and the addons were built from the current source', () => {
+  const folder = new URL('../../../src/compute/simd/', import.meta.url);
+  const names = [/\.[ch]$/, /\.node$/].flatMap((kind) =>
+    readdirSync(folder)
+      .filter((name) => kind.test(name))
+      .sort(),
+  );
+  const content = Buffer.concat(names.map((name) => readFileSync(new URL(name, folder))));
+  expect(createHash('sha256').update(content).digest('hex')).toBe(SOURCE_HASH);
+});
+
+test.runIf(process.platform === 'linux')('an addon loads if the processor has its instructions', async () => {
+  const flags = readFileSync('/proc/cpuinfo', 'utf8');
+  expect(await withBuild('avx2', isNative)).toBe(flags.includes(' avx2'));
+  expect(await withBuild('avx512', isNative)).toBe(flags.includes(' avx512bw'));
+});
+
+test('a swarm ends with the same bits whichever build of the kernels it runs', async () => {
+  const shapes = [[2203, 1001], [37, 19], [3000, 3], [77]];
+  const size = shapes.reduce((sum, [rows, columns = 1]) => sum + rows! * columns, 0);
+  const noise = normals(size + 100);
+  const fingerprints = new Set<string>();
+  for (const build of ['avx512', 'avx2', 'wasm'] as const) {
+    const world = new LoopWorld({ latencyMs: 10 }, { size, shapes, initial: 1 });
+    let shift = 0;
+    const train = async () => {
+      const loops = await world.joinAll(2);
+      await Promise.all(
+        loops.map((loop) => loop.train(24, () => addScaled(loop.weights, noise.subarray(shift, size + shift++), 1e-3))),
+      );
+      for (const { report } of await Promise.all(loops.map((loop) => loop.finish())))
+        fingerprints.add(report.fingerprint);
+    };
+    await withBuild(build, () => world.run(train));
+  }
+  expect(fingerprints.size).toBe(1);
 });
 
 const LENGTHS = [1, 63, TILE, 2 * TILE + 5];
@@ -51,17 +81,17 @@ const normals = (length: number) => new Float32Array(length).map(() => random.no
 const integers = (length: number) => new Int32Array(length).map(() => random.below(2 ** 20) - 2 ** 19);
 
 test.each(LENGTHS)('computes %i next weights', (length) => {
-  const [weights, start, lookahead, residual] = [normals(length), normals(length), normals(length), normals(length)];
+  const [weights, start, factors, residual] = [normals(length), normals(length), normals(length), normals(length)];
   const sum = integers(length);
-  nextWeights(weights, { start, sum, residual, lookahead }, 2 ** -24);
-  const expected = (i: number) => start[i]! + sum[i]! * 2 ** -24 + lookahead[i]! * residual[i]!;
+  nextWeights(weights, { start, sum, residual, lookahead: { factors, columns: 37, first: 5 } }, 2 ** -24);
+  const expected = (i: number) => start[i]! + sum[i]! * 2 ** -24 + factors[Math.floor((5 + i) / 37)]! * residual[i]!;
   expect(weights.every((value, i) => Math.abs(value - expected(i)) < 1e-5)).toBe(true);
 });
 
 test('multiplies matrices of any shape, also if they are transposed', () => {
   const side = fc.integer({ min: 1, max: 80 });
   const property = fc.property(side, side, side, fc.boolean(), fc.boolean(), (rows, depth, columns, flipsA, flipsB) =>
-    withMatrices(() => {
+    withWorkspace(() => {
       const a = matrixOf(normals(rows * depth), flipsA ? rows : depth);
       const b = matrixOf(normals(depth * columns), flipsB ? depth : columns);
       return matmul(flipsA ? transpose(a) : a, flipsB ? transpose(b) : b).values.every((value, at) => {
@@ -79,9 +109,9 @@ test('multiplies matrices of any shape, also if they are transposed', () => {
 test('multiplies in int16 with an error that is relative to each row, whatever the memory held before', () => {
   const side = fc.integer({ min: 1, max: 80 });
   const property = fc.property(side, side, side, fc.boolean(), (rows, depth, columns, flips) => {
-    withMatrices(() => empty(256, 256).values.fill(Number.NaN));
+    withWorkspace(() => empty(256, 256).values.fill(Number.NaN));
     const scaleOf = (row: number) => [1, 1e-9, 0, 1e9][row % 4]!;
-    return withMatrices(() => {
+    return withWorkspace(() => {
       const left = matrixOf(
         normals(rows * depth).map((value, at) => value * scaleOf(Math.floor(at / depth))),
         depth,
@@ -98,7 +128,7 @@ test('multiplies in int16 with an error that is relative to each row, whatever t
 });
 
 test('the longest sum of int16 products does not overflow', () =>
-  withMatrices(() => {
+  withWorkspace(() => {
     const ones = matrixOf(new Float32Array(2 ** 16).fill(1), 2 ** 16);
     expect(int16Matmul(ones, transpose(ones)).values[0]! / 2 ** 16).toBeCloseTo(1, 2);
   }));

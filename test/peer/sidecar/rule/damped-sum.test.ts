@@ -1,11 +1,16 @@
 import { describe, expect, test } from 'vitest';
-import { blockChangeOf } from '../../../../peer/sidecar/rule/block-change.ts';
 import { blocksOf, matrixViewOf } from '../../../../peer/sidecar/rule/blocks.ts';
 import { DampedSum, type SyncConditions } from '../../../../peer/sidecar/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sidecar/rule/dominant-part.ts';
-import { matrixOf, withMatrices } from '../../../../src/compute/simd/matrices.ts';
+import { matrixOf, rowEnergies } from '../../../../src/compute/simd/matrices.ts';
+import { withWorkspace } from '../../../../src/compute/simd/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { LoopWorld } from '../../../support/simulated-loops.ts';
+
+function differenceOf(values: Float32Array, columns: number) {
+  const change = matrixOf(values, columns);
+  return { change, energies: rowEnergies(change), cosines: new Float32Array(change.rows) };
+}
 
 const SIDE = 96;
 const SIZE = SIDE ** 2;
@@ -20,9 +25,9 @@ describe.each([SIDE, 520])('the dominant part of a matrix with %i rows', (side) 
   const [left, right, noise] = [normals(side), normals(side), normals(side ** 2)];
   const spike = noise.map((_, at) => left[Math.floor(at / side)]! * right[at % side]!);
   const partOf = (change: Float32Array, rows: Float32Array | null = null) =>
-    withMatrices(() => {
+    withWorkspace(() => {
       const gradient = rows && matrixOf(rows, side);
-      return dominantPart(blockChangeOf(new Float32Array(change.length), change, side), {
+      return dominantPart(differenceOf(change, side), {
         peers: 4,
         gradient,
         seed: 1,
@@ -149,14 +154,14 @@ test.each([
 function layerOf(side: number, conditions: Partial<SyncConditions>) {
   const size = side ** 2;
   const tensor = { name: 'w', shape: [side, side], probe: [], offset: 0, size };
-  const rule = new DampedSum({ ...tensor, outputAxis: 'first', role: 'trainable', precision: 'float32' });
+  const rule = new DampedSum({ ...tensor, outputAxis: 'first', role: 'trainable', precision: 'float32' }, 2 ** -24);
   const residual = new Float32Array(size);
   const block = { low: 0, high: size, columns: side, firstRow: 0, steps: 1, holdsEdit: false, residual };
   const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
   const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
   const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
-    withMatrices(() => {
-      const synced = { ...block, ...blockChangeOf(new Float32Array(size), values, side), isEdit };
+    withWorkspace(() => {
+      const synced = { ...block, ...differenceOf(values, side), isEdit };
       rule[finalOthers === null ? 'accumulate' : 'conclude'](synced, { ...swarm, finalOthers });
     });
   return { rule, residual, sync };
@@ -207,4 +212,24 @@ describe('the factor on a direction', () => {
   test('that is not dominant is halved from four peers to sixteen', () => {
     expect(factorsOf({ members: 16 }).flat / factorsOf({ members: 4 }).flat).toBeCloseTo(1 / 2, 0.7);
   });
+});
+
+test('a rare row of a table keeps its whole change, unless another peer has just changed it too', () => {
+  const [rows, columns, unit] = [64, 4, 2 ** -24];
+  const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
+  const rule = new DampedSum({ ...tensor, role: 'trainable', precision: 'float32' }, unit);
+  const swarm = { members: 2, receivedPasses: 0, rate: 2, takenSteps: 100, finalOthers: null };
+  const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
+  const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false, isEdit: false };
+  const sharesOfTwoRows = () =>
+    withWorkspace(() => {
+      const residual = new Float32Array(tensor.size);
+      const difference = differenceOf(residual.slice().fill(1, 0, 2 * columns), columns);
+      rule.accumulate({ ...block, ...difference, residual }, { ...swarm, ...steady });
+      return [residual[0], residual[columns]];
+    });
+  sharesOfTwoRows();
+  rule.sharing.recordUpdate('received', { positions: null, offset: 0, values: new Int32Array(columns).fill(1 / unit) });
+  expect(sharesOfTwoRows()).toEqual([expect.closeTo(0.5, 1), expect.closeTo(1, 1)]);
+  expect(sharesOfTwoRows()).toEqual([expect.closeTo(1, 1), expect.closeTo(1, 1)]);
 });

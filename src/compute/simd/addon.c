@@ -1,0 +1,104 @@
+// A Node-API addon with the portable kernels for Linux on x64. It needs no C library, and exports nothing on a processor
+// without vectors of LANES floats.
+#include <cpuid.h>
+#include <immintrin.h>
+#include <node_api.h>
+
+#if LANES == 16
+#define TARGET "avx512f,avx512bw,avx512dq,avx512vl,bmi,bmi2,lzcnt"
+enum { FEATURES = bit_AVX512F | bit_AVX512BW | bit_AVX512DQ | bit_AVX512VL | bit_BMI | bit_BMI2, VECTOR_STATES = 0xe6 };
+#else
+#define TARGET "avx2,bmi,bmi2,lzcnt"
+enum { FEATURES = bit_AVX2 | bit_BMI | bit_BMI2, VECTOR_STATES = 6 };
+#endif
+
+#pragma clang attribute push(__attribute__((target(TARGET))), apply_to = function)
+#include "portable.h"
+#include "dead-zone.c"
+#include "matrices.c"
+#include "int16-matmul.c"
+#include "vectors.c"
+#include "scatter.c"
+#pragma clang attribute pop
+
+#define MAX_OPERANDS 12
+
+static void* arrayOf(napi_env env, napi_value value) {
+  void* data = 0;
+  napi_get_typedarray_info(env, value, 0, 0, &data, 0, 0);
+  return data;
+}
+
+static double numberOf(napi_env env, napi_value value) {
+  double number = 0;
+  napi_get_value_double(env, value, &number);
+  return number;
+}
+
+// Asks for transparent huge pages, as NumPy does. They save most page faults and TLB misses. A refusal does no harm.
+static void adviseHugePages(char* data, int64_t bytes) {
+  enum { PAGE = 4096, MADVISE = 28, MADV_HUGEPAGE = 14 };
+  const uintptr_t first = ((uintptr_t)data + PAGE - 1) & -PAGE, end = (uintptr_t)(data + bytes) & -PAGE;
+  long call = MADVISE;
+  if (end > first) __asm__ volatile("syscall" : "+a"(call) : "D"(first), "S"(end - first), "d"(MADV_HUGEPAGE) : "rcx", "r11");
+}
+
+// An operand is an array, an integer or a float.
+#define A(index) arrayOf(env, operands[index])
+#define I(index) (int64_t)numberOf(env, operands[index])
+#define F(index) numberOf(env, operands[index])
+
+#define EXPORTS(PROCEDURE, FUNCTION) \
+  PROCEDURE(matmul, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7), I(8), I(9), I(10)) \
+  PROCEDURE(int16Matmul, A(0), A(1), A(2), A(3), A(4), A(5), I(6), I(7), I(8), I(9)) \
+  PROCEDURE(addRows, A(0), A(1), A(2), I(3), I(4)) \
+  PROCEDURE(rowEnergies, A(0), A(1), I(2), I(3)) \
+  PROCEDURE(subtractRows, A(0), A(1), A(2), A(3), A(4), I(5), I(6)) \
+  PROCEDURE(combineRows, A(0), A(1), A(2), A(3), A(4), I(5), I(6)) \
+  PROCEDURE(nextWeights, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), F(8)) \
+  PROCEDURE(countBins, A(0), A(1), I(2), I(3), I(4), I(5)) \
+  PROCEDURE(adviseHugePages, A(0), I(1)) \
+  PROCEDURE(magnitudeRange, A(0), A(1), I(2)) \
+  PROCEDURE(fromLevels, A(0), I(1), I(2), I(3)) \
+  PROCEDURE(beginGaps, A(0), I(1), I(2), I(3), I(4), I(5)) \
+  PROCEDURE(shiftEntries, A(0), A(1), A(2), A(3), I(4), I(5)) \
+  PROCEDURE(addRowMagnitudes, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7)) \
+  FUNCTION(toLevels, A(0), A(1), A(2), I(3), F(4), F(5), F(6)) \
+  FUNCTION(findHigher, A(0), A(1), A(2), I(3), I(4)) \
+  FUNCTION(writeGaps, A(0), A(1), A(2), A(3), I(4), I(5)) \
+  FUNCTION(readGaps, A(0), A(1), A(2), A(3), I(4), I(5), I(6)) \
+  FUNCTION(largestMagnitude, A(0), I(1)) \
+  FUNCTION(hashedSum, A(0), I(1), I(2), I(3)) \
+  FUNCTION(addIntegerEntries, A(0), A(1), A(2), I(3), I(4)) \
+  FUNCTION(addScaledEntries, A(0), A(1), A(2), I(3), I(4), F(5)) \
+  FUNCTION(scaleAndAddEntries, A(0), A(1), A(2), I(3), I(4), F(5)) \
+  FUNCTION(scan, A(0), A(1), A(2), A(3), I(4), F(5), I(6)) \
+  FUNCTION(selectBins, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), I(8), I(9)) \
+  FUNCTION(hashedEntries, A(0), A(1), I(2), I(3), I(4))
+
+#define BIND(name, expression) \
+  static napi_value name##Binding(napi_env env, napi_callback_info info) { \
+    size_t count = MAX_OPERANDS; \
+    napi_value operands[MAX_OPERANDS], result; \
+    napi_get_cb_info(env, info, &count, operands, 0, 0); \
+    napi_create_int32(env, expression, &result); \
+    return result; \
+  }
+#define BIND_PROCEDURE(name, ...) BIND(name, (name(__VA_ARGS__), 0))
+#define BIND_FUNCTION(name, ...) BIND(name, name(__VA_ARGS__))
+EXPORTS(BIND_PROCEDURE, BIND_FUNCTION)
+
+__attribute__((target("xsave"))) static int isSupported(void) {
+  unsigned a, b, c, d;
+  if (!__get_cpuid(1, &a, &b, &c, &d) || !(c & bit_OSXSAVE) || (_xgetbv(0) & VECTOR_STATES) != VECTOR_STATES) return 0;
+  if (!__get_cpuid(0x80000001, &a, &b, &c, &d) || !(c & bit_LZCNT)) return 0;
+  return __get_cpuid_count(7, 0, &a, &b, &c, &d) && (b & FEATURES) == FEATURES;
+}
+
+#define PROPERTY(name, ...) {.utf8name = #name, .method = name##Binding},
+
+NAPI_MODULE_INIT() {
+  static const napi_property_descriptor properties[] = {EXPORTS(PROPERTY, PROPERTY)};
+  if (isSupported()) napi_define_properties(env, exports, sizeof properties / sizeof *properties, properties);
+  return exports;
+}

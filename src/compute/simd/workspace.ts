@@ -1,0 +1,108 @@
+/** Runs the kernels of portable.h: natively where a prebuilt addon loads, and otherwise in WebAssembly. */
+import { createRequire } from 'node:module';
+import { instantiate, PAGE_BYTES, type Vector } from './tiles.ts';
+
+/** Only the pages that are used take memory. */
+const WORKSPACE_BYTES = 2 ** 26;
+const CACHE_LINE_BYTES = 64;
+/** A smaller array may share its pages with others. */
+const MIN_HUGE_BYTES = 2 ** 22;
+
+export type Build = 'avx512' | 'avx2' | 'wasm';
+type Addon = Readonly<Record<string, (...operands: (Vector | number)[]) => number>>;
+
+let wasm: ReturnType<typeof instantiate> | undefined;
+let addon: Addon | null | undefined;
+let usedBytes = PAGE_BYTES;
+
+/** Runs a computation, and then frees what it has allocated in the workspace. */
+export function withWorkspace<T>(compute: () => T): T {
+  const before = usedBytes;
+  try {
+    return compute();
+  } finally {
+    usedBytes = before;
+  }
+}
+
+/** Returns uninitialized memory, which is valid until the enclosing `withWorkspace` returns. */
+export function allocate(length: number): Float32Array {
+  if (wasm === undefined) {
+    wasm = instantiate(WORKSPACE_BYTES);
+    adviseHugePages(new Float32Array(wasm.memory));
+  }
+  const values = new Float32Array(wasm.memory, usedBytes, length);
+  usedBytes += CACHE_LINE_BYTES * (1 + Math.ceil(values.byteLength / CACHE_LINE_BYTES));
+  return values;
+}
+
+/** Returns values that the kernels can use in place. For WebAssembly, that may be a copy in the workspace. */
+export function resident(values: Vector): Float32Array {
+  const floats = floatsOf(values);
+  if (isNative() || values.buffer === wasm?.memory) return floats;
+  const copy = allocate(values.length);
+  copy.set(floats);
+  return copy;
+}
+
+/** Calls a kernel with the arrays that it writes, those that it only reads, and its numbers. It checks no bounds. */
+export function run(
+  kernel: string,
+  outputs: readonly Vector[],
+  inputs: readonly Vector[],
+  ...numbers: number[]
+): number {
+  if (isNative()) return addon![kernel]!(...outputs, ...inputs, ...numbers);
+  return withWorkspace(() => {
+    const arrays = [...outputs, ...inputs].map(resident);
+    const result = wasm!.kernels[kernel]!(...arrays.map(({ byteOffset }) => byteOffset), ...numbers);
+    for (const [index, output] of outputs.entries())
+      if (output.buffer !== wasm!.memory) floatsOf(output).set(arrays[index]!);
+    return result;
+  });
+}
+
+/** Returns how many entries a call should take. WebAssembly's copies of them have to stay in the cache. */
+export function stripEntries(): number {
+  return isNative() ? 2 ** 18 : 2 ** 15;
+}
+
+/** Like `subarray`, but throws instead of returning fewer entries than a kernel will access. */
+export function sliceOf<T extends Vector>(vector: T, low: number, high: number): T {
+  if (!(low >= 0 && high <= vector.length)) throw new RangeError('an operand of a kernel is too short');
+  return vector.subarray(low, high) as T;
+}
+
+/** Asks the system to back a long vector with huge pages. Call it before the vector is first written. */
+export function adviseHugePages(vector: Vector): void {
+  if (vector.byteLength >= MIN_HUGE_BYTES && isNative()) run('adviseHugePages', [], [vector], vector.byteLength);
+}
+
+export function isNative(): boolean {
+  if (addon === undefined) addon = loadAddon('avx512') ?? loadAddon('avx2');
+  return addon !== null;
+}
+
+/** Runs a computation with one build of the kernels, or in WebAssembly if this machine cannot run that. */
+export async function withBuild<T>(build: Build, compute: () => T | Promise<T>): Promise<T> {
+  addon = loadAddon(build);
+  try {
+    return await compute();
+  } finally {
+    addon = undefined;
+  }
+}
+
+function loadAddon(build: Build): Addon | null {
+  if (build === 'wasm' || process.platform !== 'linux' || process.arch !== 'x64') return null;
+  try {
+    const loaded: Addon = createRequire(import.meta.url)(`./simd-${build}.node`);
+    return 'matmul' in loaded ? loaded : null;
+  } catch {
+    return null;
+  }
+}
+
+function floatsOf({ buffer, byteOffset, length }: Vector): Float32Array {
+  return new Float32Array(buffer, byteOffset, length);
+}
