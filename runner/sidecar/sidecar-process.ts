@@ -4,11 +4,11 @@
  */
 import '../../src/support/polyfill.ts';
 import { createInterface } from 'node:readline';
-import { setFlagsFromString } from 'node:v8';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
+import { tuneGarbageCollection } from './garbage-collection.ts';
 import { LoopLog } from './loop-log.ts';
 import { BUFFER_SLOTS, departureSchema, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
 import { openSidecar } from './open-sidecar.ts';
@@ -21,6 +21,7 @@ const LINGER_MS = 500;
 /** Well below any timeout of a process group, whose other ranks wait while rank 0 waits for this process. */
 const HEARTBEAT_MS = 1_000;
 
+const collectGarbage = tuneGarbageCollection();
 let session: Session | null = null;
 let served = Promise.resolve();
 let isExiting = false;
@@ -87,6 +88,8 @@ async function serve(message: unknown): Promise<void> {
     if (hasCrashed) return;
     process.stdout.write(`${JSON.stringify(response)}\n`);
     pendingSinceMs = null;
+    // The updates that the loop has just collected are garbage now.
+    if ('pieces' in response) collectGarbage();
   } catch (error) {
     if (!isFailure(error)) return crash(error);
     const isMismatch = error.code === 'TENSORS_DIFFER' || (error.code === 'CONFIG_INVALID' && session !== null);
@@ -102,8 +105,6 @@ function receive(line: string): void {
   else served = served.then(() => serve(message));
 }
 
-// A small young generation is collected often, which frees the buffers of old updates before they pile up.
-setFlagsFromString('--semi-space-growth-factor=1');
 // Terminals and Slurm signal all processes of a job. The loop may want to handle the signal and finish first.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
