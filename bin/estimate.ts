@@ -1,5 +1,10 @@
 import { Command, Option } from 'commander';
-import { describeEstimate, SIDECAR_TOO_SLOW_MESSAGE, TOO_SLOW_MESSAGE } from '../peer/planner/estimate.ts';
+import {
+  describeEstimate,
+  isSidecarTooSlow,
+  SIDECAR_TOO_SLOW_MESSAGE,
+  TOO_SLOW_MESSAGE,
+} from '../peer/planner/estimate.ts';
 import { estimateLoop } from '../runner/sidecar/estimate-loop.ts';
 import { formatBytes } from '../src/support/format.ts';
 import { parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
@@ -45,5 +50,5 @@ The speed-up is how many times fewer steps each peer needs than one machine with
 with four peers, seven small models and mixed data. Yours may differ, and is far lower if each peer has its own classes.
 `);
     if (estimate.isTooSlow) printNotice(TOO_SLOW_MESSAGE);
-    if (estimate.plan.isSidecarBound) printNotice(`on such a core, ${SIDECAR_TOO_SLOW_MESSAGE}`);
+    if (isSidecarTooSlow(estimate)) printNotice(`on such a core, ${SIDECAR_TOO_SLOW_MESSAGE}`);
   });

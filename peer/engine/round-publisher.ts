@@ -5,8 +5,10 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Mutex } from '../../src/support/mutex.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { BitReservoir } from '../planner/bit-reservoir.ts';
 import type { RoundPlanner } from '../planner/round-planner.ts';
 import type { SendAllowance } from '../planner/send-allowance.ts';
+import { MAX_STREAMED_RATE } from '../planner/stream-plan.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 import type { PublishedUpdate, ReplicaHost, RoundConditions } from '../replica/replica-host.ts';
 import type { SwarmNode } from './swarm-node.ts';
@@ -39,6 +41,7 @@ export class RoundPublisher {
   readonly work: UnpublishedWork;
   readonly #components: RoundPublisherComponents;
   readonly #layout: TensorLayout;
+  readonly #reservoir = new BitReservoir();
   #isPublishing = false;
   /** The sample count that the last complete round has announced. */
   #publishedSamples = 0;
@@ -105,7 +108,9 @@ export class RoundPublisher {
     const wanted = (plannedRate * size) / passRounds / 8;
     const available = this.#available(wanted);
     if (this.isStalled(conditions.setting.partitions, passRounds) || available <= 0) return 0;
-    const rate = (8 * available * passRounds) / size;
+    const most = Math.min(planner.link.maxRoundBytes, (MAX_STREAMED_RATE * size) / passRounds / 8);
+    const bonus = planner.isLinkBound ? Math.max(0, Math.min(this.#reservoir.bonus, most - available)) : 0;
+    const rate = (8 * (available + bonus) * passRounds) / size;
     const rangeOf = (index: number) => partitionRange(partition * updates + index, passRounds * updates, size);
     const ranges = Array.from({ length: updates }, (_, index) => rangeOf(index));
     const stream = { ranges };
@@ -123,7 +128,7 @@ export class RoundPublisher {
     if (sentMs === null) return 0;
     this.#publishedSamples = conditions.ownSamples;
     planner.link.sent(exchange.published, bytes, sentMs);
-    allowance.spend(bytes);
+    allowance.spend(passRounds > 1 ? this.#reservoir.settle(available, bytes, passRounds) : bytes);
     const encodingMs = this.#encodingMs - encodedMs;
     planner.streamCosts.encoded(encodingMs, rate, 1 / passRounds);
     return encodingMs;

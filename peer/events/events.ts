@@ -46,9 +46,10 @@ export interface ReportedScores {
 
 /**
  * What holds a peer back: its `compute`, an `uplink` or budget that makes its updates sparse, a `downlink` on which those
- * of the others queue up, a `forwarder` that cannot pass on more, or a `sidecar` that cannot keep up with the steps.
+ * of the others queue up, a `forwarder` that cannot pass on more, a `sidecar` that cannot keep up with the steps,
+ * a `device` whose copies hold them up, or a `short run`.
  */
-export const limits = ['compute', 'uplink', 'downlink', 'forwarder', 'sidecar'] as const;
+export const limits = ['compute', 'uplink', 'downlink', 'forwarder', 'sidecar', 'device', 'short run'] as const;
 export type Limit = (typeof limits)[number];
 
 /** A peer's progress, emitted about once per second. Counters are totals since the peer started. */

@@ -1,24 +1,35 @@
 import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
 import { formatPercent, formatQuantity } from '../../src/support/format.ts';
 import { LINK_SHARE, type PlanningConditions, type RoundPlan } from './round-plan.ts';
+import { MEASURED_PEERS, sensitivityOf } from './time-to-result.ts';
 
-/** How many times fewer steps a swarm needs than one machine with all the data, on the worst and the best workload. */
+/** How many times fewer steps a swarm needs than one machine with all the data, on the worst workload, in the mean and on the best. */
 export interface SpeedUpRange {
   readonly lowest: number;
+  readonly mean: number;
   readonly highest: number;
 }
 
 /** The speed-ups of four peers by the bits that they sent per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
-  { bits: 0.014, lowest: 0.5, highest: 2.2 },
-  { bits: 0.045, lowest: 1.2, highest: 3.4 },
-  { bits: 0.3, lowest: 2.1, highest: 4.3 },
+  { bits: 0.014, lowest: 0.5, mean: 1.4, highest: 2.2 },
+  { bits: 0.045, lowest: 1.2, mean: 2.3, highest: 3.4 },
+  { bits: 0.3, lowest: 2.1, mean: 3, highest: 4.3 },
 ];
-const MEASURED_PEERS = 4;
 /** With fewer bits than this, some of the measured workloads are slower than on one machine, or barely faster. */
 const LEAST_BITS = 0.025;
 /** The same for non-IID shards. */
 const LEAST_SKEWED_BITS = 0.15;
+/** A limit is named if it lengthens the run by this factor. */
+const NOTICEABLE_SLOWDOWN = 1.25;
+
+/** Each limit of an own loop, with what helps against it. */
+export const LOOP_LIMITS = {
+  link: 'raise the budget if there is one, accumulate gradients over more batches, or train fewer parameters',
+  sidecar: 'give the job more processor cores, accumulate gradients over more batches, or train fewer parameters',
+  device: 'its copies to and from the host hold up the steps, so accumulate gradients, or train fewer parameters',
+  'short run': 'joining and finishing take a large part of it, so train for longer',
+};
 
 /** What a link allows, and what the measured curve suggests for it. */
 export interface ExchangeEstimate {
@@ -29,6 +40,9 @@ export interface ExchangeEstimate {
   readonly speedUp: SpeedUpRange | null;
   /** Whether the link is so slow that the swarm may be slower than one machine with all the data. */
   readonly isTooSlow: boolean;
+  /** The expected speed-up in time, and what lowers it most. Both are null for a model that is never streamed. */
+  readonly byClock: number | null;
+  readonly limit: keyof typeof LOOP_LIMITS | null;
 }
 
 export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
@@ -40,16 +54,29 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
   // A busy sidecar may send less than the link allows.
   const planned = ((MEASURED_PEERS - 1) * plan.rate) / plan.steps / LINK_SHARE;
   const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, receivers + 1);
-  return { bits, plan, speedUp, isTooSlow: comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS : LEAST_BITS) };
+  const isTooSlow = comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS : LEAST_BITS);
+  return { bits, plan, speedUp, isTooSlow, ...outlookOf(plan, comparable, receivers + 1) };
+}
+
+function outlookOf({ slowdowns }: RoundPlan, bits: number, peers: number): Pick<ExchangeEstimate, 'byClock' | 'limit'> {
+  if (slowdowns === undefined) return { byClock: null, limit: null };
+  const best = speedUpAt(Number.POSITIVE_INFINITY, peers)!.mean;
+  const factors = { ...slowdowns, link: best / (speedUpAt(bits, peers)?.mean ?? 1) };
+  const limits = (Object.keys(factors) as (keyof typeof factors)[]).sort((a, b) => factors[b] - factors[a]);
+  const byClock = best / limits.reduce((product, limit) => product * factors[limit], 1);
+  return { byClock, limit: byClock < 1 || factors[limits[0]!] >= NOTICEABLE_SLOWDOWN ? limits[0]! : null };
 }
 
 export const TOO_SLOW_MESSAGE =
   'the link or the budget allows so few bits per parameter that the swarm may be slower than one machine with all the ' +
   'data; accumulate gradients over more batches, train fewer parameters, or use fewer peers';
 
-export const SIDECAR_TOO_SLOW_MESSAGE =
-  'syncs cannot keep up with the steps, so this peer sends less than its link allows; give the job more processor cores, ' +
-  'accumulate gradients over more batches, or train fewer parameters';
+export const SIDECAR_TOO_SLOW_MESSAGE = `syncs cannot keep up with the steps, so this peer sends less than its link allows; ${LOOP_LIMITS.sidecar}`;
+
+/** Whether a run takes half as long again as it would with a free sidecar. */
+export function isSidecarTooSlow({ plan }: ExchangeEstimate): boolean {
+  return (plan.slowdowns?.sidecar ?? 1) > 1.5;
+}
 
 export function describeEstimate({
   bits,
@@ -76,11 +103,11 @@ function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
   if (below === undefined) return null;
   const above = MEASURED[index + 1] ?? below;
   const position = above === below ? 0 : Math.log(bits / below.bits) / Math.log(above.bits / below.bits);
-  const exponent = Math.min(1, Math.log(peers) / Math.log(MEASURED_PEERS));
+  const exponent = sensitivityOf({ receivers: peers - 1 });
   const at = (end: keyof SpeedUpRange) =>
     Math.min(
       peers < MEASURED_PEERS ? peers : Number.POSITIVE_INFINITY,
       (below[end] + position * (above[end] - below[end])) ** exponent,
     );
-  return { lowest: at('lowest'), highest: at('highest') };
+  return { lowest: at('lowest'), mean: at('mean'), highest: at('highest') };
 }

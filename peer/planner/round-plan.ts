@@ -40,6 +40,8 @@ export interface StreamCosts {
   readonly copyMs: number;
   /** The time to encode and publish it, for a `relativeCodingCost` of 1. */
   readonly encodingMs: number;
+  /** The fraction of those times in which the sidecar has had a core. Defaults to 1. */
+  readonly cpuShare?: number;
 }
 
 /** The measurements and limits from which a round is planned. */
@@ -83,8 +85,8 @@ export interface RoundPlan {
   readonly collectSteps?: number | undefined;
   /** Whether the cost of coding has lowered the rate of a stream. */
   readonly isRateReduced?: boolean | undefined;
-  /** Whether the sidecar's speed, and not the link's, has set the length of a pass. */
-  readonly isSidecarBound?: boolean | undefined;
+  /** The factors by which each of these lengthens a streamed run. */
+  readonly slowdowns?: Readonly<Record<'sidecar' | 'device' | 'short run', number>> | undefined;
 }
 
 /** For a learner, chooses the fewest local steps and the largest updates that the link, the budget and the processor allow. */

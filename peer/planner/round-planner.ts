@@ -24,7 +24,8 @@ import {
   relativeCodingCost,
 } from './round-plan.ts';
 import { StreamCostMeter } from './stream-cost-meter.ts';
-import { planStream, type Streaming } from './stream-plan.ts';
+import { planStream } from './stream-plan.ts';
+import { loopWorkOf, type Streaming } from './time-to-result.ts';
 import { WaitingLimit } from './waiting-limit.ts';
 
 /** Weight of the latest measurement in the moving averages. */
@@ -58,6 +59,8 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
   readonly mayWait: boolean;
   /** Null for a learner, whose rounds cover the whole model. */
   readonly streaming: Streaming | null;
+  /** The steps per peer of an own loop's run, if they are known. */
+  readonly maxSteps?: number | null;
   readonly isGossip: boolean;
 }
 
@@ -72,11 +75,12 @@ export interface ForwarderOffer {
 /** Measures the link, the step time and the coding cost, and plans each round from them. See docs/algorithm.md. */
 export class RoundPlanner {
   readonly link: LinkEstimate;
-  readonly streamCosts = new StreamCostMeter();
+  readonly streamCosts: StreamCostMeter;
   readonly #components: RoundPlannerComponents;
   readonly #init: RoundPlannerInit;
   readonly #stepMs = new MovingAverage(SMOOTHING);
   readonly #fixedMs = new MovingAverage(SMOOTHING);
+  readonly #loopWork = new MovingAverage(SMOOTHING);
   readonly #denseCodingMs = new MovingAverage(SMOOTHING);
   readonly #waitingLimit = new WaitingLimit();
   /** Null in the direct topology, and with a pinned plan. */
@@ -104,6 +108,7 @@ export class RoundPlanner {
     this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts, isLinkBound });
     this.#components = components;
     this.#init = init;
+    this.streamCosts = new StreamCostMeter(init.parameters);
     this.#window = init.isGossip && init.pinned === null ? new GossipWindow(clock) : null;
   }
 
@@ -140,7 +145,8 @@ export class RoundPlanner {
 
   /** What has limited the latest plan. With `compute`, the updates are as large as is useful. */
   get limit(): Limit {
-    if (this.estimate?.plan.isSidecarBound) return 'sidecar';
+    const limit = this.estimate?.limit ?? null;
+    if (limit !== null && limit !== 'link') return limit;
     if (!this.isLinkBound) return 'compute';
     return this.allowedBytesPerSecond >= 0.99 * (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY)
       ? 'forwarder'
@@ -158,6 +164,7 @@ export class RoundPlanner {
     // One long pause, such as an evaluation, says little about the next round.
     this.#stepMs.add(Math.min(stepMs, 4 * (this.#stepMs.value ?? stepMs)));
     this.#fixedMs.add(fixedMs);
+    if (this.estimate !== null) this.#loopWork.add(loopWorkOf(this.estimate.plan, this.#init.parameters));
   }
 
   /** Records the time spent on encoding a round at this rate, and on decoding the updates that arrived meanwhile. */
@@ -202,6 +209,7 @@ export class RoundPlanner {
     const times = {
       stepMs: this.stepMs,
       fixedMs: this.#fixedMs.value ?? 0,
+      loopWork: this.#loopWork.value ?? undefined,
       denseCodingMs: this.#denseCodingMs.value ?? 0,
       streamCosts: this.streamCosts.value,
     };
@@ -247,7 +255,9 @@ export class RoundPlanner {
   #estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
     const at = (bytesPerMs: number) => estimateOf({ ...conditions, link: this.#pathAt(bytesPerMs) }, plan);
     const estimate = at(this.link.bandwidth);
-    return this.link.isMeasured ? estimate : { ...estimate, isTooSlow: at(Number.POSITIVE_INFINITY).isTooSlow };
+    if (this.link.isMeasured) return estimate;
+    const { isTooSlow, limit, byClock } = at(Number.POSITIVE_INFINITY);
+    return { ...estimate, isTooSlow, limit, byClock };
   }
 
   #bytesOf({ rate }: RoundPlan): number {

@@ -1,29 +1,47 @@
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import { type StreamCosts, streamCodingCost } from './round-plan.ts';
+import { CALL_PARAMETERS } from './time-to-result.ts';
 
 /** Weight of the latest round. Partitions differ in their costs, so the average has to span most of a pass. */
 const SMOOTHING = 0.15;
 /** One slow round, as during a garbage collection, counts as at most this many times the average. */
-const MAX_OUTLIER = 2;
+const MAX_OUTLIER = 4;
 
 /** Measures `StreamCosts`. A `share` is the fraction of the model that a round has covered. */
 export class StreamCostMeter {
+  /** Replaces the measurements in a simulation, whose coding takes no virtual time. */
+  charged: StreamCosts | null = null;
   readonly #copyMs = new MovingAverage(SMOOTHING);
   readonly #encodingMs = new MovingAverage(SMOOTHING);
+  readonly #busyMs = new MovingAverage(SMOOTHING);
+  readonly #cpuMs = new MovingAverage(SMOOTHING);
+  #totals: { readonly busyMs: number; readonly cpuMs: number } | null = null;
+  readonly #callShare: number;
+
+  constructor(parameters: number) {
+    this.#callShare = CALL_PARAMETERS / parameters;
+  }
 
   get value(): StreamCosts {
-    return {
-      copyMs: this.#copyMs.value ?? 0,
-      encodingMs: this.#encodingMs.value ?? 0,
-    };
+    const cpuShare = this.#busyMs.value ? Math.min(1, this.#cpuMs.value! / this.#busyMs.value) : 1;
+    return this.charged ?? { copyMs: this.#copyMs.value ?? 0, encodingMs: this.#encodingMs.value ?? 0, cpuShare };
   }
 
   copied(ms: number, share: number): void {
-    addBounded(this.#copyMs, ms / share);
+    addBounded(this.#copyMs, ms / (share + this.#callShare));
   }
 
   encoded(ms: number, rate: number, share: number): void {
-    addBounded(this.#encodingMs, ms / share / streamCodingCost(rate));
+    addBounded(this.#encodingMs, ms / (share + this.#callShare) / streamCodingCost(rate));
+  }
+
+  /** Takes the sidecar's total busy time and its total CPU time, once per round. */
+  worked(busyMs: number, cpuMs: number): void {
+    if (this.#totals !== null) {
+      this.#busyMs.add(busyMs - this.#totals.busyMs);
+      this.#cpuMs.add(cpuMs - this.#totals.cpuMs);
+    }
+    this.#totals = { busyMs, cpuMs };
   }
 }
 

@@ -52,6 +52,8 @@ export interface SyncedSteps {
   readonly gradient: readonly number[];
   /** If the loop trains on while its chunks are transferred, the time for which it was blocked since its last report. */
   readonly blockedMs?: number | undefined;
+  /** The part of that time in which it waited for the sidecar. */
+  readonly waitedMs?: number | undefined;
 }
 
 /** When and how the loop should sync next. */
@@ -122,13 +124,16 @@ export class LoopSync {
     const { localSteps, passRounds, collectSteps = localSteps } = rounds.plan;
     const rangeOf = ({ low, high }: Range) => ({ low, high });
     const { next, later } = this.#syncs;
+    const { isAccelerated, status } = this.#components;
+    // Non-IID shards need the planned passes, and a plan for a run of known length is worth a wait on the CPU. Any other
+    // loop waits only once a partition is due again.
+    const isPunctual = planner.isSkewed || (status.schedule !== null && !isAccelerated);
     return {
       steps: localSteps - (node.metrics.swarm.own % localSteps),
       partition: next && rangeOf(next),
       collectSteps,
       later: later.map(rangeOf),
-      // Non-IID shards need short passes. Otherwise, the loop waits only once a partition is due again.
-      patience: localSteps * (planner.isSkewed ? this.#depth : passRounds),
+      patience: localSteps * (isPunctual ? this.#depth : passRounds),
     };
   }
 
@@ -234,16 +239,16 @@ export class LoopSync {
    * Records the steps in the weights that were just taken, and returns whether they were discarded. `loss` is for the
    * progress events. Throws TRAINING_DIVERGED.
    */
-  commit({ steps, optimizer, gradient, blockedMs }: SyncedSteps, loss: number): boolean {
+  commit({ steps, optimizer, gradient, blockedMs, waitedMs = 0 }: SyncedSteps, loss: number): boolean {
     const { engine, status, monitor, supervise } = this.#components;
     const { isDiscarded, problem: discarded } = monitor.endSync(this.#partition === null);
     const endsPass = this.#cursor.advance(this.#range, steps);
-    if (blockedMs !== undefined) this.timer.overlapped(blockedMs);
+    if (blockedMs !== undefined) this.timer.overlapped(blockedMs, waitedMs);
     this.#optimizer = optimizer;
     if (endsPass) this.#endPass();
     status.endSync(gradient, optimizer === 'adaptive');
     if (steps > 0) {
-      const lookahead = `${Number(this.rule.lookahead(this.#range.low, 1)[0]!.toFixed(1))} x residual`;
+      const lookahead = `${Number(this.rule.lookaheadAt(this.#range.low).toFixed(1))} x residual`;
       const times = { ...this.timer.times, codecMs: 0 };
       const round = { samples: steps, localSteps: steps, loss, lookahead, drifts: [], ...(discarded && { discarded }) };
       supervise(engine.sync({ ...round, ...times, skew: this.fairness.conflict }));

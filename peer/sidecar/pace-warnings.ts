@@ -1,21 +1,18 @@
 import type { Clock } from '../../src/support/clock.ts';
 import type { Engine } from '../engine/engine.ts';
-import { SIDECAR_TOO_SLOW_MESSAGE, TOO_SLOW_MESSAGE } from '../planner/estimate.ts';
+import { isSidecarTooSlow, LOOP_LIMITS, SIDECAR_TOO_SLOW_MESSAGE, TOO_SLOW_MESSAGE } from '../planner/estimate.ts';
 
 /** A problem has to last for this much longer than it is absent. */
-const LASTING_MS = 60_000;
-/** One sync counts for at most this long, because the loop may have been paused before it. */
-const MAX_SYNC_MS = 10_000;
+const LASTING_MS = { LINK_TOO_SLOW: 60_000, SIDECAR_TOO_SLOW: 60_000, SLOWER_THAN_ONE_MACHINE: 4_000 };
+/** One sync counts for at most this fraction of that, because the loop may have been paused before it. */
+const MAX_SYNC_SHARE = 1 / 6;
 
-/** Warns once about a slow link, and once about a slow sidecar. A low budget is known at once, but the others have to last. */
+/** Warns once about each problem with the pace. A low budget is known at once, but the others have to last. */
 export class PaceWarnings {
   readonly #engine: Engine;
   readonly #clock: Clock;
   /** For how long each problem has lasted. It is removed once it has been reported. */
-  readonly #lastedMs = new Map([
-    ['LINK_TOO_SLOW', 0],
-    ['SIDECAR_TOO_SLOW', 0],
-  ]);
+  readonly #lastedMs = new Map(Object.keys(LASTING_MS).map((code) => [code, 0]));
   #lastMs: number | null = null;
 
   constructor(engine: Engine, clock: Clock) {
@@ -32,19 +29,29 @@ export class PaceWarnings {
           node.metrics.network.connected.has(name) && (status?.state === 'training' || status?.state === 'finishing'),
       );
     const nowMs = this.#clock.nowMs();
-    const elapsedMs = Math.min(MAX_SYNC_MS, nowMs - (this.#lastMs ?? nowMs));
+    const elapsedMs = nowMs - (this.#lastMs ?? nowMs);
     this.#lastMs = nowMs;
-    const slowLinkMs = planner.estimate?.isTooSlow && isSteady() ? elapsedMs : -elapsedMs;
-    this.#add('LINK_TOO_SLOW', planner.isBudgetTooLow ? LASTING_MS : slowLinkMs, TOO_SLOW_MESSAGE);
-    this.#add('SIDECAR_TOO_SLOW', planner.limit === 'sidecar' ? elapsedMs : -elapsedMs, SIDECAR_TOO_SLOW_MESSAGE);
+    const { estimate } = planner;
+    const track = (code: keyof typeof LASTING_MS, isPresent: boolean, message: () => string) => {
+      const ms = Math.min(elapsedMs, MAX_SYNC_SHARE * LASTING_MS[code]);
+      this.#add(code, isPresent ? ms : -ms, message);
+    };
+    if (estimate === null) return;
+    if (planner.isBudgetTooLow) this.#add('LINK_TOO_SLOW', LASTING_MS.LINK_TOO_SLOW, () => TOO_SLOW_MESSAGE);
+    track('LINK_TOO_SLOW', estimate.isTooSlow && isSteady(), () => TOO_SLOW_MESSAGE);
+    track('SIDECAR_TOO_SLOW', isSidecarTooSlow(estimate), () => SIDECAR_TOO_SLOW_MESSAGE);
+    track('SLOWER_THAN_ONE_MACHINE', (estimate.byClock ?? 1) < 1 && isSteady(), () => {
+      const problem = 'this swarm will probably be slower than one machine with all the data';
+      return `${problem}, mostly because of the ${estimate.limit}; ${LOOP_LIMITS[estimate.limit!]}`;
+    });
   }
 
-  #add(code: 'LINK_TOO_SLOW' | 'SIDECAR_TOO_SLOW', ms: number, message: string): void {
+  #add(code: keyof typeof LASTING_MS, ms: number, message: () => string): void {
     const lastedMs = this.#lastedMs.get(code);
     if (lastedMs === undefined) return;
     this.#lastedMs.set(code, Math.max(0, lastedMs + ms));
-    if (lastedMs + ms < LASTING_MS) return;
+    if (lastedMs + ms < LASTING_MS[code]) return;
     this.#lastedMs.delete(code);
-    this.#engine.node.reporter.warn(code, message);
+    this.#engine.node.reporter.warn(code, message());
   }
 }

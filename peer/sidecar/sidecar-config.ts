@@ -3,7 +3,7 @@ import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { sliceSizeOf } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { defaultExchange, isGossip, type SwarmConfig } from '../../src/swarm-config.ts';
-import type { Streaming } from '../planner/stream-plan.ts';
+import type { Streaming } from '../planner/time-to-result.ts';
 import { MAX_WATCHED } from '../replica/guards/poisoning-detector.ts';
 import type { ModelLayout } from './model-layout.ts';
 

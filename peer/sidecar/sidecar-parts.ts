@@ -12,7 +12,8 @@ import type { SavedRun } from '../checkpoint/checkpoint.ts';
 import { Engine } from '../engine/engine.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
-import type { Streaming } from '../planner/stream-plan.ts';
+import type { StreamCosts } from '../planner/round-plan.ts';
+import type { Streaming } from '../planner/time-to-result.ts';
 import { ClosingPasses } from './closing-passes.ts';
 import { explainMismatch } from './explain-mismatch.ts';
 import { FinalAverage } from './final-average.ts';
@@ -44,6 +45,10 @@ export interface SidecarComponents {
   readonly createSpool: CreateSpool;
   /** Lets pending I/O and timers run. */
   readonly yieldToIo: () => Promise<void>;
+  /** Returns the CPU time of the process. */
+  readonly cpuMs?: () => number;
+  /** See `StreamCostMeter.charged`. */
+  readonly chargedCosts?: StreamCosts | undefined;
   readonly memory?: () => MemoryUse;
   /** Without them, the sidecar's own thread codes all updates. */
   readonly threads?: CodingThreads | null;
@@ -151,6 +156,7 @@ export function createSidecarParts(
         maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
         budget,
         isAccelerated,
+        maxSteps,
         // Waiting would hold a fast peer to the pace of a slow one.
         mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
         // The limit on an untrusted update and the poisoning detector assume rounds over the whole model.
@@ -162,6 +168,7 @@ export function createSidecarParts(
     },
   );
   const { node, rounds } = engine;
+  engine.planner.streamCosts.charged = components.chargedCosts ?? null;
   const weights = new LoopWeights(
     model.trainable,
     replica.core.replica,

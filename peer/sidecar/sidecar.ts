@@ -152,6 +152,8 @@ export class Sidecar {
   /** Concludes a sync after its chunks, and returns whether its steps were discarded. Throws TRAINING_DIVERGED. */
   async commit(synced: SyncedSteps): Promise<boolean> {
     if (this.#state !== null) this.#state.isFinished = false;
+    const { cpuMs } = this.#components;
+    if (cpuMs) this.#engine.planner.streamCosts.worked(this.#node.metrics.counters.codecMs, cpuMs());
     const loss = this.#scores.loss ?? 0;
     const isDiscarded = this.sync.commit(synced, loss);
     const concluding = this.sync.conclude(synced.steps, loss, isDiscarded);

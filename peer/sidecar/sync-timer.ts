@@ -12,6 +12,7 @@ export class SyncTimer {
   #isSyncing = false;
   #waitedMs = 0;
   #blockedMs: number | undefined;
+  #ownPauseMs: number | undefined;
   #copyMs = 0;
   #encodingMs = 0;
 
@@ -32,6 +33,7 @@ export class SyncTimer {
     this.times.computeMs = this.#beganMs - this.#resumedMs;
     this.#waitedMs = 0;
     this.#blockedMs = undefined;
+    this.#ownPauseMs = undefined;
   }
 
   /** Records time that the sync has spent waiting for other peers. */
@@ -39,8 +41,9 @@ export class SyncTimer {
     this.#waitedMs = ms;
   }
 
-  /** Records that the loop trains on during this sync, and has been blocked for this long since the last one began. */
-  overlapped(blockedMs: number): void {
+  /** Records that the loop trains on during this sync, and its times since the last one began. See `SyncedSteps`. */
+  overlapped(blockedMs: number, waitedMs: number): void {
+    this.#ownPauseMs = Math.max(0, blockedMs - waitedMs);
     this.#blockedMs = blockedMs;
     this.times.computeMs = Math.max(0, this.times.computeMs - blockedMs);
   }
@@ -57,7 +60,7 @@ export class SyncTimer {
     if (this.#beganMs === null) return;
     const blockedMs = this.#blockedMs ?? this.#resumedMs - this.#beganMs;
     if (this.#blockedMs !== undefined) this.#resumedMs = this.#beganMs;
-    this.times.pausedMs = this.#blockedMs ?? Math.max(0, blockedMs - this.#waitedMs - copyMs - this.#encodingMs);
+    this.times.pausedMs = this.#ownPauseMs ?? Math.max(0, blockedMs - this.#waitedMs - copyMs - this.#encodingMs);
     this.#onBlocked(blockedMs);
   }
 

@@ -333,8 +333,10 @@ def _sleep_until(seconds: float) -> None:
 _library = torch.library.Library("aten", "IMPL")
 
 
-def install() -> Gpu:
-    """Registers the device with PyTorch, for the rest of the process."""
+def install(has_streams: bool = True) -> Gpu:
+    """Registers the device with PyTorch, for the rest of the process. Without side streams, it is like MPS."""
+    if not has_streams:
+        del Gpu.stream
     _setup_privateuseone_for_python_backend(NAME, gpu)
     empty = torch.empty
 

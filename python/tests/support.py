@@ -171,3 +171,8 @@ def in_two_processes(function, *arguments):
         in_process(function, second, *arguments, context=FORK) as (_, receive_second),
     ):
         return receive_first(), receive_second()
+
+
+def faults_in(summary):
+    """Returns the warnings apart from those about speed, which a streamed toy model earns on a slow or busy machine."""
+    return [code for code in summary["warnings"] if code not in ("SLOWER_THAN_ONE_MACHINE", "SIDECAR_TOO_SLOW")]

@@ -69,9 +69,8 @@ def test_peers_learn_and_end_with_equal_weights_and_averages(runs, run):
     assert are_equal(first["weights"], second["weights"])
     assert are_equal(first["ema"], second["ema"])
     assert not are_equal(first["ema"], first["weights"])
-    # One machine ends between 0.035 and 0.05 after the first run's steps. On busy cores, that run has one pass, and
-    # its model is a mean with the slow peer's replica. A mean with an untrained one would keep a quarter of the loss.
-    assert first["loss"] < (1.1 if runs["is_detector"] else {"shared": 0.25, "resumed": 0.1}[run])
+    # One machine ends between 0.035 and 0.05 after the first run's steps.
+    assert first["loss"] < (1.1 if runs["is_detector"] else 0.1)
 
 
 def test_the_shares_of_the_data_are_disjoint_and_cover_it(runs):

@@ -14,7 +14,7 @@ from tokenizers import Tokenizer, models, pre_tokenizers
 from transformers import LlamaConfig, LlamaForCausalLM, PreTrainedTokenizerFast
 
 from language_model import tiny_gpt2
-from support import ROOT, TIMEOUT, assert_agree, in_threads, in_two_processes, places
+from support import ROOT, TIMEOUT, assert_agree, faults_in, in_threads, in_two_processes, places
 
 EXAMPLES = ROOT / "examples"
 
@@ -118,5 +118,5 @@ def test_with_accelerate(tmp_path):
     assert_agree(summaries)
     # The peers share the work of 400 steps each, and estimate the swarm's progress between syncs.
     assert 600 <= sum(summary["steps"] for summary in summaries) <= 1000
-    assert [summary["warnings"] for summary in summaries] == [[], []]
+    assert [faults_in(summary) for summary in summaries] == [[], []]
     assert (tmp_path / "runs/accelerate/model.safetensors").exists()

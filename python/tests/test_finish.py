@@ -6,7 +6,7 @@ import pytest
 import torch
 from torch import nn
 
-from support import STREAMED, assert_same_bits, finish_all, in_threads, join_all, loss_of, mlp, state_of
+from support import STREAMED, assert_same_bits, faults_in, finish_all, in_threads, join_all, loss_of, mlp, state_of
 
 
 def train_slowly(step, steps):
@@ -36,7 +36,7 @@ def test_a_model_that_is_mostly_unused_ends_as_good_as_its_replicas(steps):
     summaries = finish_all(swarms)
     assert_same_bits(state_of(models[0]), state_of(models[1]))
     assert untrained - loss_of(models[0], -1).item() > 0.95 * min(learned) > 0
-    assert [(each["unpublished"] < 0.05, each["warnings"]) for each in summaries] == [(True, [])] * 2
+    assert [(each["unpublished"] < 0.05, faults_in(each)) for each in summaries] == [(True, [])] * 2
 
 
 def test_rows_that_are_seen_once_end_better_than_on_one_peer_alone():

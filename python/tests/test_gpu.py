@@ -23,7 +23,7 @@ from murmuration._torch import group as _group
 from murmuration._torch import samples, staging
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
-from support import ROOT, in_process, places
+from support import ROOT, faults_in, in_process, places
 
 # Each has a kernel for CUDA and MPS in native_functions.yaml of PyTorch 2.1, or is composed of such.
 PORTABLE_OPERATORS = {
@@ -99,7 +99,7 @@ def test_two_peers_on_gpus_learn_each_others_rows_and_change_nothing_else(peers)
         assert (peer["complete"], peer["changed"], peer["races"]) == (True, 0, [])
         assert peer["error"] < _doctor.TOLERANCE
         # Their first gradients are equal, and have reached the host.
-        assert peer["warnings"] == ["SAME_BATCHES"]
+        assert faults_in(peer) == ["SAME_BATCHES"]
         assert peer["others_rows"] < 0.9 * 0.02
 
 
@@ -118,6 +118,20 @@ def test_only_the_loops_thread_calls_the_driver_and_other_gpus_stay_unused(peers
 
 def test_all_operators_exist_on_the_oldest_supported_pytorch(peers):
     assert peers[0]["operators"] <= PORTABLE_OPERATORS
+
+
+def time_a_sync_without_streams(send):
+    gpu, device = simulated_gpu.install(has_streams=False), torch.device("sim:0")
+    stopwatch = _device.Stopwatch(device)
+    gpu.compute(1, device)
+    (step := gpu.Event()).record(gpu.current_stream(device))
+    with stopwatch.running():
+        send(step.query())
+
+
+def test_on_a_device_without_streams_a_pause_begins_only_after_the_step():
+    with in_process(time_a_sync_without_streams) as (_, receive):
+        assert receive()
 
 
 def weights_of(tensors):

@@ -9,7 +9,7 @@ from torch.distributed.fsdp import CPUOffloadPolicy, fully_shard
 
 import murmuration
 from language_model import tiny_gpt2
-from support import STREAMED, assert_agree, places
+from support import STREAMED, assert_agree, faults_in, places
 from test_sharded import SYMBOLS, Tiny, sharded, site, whole_state
 
 
@@ -76,7 +76,7 @@ def test_an_adapter_trains_on_a_sharded_frozen_base(tmp_path):
         summary = murmuration.join(model, **plain).finish()
         summaries, states = zip(*results(), strict=True)
     assert_agree([summary, *summaries])
-    assert summaries[0]["warnings"] == []
+    assert faults_in(summaries[0]) == []
     assert all(state == bytes_of(model) for state in states)
     assert all(each.any() for name, each in model.named_parameters() if "lora_B" in name)
 

@@ -7,7 +7,7 @@ import pytest
 import yolo_boxes
 
 import murmuration.ultralytics
-from support import assert_agree, in_process, places
+from support import assert_agree, faults_in, in_process, places
 
 
 def train(send, place, folder, settings):
@@ -37,4 +37,4 @@ def test_two_peers_in_one_folder_save_equal_weights(settings, tmp_path):
     assert_agree(summaries)
     assert paths[0] != paths[1]
     assert all(map(np.array_equal, *weights))
-    assert all(each["steps"] > 0 and each["warnings"] == [] for each in summaries)
+    assert all(each["steps"] > 0 and faults_in(each) == [] for each in summaries)

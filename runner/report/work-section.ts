@@ -11,6 +11,8 @@ const advice: Readonly<Record<Limit, string>> = {
   downlink: 'The updates of the others arrive late. A budget on those peers would let the downlink keep up.',
   forwarder: 'The forwarder cannot pass on more. Raise its budget, unless its uplink or the downlinks are full.',
   sidecar: 'Syncs cannot keep up with the steps, so passes are long. More processor cores or longer steps would help.',
+  device: 'Copies between the device and the host hold up the steps. Longer steps would help.',
+  'short run': 'Joining and finishing take a large part of the run. A longer one would gain more.',
 };
 
 /** Renders each peer's share of the work and what limits it. Returns nothing until a peer has trained. */

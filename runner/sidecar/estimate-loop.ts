@@ -1,5 +1,6 @@
 import { type ExchangeEstimate, estimateOf } from '../../peer/planner/estimate.ts';
-import { passCodingMs, planStream } from '../../peer/planner/stream-plan.ts';
+import { planStream } from '../../peer/planner/stream-plan.ts';
+import { sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import { sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import { codingThreadCount } from './coding-threads.ts';
 
@@ -7,10 +8,9 @@ import { codingThreadCount } from './coding-threads.ts';
 const BYTES_PER_PARAMETER = 12;
 /** Node and the network stack. */
 const BASE_BYTES = 140e6;
-/** A sidecar's milliseconds per parameter on one core of 2 GHz, from the profile of the `sidecar-speed` benchmark. */
-const COPY_MS = 8e-6;
-const FILTER_MS = 18e-6;
-const ENCODING_MS = 5e-6;
+/** A sidecar's milliseconds per parameter on one core of 2 GHz, from `measureStreamCosts` of the benchmarks. */
+const COPY_MS = 18e-6;
+const ENCODING_MS = 6e-6;
 
 export interface LoopSetup {
   readonly parameters: number;
@@ -35,7 +35,7 @@ export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }
   const receivers = peers - 1;
   const bytesPerMs = uplinkBytesPerSecond / 1000 / receivers;
   const link = { latencyMs: 0, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY };
-  const streamCosts = { copyMs: (COPY_MS + FILTER_MS) * parameters, encodingMs: ENCODING_MS * parameters };
+  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters };
   const costs = {
     fixedMs: 0,
     denseCodingMs: 0,
@@ -45,7 +45,7 @@ export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }
   };
   const conditions = { parameters, receivers, link, budget: null, logBytes, stepMs, ...costs };
   const plan = planStream({ ...conditions, streaming, takenSteps: Number.POSITIVE_INFINITY });
-  const passMs = streamCosts.copyMs + passCodingMs(streamCosts, plan.rate * plan.passRounds, receivers);
+  const passMs = sidecarPassMs(plan, conditions);
   return {
     ...estimateOf(conditions, plan),
     memoryBytes: BASE_BYTES + BYTES_PER_PARAMETER * parameters + logBytes,

@@ -114,7 +114,7 @@ export class LoopLog {
     this.#hasEstimated = true;
     const { bits, plan, speedUp } = describeEstimate(estimate);
     const outlook = `the estimated speed-up over one machine is ${speedUp}`;
-    this.#write('info', `the link allows ${bits}, so this peer sends ${plan}; ${outlook}`);
+    this.#write('info', `the link allows ${bits}, and this peer sends ${plan}; ${outlook}`);
   }
 }
 
@@ -136,7 +136,7 @@ function progressLine(before: Activity, now: Activity, intervalMs: number, peers
   const blocked = blockedText((now.blockedMs - before.blockedMs) / intervalMs);
   const busy = `sidecar busy ${percentOf((now.busyMs - before.busyMs) / intervalMs)}`;
   const line = `step ${formatCount(now.step)}: ${reachText(now, peers)}, ${upload}, ${blocked}, ${busy}`;
-  if (now.localSteps > 0) return line;
+  if (now.localSteps > 0) return now.estimate?.limit ? `${line}; limited by the ${now.estimate.limit}` : line;
   return `${line}; no step has been counted yet, so call swarm.step() if the loop is already training`;
 }
 

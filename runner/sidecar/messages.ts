@@ -77,6 +77,7 @@ export const requestSchema = z.discriminatedUnion('op', [
     optimizer: z.enum(['linear', 'adaptive']),
     gradient: z.array(z.number()).max(MAX_GRADIENT_ENTRIES),
     blockedMs: z.number().min(0).optional(),
+    waitedMs: z.number().min(0).optional(),
   }),
   z.strictObject({
     op: z.literal('log'),

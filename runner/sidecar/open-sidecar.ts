@@ -89,6 +89,7 @@ export async function openSidecar(
         disk: nodeDisk,
         createSpool,
         yieldToIo: () => new Promise(setImmediate),
+        cpuMs,
         memory: memoryOfProcess,
         threads: threadCount === 0 ? null : startCodingThreads(threadCount, config),
       },
@@ -104,6 +105,11 @@ export async function openSidecar(
     await state?.close();
     throw error;
   }
+}
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
 }
 
 /** Asks any peer of the swarm how many peers the run has. Throws JOIN_FAILED. */

@@ -1,7 +1,8 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { RelayForwarder } from '../../peer/forwarding/relay-forwarder.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import type { Streaming } from '../../peer/planner/stream-plan.ts';
+import type { StreamCosts } from '../../peer/planner/round-plan.ts';
+import { type Streaming, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import { relativeStep, sampleEntries } from '../../peer/replica/guards/step-size.ts';
 import type { SidecarResult } from '../../peer/sidecar/loop-ending.ts';
 import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
@@ -61,6 +62,8 @@ export interface LoopInit {
   readonly stepMs?: number;
   /** The time for which each sync blocks the loop. */
   readonly pauseMs?: number;
+  /** Charges the sidecar's work to the loop, as on a shared core. By default, it takes no time. */
+  readonly costs?: StreamCosts;
   readonly logBytes?: number;
   readonly streaming?: Streaming;
   /** A folder under `/data` on the world's disk. */
@@ -148,9 +151,11 @@ export class SimulatedLoop {
   readonly #measured: Float32Array;
   readonly #stepMs: number;
   readonly #pauseMs: number | undefined;
+  readonly #costs: StreamCosts | undefined;
   readonly #overlapsSync: boolean;
   readonly #isAccelerated: boolean;
   readonly #pending: PendingChange[] = [];
+  #chargedMs = 0;
   #takenSteps = 0;
   #wasNextAnnounced = false;
   /** Whether each sync was streamed, without repetitions. */
@@ -167,6 +172,7 @@ export class SimulatedLoop {
     this.measuresSteps = init.measuresSteps ?? true;
     this.#stepMs = init.stepMs ?? STEP_MS;
     this.#pauseMs = init.pauseMs;
+    this.#costs = init.costs;
     this.#isAccelerated = init.isAccelerated ?? false;
     this.#overlapsSync = init.overlapsSync ?? this.#isAccelerated;
     const trainable = (name: string, shape: number[], outputAxis?: ModelTensor['outputAxis']): ModelTensor[] =>
@@ -196,6 +202,7 @@ export class SimulatedLoop {
         clock,
         disk,
         createSpool: () => new MemorySpool(),
+        chargedCosts: init.costs,
         yieldToIo: () => sleep(clock, 0),
       },
       {
@@ -328,6 +335,15 @@ export class SimulatedLoop {
     this.#download((offset, count) => sync.download(offset, count), partition);
     if (uploaded) this.#postpone(this.#restore(uploaded, partition.low));
     this.#next = sync.plan;
+    if (this.#costs !== undefined) await this.#charge(this.#costs);
+  }
+
+  async #charge(streamCosts: StreamCosts): Promise<void> {
+    const { estimate, peersInReach } = this.sidecar.activity;
+    if (!estimate) return;
+    const swarm = { parameters: this.weights.length, receivers: peersInReach - 1, streamCosts };
+    this.#chargedMs = sidecarPassMs(estimate.plan, swarm) / estimate.plan.passRounds;
+    await this.#world.pass(this.#chargedMs);
   }
 
   #takeStepSize(): number | null {
@@ -390,7 +406,14 @@ export class SimulatedLoop {
   }
 
   async #commit(): Promise<void> {
-    const synced = { steps: this.#unsyncedSteps, optimizer: this.#optimizer, gradient: [], blockedMs: this.#pauseMs };
+    const blockedMs = this.#costs === undefined ? this.#pauseMs : (this.#pauseMs ?? 0) + this.#chargedMs;
+    const synced = {
+      steps: this.#unsyncedSteps,
+      optimizer: this.#optimizer,
+      gradient: [],
+      blockedMs,
+      waitedMs: this.#chargedMs,
+    };
     this.sidecar.check();
     this.#unsyncedSteps = 0;
     if (await this.sidecar.commit(synced)) this.onDiscarded();

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { planStream, type StreamConditions } from '../../../peer/planner/stream-plan.ts';
+import { planStream } from '../../../peer/planner/stream-plan.ts';
+import type { StreamConditions } from '../../../peer/planner/time-to-result.ts';
 
 /** Plans a round for one of four peers, with a budget in bits per parameter and step. */
 function planAt(parameters: number, bits: number, more: Partial<StreamConditions> = {}) {
@@ -30,7 +31,7 @@ test('a round that is long only to save headers still collects after every step'
 });
 
 test('a round that is long because syncs are slow collects only once', () => {
-  expect(planAt(1e9, 0.05, { fixedMs: 30 })).toMatchObject({ steps: 4, collectSteps: 4 });
+  expect(planAt(1e9, 0.05, { fixedMs: 30 })).toMatchObject({ steps: 2, collectSteps: 2 });
 });
 
 test('more bandwidth never lengthens a pass, and ends in a sync per step with two bits per entry', () => {
@@ -67,8 +68,10 @@ test('on an accelerator, coding may take more of the processor', () => {
 
 test('a sidecar that cannot move the model fast enough takes longer passes, and is named as the limit', () => {
   const planOf = (copyMs: number) => planAt(1e8, 4, { ...costs(0, copyMs), isAccelerated: true });
-  expect(planOf(600)).toMatchObject({ steps: 1, passRounds: 8, isSidecarBound: false });
-  expect(planOf(3600)).toMatchObject({ steps: 1, passRounds: 48, isSidecarBound: true });
+  const [fast, slow] = [planOf(500), planOf(3600)];
+  expect([fast.steps * fast.passRounds, fast.slowdowns!.sidecar]).toEqual([8, 1]);
+  expect(slow.steps * slow.passRounds).toBe(48);
+  expect(slow.slowdowns!.sidecar).toBeGreaterThan(1.5);
 });
 
 test.each([
@@ -89,4 +92,23 @@ test('sixteen peers receive as many bits in a pass as four', () => {
 test('with non-IID shards, fast and slow sidecars have the same pass', () => {
   for (const copyMs of [0, 600, 6000])
     expect(planAt(1e8, 4, { ...costs(600, copyMs), isSkewed: true })).toMatchObject({ steps: 1, passRounds: 12 });
+});
+
+const passOf = (more: Partial<StreamConditions>) => {
+  const { steps, passRounds } = planAt(1e8, 4, { ...costs(100, 1000), ...more });
+  return steps * passRounds;
+};
+
+test('the length of a run decides its passes if it is known, and the steps so far otherwise', () => {
+  expect(passOf({ takenSteps: 10 })).toBeLessThan(passOf({ takenSteps: 5000 }));
+  expect(passOf({ takenSteps: 10, maxSteps: 10_000 })).toBe(passOf({ takenSteps: 5000 }));
+  expect(passOf({ takenSteps: 39, maxSteps: 40 })).toBe(passOf({ takenSteps: 0, maxSteps: 40 }));
+});
+
+test('two peers spend less time on syncs than four, because they have less to gain', () => {
+  expect(passOf({ ...costs(0, 1000), receivers: 1 })).toBeGreaterThan(passOf(costs(0, 1000)));
+});
+
+test('a pause of a fifth of the time is accepted if a longer pass would cost more', () => {
+  expect(planAt(1e8, 4, { fixedMs: 40, takenSteps: 50 }).steps).toBeLessThanOrEqual(2);
 });

@@ -101,13 +101,60 @@ scenario(
 scenario(
   'a peer whose syncs are slow sends less often, counts their time, and says so',
   2,
-  { ...SMALL, pauseMs: 300 },
+  { ...SMALL, pauseMs: 5000 },
   async (loops) => {
     await trainAll(loops, 300);
     const { report } = (await expectOneModel(loops))[0]!;
     expect(report.rounds).toBeLessThan(60);
-    expect(report.blockedSeconds).toBeCloseTo(0.3 * report.rounds, 0);
+    expect(Math.abs(report.blockedSeconds / 5 - report.rounds)).toBeLessThanOrEqual(1);
     expect([report.limit, loops[0]!.warnings]).toEqual(['sidecar', expect.arrayContaining(['SIDECAR_TOO_SLOW'])]);
+  },
+);
+
+for (const [limit, init] of [
+  ['sidecar', { costs: { copyMs: 4000, encodingMs: 0 } }],
+  ['device', { isAccelerated: true, pauseMs: 400 }],
+] as const) {
+  scenario(
+    `a peer that the ${limit} makes slower than one machine says so early`,
+    2,
+    { ...SMALL, stepMs: 20, ...init },
+    async (loops) => {
+      await trainAll(loops, 100);
+      const warning = loops[0]!.events.find(
+        (event) => event.type === 'warning' && event.code === 'SLOWER_THAN_ONE_MACHINE',
+      );
+      expect(warning).toMatchObject({ message: expect.stringContaining(`because of the ${limit}`) });
+      expect((await expectOneModel(loops))[0]!.report.limit).toBe(limit);
+    },
+  );
+}
+
+scenario('a peer names a short run as its limit', 2, { size: 2 ** 17, stepMs: 50, maxSteps: 40 }, async (loops) => {
+  await trainAll(loops, 40);
+  expect((await expectOneModel(loops))[0]!.report.limit).toBe('short run');
+});
+
+scenario(
+  'the budget of untouched tensors goes to those that train',
+  2,
+  { size: 2 ** 19, budget: 4000, stepMs: 500 },
+  async (loops) => {
+    const random = seededRandom('head');
+    const train = (steps: number) =>
+      Promise.all(
+        loops.map((loop) =>
+          loop.train(steps, () => {
+            for (let at = 0; at < 2 ** 17; at++) loop.weights[at]! += 1e-3 * (random.uniform() - 0.5);
+          }),
+        ),
+      );
+    await train(60);
+    const before = loops[0]!.sidecar.activity.bytesSent;
+    await train(120);
+    const share = (loops[0]!.sidecar.activity.bytesSent - before) / (60 * 4000);
+    expect(share).toBeGreaterThan(0.75);
+    expect(share).toBeLessThan(1);
   },
 );
 

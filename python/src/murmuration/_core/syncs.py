@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
@@ -25,6 +26,7 @@ class Syncs:
         self.streamed_entries = 0
         """The total size of the partitions whose syncs have begun."""
         self.has_jobs = False
+        self._waited_seconds = 0.0
         self._weights = weights
         self._site = site
         self._probe = probe
@@ -94,15 +96,19 @@ class Syncs:
             return
         self.streamed_entries += partition["high"] - partition["low"]
         steps, self.unsynced_steps = self.unsynced_steps, 0
-        kind, blocked = weights.take_optimizer_kind(), 1000 * weights.stopwatch.take()
+        times = {"blockedMs": 1000 * weights.stopwatch.take(), "waitedMs": 1000 * self._waited_seconds}
+        kind, self._waited_seconds = weights.take_optimizer_kind(), 0.0
         if peer is not None:
-            peer.start_sync(stage, partition, is_measured, gradient, steps=steps, optimizer=kind, blockedMs=blocked)
+            peer.start_sync(stage, partition, is_measured, gradient, steps=steps, optimizer=kind, **times)
 
     def _take_turn(self, peer: Peer, steps: int) -> Turn:
         # A host that runs far ahead of its device would skip most syncs. The device still has a step queued afterward.
         if peer.stream.is_full:
             self._weights.stopwatch.catch_up()
-        return peer.stream.turn(self.plan, steps, self.unsynced_steps)
+        began = time.perf_counter()
+        turn = peer.stream.turn(self.plan, steps, self.unsynced_steps)
+        self._waited_seconds += time.perf_counter() - began
+        return turn
 
     def _apply(self, turn: Turn) -> None:
         for response in turn["responses"]:

@@ -140,9 +140,9 @@ class Stopwatch:
             yield
             self._intervals.append((start, self._record()))
             return
-        # The first copy would wait for the step's own kernels, whose time is no pause.
-        if self._device.type == "mps":
-            torch.mps.synchronize()
+        # The first copy would wait for the step's own kernels, whose time is no pause. Reading a value waits too.
+        if self._device != CPU:
+            torch.zeros(1, dtype=torch.float32, device=self._device).item()
         began = time.perf_counter()
         yield
         self._seconds += time.perf_counter() - began
