@@ -90,7 +90,7 @@ def main(options: argparse.Namespace) -> None:
     if options.device == "sim":
         import simulated_gpu
 
-        simulated_gpu.install().speeds = None if options.uncharged else simulated_gpu.Speeds()
+        simulated_gpu.install(not options.no_streams).speeds = None if options.uncharged else simulated_gpu.Speeds()
     copies_per_second = copy_rate()
     torch.manual_seed(0)
     first = (0.02 * torch.randn(SHAPE)).to(getattr(torch, options.dtype))
@@ -114,6 +114,7 @@ def main(options: argparse.Namespace) -> None:
         "measured_blocked": 1 - alone / in_swarm,
         "logged_blocked": sum(each.get("blockedMs", 0) for each in requests) / 1000 / options.steps / in_swarm,
         "pass_steps": options.steps * options.parameters / streamed,
+        "syncs_per_step": sum(each["op"] == "sync" for each in requests) / options.steps,
         "per_cpu_second": streamed / cpu_seconds,
         "of_copy": streamed / cpu_seconds / copies_per_second,
         "bytes_per_parameter": peak_bytes(process.pid) / options.parameters,
@@ -132,5 +133,6 @@ if __name__ == "__main__":
     parser.add_argument("--dtype", choices=["float32", "bfloat16"], default="float32")
     parser.add_argument("--device", choices=["sim", "cpu"], default="sim")
     parser.add_argument("--uncharged", action="store_true", help="let the device's work take as long as it does here")
+    parser.add_argument("--no-streams", action="store_true", help="take away the device's side streams")
     parser.add_argument("--steps", type=int, default=80)
     main(parser.parse_args())

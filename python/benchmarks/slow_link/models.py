@@ -70,9 +70,9 @@ class ResNet(nn.Sequential):
 class Recommender(nn.Module):
     """Matrix factorization. A row holds a user, an item and a rating."""
 
-    def __init__(self, ids: int) -> None:
+    def __init__(self, ids: int, width: int = 16) -> None:
         super().__init__()
-        self.users, self.items = nn.Embedding(ids, 16, sparse=True), nn.Embedding(ids, 16, sparse=True)
+        self.users, self.items = nn.Embedding(ids, width, sparse=True), nn.Embedding(ids, width, sparse=True)
         for parameter in self.parameters():
             nn.init.normal_(parameter, std=0.1)
 

@@ -22,9 +22,16 @@ HOST = Path(__file__).parents[3] / "dist/test/benchmarks/speed-up/simulated-swar
 
 
 def train(
-    workers: Sequence[Worker], sources: Sequence[Iterator[Tensor]], steps: int, bits: float | None
+    workers: Sequence[Worker],
+    sources: Sequence[Iterator[Tensor]],
+    steps: int,
+    bits: float | None,
+    step_ms: float | None = None,
 ) -> dict[str, Any]:
-    """Leaves the final model in the first worker, and returns the host's summary."""
+    """Leaves the final model in the first worker, and returns the host's summary.
+
+    With the measured `step_ms`, the sidecars' work is charged to the loops, at the speed that it has on this machine.
+    """
     first = workers[0]
     with tempfile.TemporaryDirectory() as folder:
         file = str(Path(folder, "weights"))
@@ -39,6 +46,7 @@ def train(
             "peers": len(workers),
             "steps": steps,
             "bits": bits,
+            "realStepMs": step_ms,
         }
         pipe = subprocess.PIPE
         with subprocess.Popen(["node", HOST, json.dumps(run)], stdin=pipe, stdout=pipe, bufsize=1, text=True) as host:

@@ -104,9 +104,12 @@ def read_bytes(*files: Path) -> Tensor:
 def load(name: str, data: Path, peers: int) -> Workload:
     """`data` is CIFAR-10's folder for `resnet`, MNIST's for `diffusion` and `classes`, and otherwise a text file.
 
-    The recommender generates its own data. The prefix `large-` widens `gpt`, `diffusion` or `classes` beyond 2^23
-    parameters.
+    The recommender generates its own data. The prefix `large-` enlarges it, `gpt`, `diffusion` or `classes` beyond
+    2^23 parameters.
     """
+    if name == "large-recommender":
+        ids = 70_000
+        return replace(_ratings(peers, ids, count=2**22), model=lambda: models.Recommender(ids, 64), batch=2048)
     if (small := name.removeprefix("large-")) != name:
         return _enlarged(small, load(small, data, peers))
     if name == "resnet":

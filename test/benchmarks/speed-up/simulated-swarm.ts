@@ -1,7 +1,9 @@
 import '../../../src/support/polyfill.ts';
 import { openSync, readSync, writeSync } from 'node:fs';
+import { JOIN_AND_FINISH_MS } from '../../../peer/planner/time-to-result.ts';
 import { bytesOf } from '../../../peer/sidecar/region.ts';
 import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+import { measureStreamCosts } from '../sidecar-replay.ts';
 
 /** Hosts the sidecars of python/benchmarks/slow_link/simulation.py, which takes their steps. */
 
@@ -18,9 +20,12 @@ interface Run {
   readonly steps: number;
   /** Per parameter and step, summed over a peer's receivers. Null for no budget. */
   readonly bits: number | null;
+  /** The measured time of a step. With it, coding is charged at this machine's speed, and otherwise it takes no time. */
+  readonly realStepMs: number | null;
 }
 
-const { file, shapes, outputAxes, optimizer, peers, steps, bits }: Run = JSON.parse(process.argv[2]!);
+const { file, shapes, outputAxes, optimizer, peers, steps, bits, realStepMs }: Run = JSON.parse(process.argv[2]!);
+const stepMs = realStepMs ?? STEP_MS;
 const size = shapes.reduce((sum, shape) => sum + shape.reduce((product, side) => product * side, 1), 0);
 const descriptor = openSync(file, 'r+');
 const read = (values: Float32Array, at = 0) => readSync(descriptor, bytesOf(values), 0, values.byteLength, 4 * at);
@@ -46,9 +51,9 @@ function step({ weights, sidecar }: SimulatedLoop, shard: number): void {
 
 const start = new Float32Array(size);
 read(start);
-const budget = bits === null ? {} : { budget: (bits * size * 1000) / 8 / STEP_MS };
-const loop = { size, shapes, outputAxes, start, optimizer, initial: 0, stepMs: STEP_MS, overlapsSync: true, ...budget };
-const world = new LoopWorld(LINK, loop);
+const budget = bits === null ? {} : { budget: (bits * size * 1000) / 8 / stepMs };
+const loop = { size, shapes, outputAxes, start, optimizer, initial: 0, stepMs, overlapsSync: true, ...budget };
+const world = new LoopWorld(LINK, realStepMs === null ? loop : { ...loop, costs: await measureStreamCosts(size) });
 await world.run(async () => {
   const loops = await world.joinAll(peers);
   const bitsSent = () => (8 * Math.max(...loops.map(({ sidecar }) => sidecar.activity.bytesSent))) / size / steps;
@@ -61,7 +66,8 @@ await world.run(async () => {
   const summary = {
     bits: trainingBits,
     closing_bits: bitsSent() - trainingBits,
-    share_before_warning: warning === undefined ? 1 : (warning.atMs - startMs) / (steps * STEP_MS),
+    share_before_warning: warning === undefined ? 1 : (warning.atMs - startMs) / (steps * stepMs),
+    seconds: (world.clock.nowMs() - startMs + JOIN_AND_FINISH_MS) / 1000,
     complete: results.every(({ isComplete }) => isComplete),
     warnings: [...new Set(loops.flatMap(({ warnings }) => warnings))],
   };
