@@ -35,6 +35,9 @@ export class JumpDetector {
   readonly #known = new Map<string, number>();
   /** The tensors uploaded in the current sync, with their steps. They become known when it ends. */
   readonly #uploaded = new Map<string, number>();
+  /** For each tensor, the most steps in which a part of it has changed without a jump. */
+  readonly #longest = new Map<string, number>();
+  #isLast = false;
 
   constructor(layout: TensorLayout) {
     this.#layout = layout;
@@ -50,8 +53,18 @@ export class JumpDetector {
     return this.#changes > 1;
   }
 
+  /** Announces the last upload. A streamed run ends within a pass, whose partitions may be its only long changes. */
+  beginLast(): void {
+    this.#isLast = true;
+    if (!this.hasBaseline) this.endSync();
+    else this.#recent.push(this.#current);
+    // The last steps are later than those, and so may be further into a warm-up.
+    for (const [name, steps] of this.#longest) this.#known.set(name, Math.max(this.#known.get(name) ?? 0, steps / 2));
+  }
+
   /** Returns the parts of a chunk that have jumped in `steps` steps. */
-  jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number, isLast: boolean): Range[] {
+  jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number): Range[] {
+    const isLast = this.#isLast;
     // Steps partly cancel each other, so a few of them may move an entry as far as many do.
     const scaled = ({ largest, perStep }: Change) => (steps === 0 ? perStep : Math.max(largest, steps * perStep));
     const recent = Math.max(...this.#recent.map(scaled));
@@ -70,6 +83,7 @@ export class JumpDetector {
       const isComparable = this.hasBaseline && (isLast || this.#known.has(tensor.name));
       const isJump = isComparable && change > (isLast ? LAST_JUMP_FACTOR : JUMP_FACTOR) * baseline;
       if (isJump) jumps.push({ low, high });
+      else if (change > 0) this.#longest.set(tensor.name, Math.max(steps, this.#longest.get(tensor.name) ?? 0));
       // Each jump doubles the baseline, so that steps that have become larger for good soon count as steps again.
       const size = isJump ? 2 * baseline : change;
       const { largest, perStep } = this.#current;

@@ -202,8 +202,7 @@ export class LoopSync {
 
   /** Announces that the next upload is the last one, and contains this many counted steps. */
   beginLast(steps: number): void {
-    // A streamed run may end within its first pass, whose partitions are then the only steps to compare with.
-    if (!this.#jumps.hasBaseline) this.#jumps.endSync();
+    this.#jumps.beginLast();
     this.#lastSteps = steps;
     const { engine, status } = this.#components;
     const ending = {
@@ -340,14 +339,13 @@ export class LoopSync {
     const { weights, status, monitor } = this.#components;
     const before = weights.handedOut(offset, values.length);
     weights.compressor?.dropPrunedSteps(before, values, offset);
-    const isLast = this.#lastSteps !== null;
     this.#hasChanged ||= !isSame(before, values);
     const steps =
       this.#cursor.stepsSince({ low: offset, high: offset + values.length }) + (this.#lastSteps ?? syncedSteps);
     // An edit just before the end is no step.
     monitor.correct(before, values, offset, this.#lastSteps === 0 ? 0 : steps);
     status.sketch.addStep(before, values);
-    return this.#jumps.jumpsIn(before, values, offset, steps, isLast);
+    return this.#jumps.jumpsIn(before, values, offset, steps);
   }
 
   #endChunk(end: number): void {
