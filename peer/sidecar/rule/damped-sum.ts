@@ -188,21 +188,17 @@ export class DampedSum {
     if (columns === this.view.columns)
       this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps, swarm.takenSteps);
     this.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
+    // In a table, the updates show whether the others have trained a row too, unless it is trained all the time.
+    const followsUpdates = this.isTable && mayBeTable;
     const calm = 1 - this.#surge;
     // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
     const [pooling, pooled] = [this.isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, this.sharing.overlap)];
     for (let row = 0; row < rows; row++) {
       const isAveraged = isEdit || (cosines[row]! < DECAY_COSINE && !this.view.isVector);
       const often = frequency[row]!;
-      // In a table, the updates show whether the others have trained a row too, unless it is trained all the time.
-      const share =
-        this.isTable && mayBeTable
-          ? lerp(
-              1 / peers[row]!,
-              1 / Math.min(peers[row]!, 1 + recent[row]!),
-              calm * (1 - often * often * often * often),
-            )
-          : lerp(1 / peers[row]!, 1, calm * (1 - often) * (1 - often));
+      const rarity = followsUpdates ? calm * (1 - often * often * often * often) : calm * (1 - often) * (1 - often);
+      const ifRare = followsUpdates ? 1 / Math.min(peers[row]!, 1 + recent[row]!) : 1;
+      const share = lerp(1 / peers[row]!, ifRare, rarity);
       shares[row] = isAveraged ? 1 / swarm.members : lerp(share, pooled, pooling);
     }
     return { peers, shares };

@@ -4,7 +4,7 @@ import { MODULE_BASE64 } from './module.ts';
 export const TILE = 2 ** 13;
 /** Kernels process whole blocks of this many entries, so each tile is padded with zeros. */
 const STRIDE = 64;
-const OPERANDS = 5;
+const OPERANDS = 3;
 export const PAGE_BYTES = 2 ** 16;
 /**
  * Operands start this far from each other and from the start of a 4 KiB page, where large arrays begin. Copies between
@@ -27,13 +27,11 @@ interface Assembly {
 export class Operand {
   readonly address: number;
   readonly words: Int32Array;
-  readonly floats: Float32Array;
   readonly bytes: Uint8Array;
 
   constructor(memory: ArrayBuffer, address: number) {
     this.address = address;
     this.words = new Int32Array(memory, address, TILE);
-    this.floats = new Float32Array(memory, address, TILE);
     this.bytes = new Uint8Array(memory, address, 4 * TILE);
   }
 
@@ -52,7 +50,7 @@ export class Operand {
 
 interface Simd {
   readonly kernels: Kernels;
-  readonly operands: readonly [Operand, Operand, Operand, Operand, Operand];
+  readonly operands: readonly [Operand, Operand, Operand];
 }
 
 let instance: Simd | undefined;
@@ -65,7 +63,7 @@ export function simd(): Simd {
   if (instance !== undefined) return instance;
   const { kernels, memory } = instantiate(STAGGER_BYTES + OPERANDS * OPERAND_BYTES);
   const operand = (index: number) => new Operand(memory, PAGE_BYTES + STAGGER_BYTES + index * OPERAND_BYTES);
-  instance = { kernels, operands: [operand(0), operand(1), operand(2), operand(3), operand(4)] };
+  instance = { kernels, operands: [operand(0), operand(1), operand(2)] };
   return instance;
 }
 
