@@ -112,7 +112,7 @@ scenario(
 );
 
 for (const [limit, init] of [
-  ['sidecar', { costs: { copyMs: 4000, encodingMs: 0 } }],
+  ['sidecar', { costs: { copyMs: 5, encodingMs: 0 } }],
   ['device', { isAccelerated: true, pauseMs: 400 }],
 ] as const) {
   scenario(
