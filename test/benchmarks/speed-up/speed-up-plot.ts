@@ -1,7 +1,9 @@
 import * as Plot from '@observablehq/plot';
-import { COLORS, svgOf } from '../svg.ts';
+import { parseHTML } from 'linkedom';
 import { type Comparisons, meanBits, SYSTEM_TITLES } from './results.ts';
 
+/** These colors are readable on white and distinguishable with color blindness. */
+const COLORS = ['#0072b2', '#d55e00', '#009e73'];
 /** The bits per parameter and step that an uplink leaves a model, given the time of its step. */
 const MODELS = [
   { label: '1 B\n2 s per step\n7 Mbit/s', bits: (7e6 * 2) / 1e9 },
@@ -10,7 +12,8 @@ const MODELS = [
 ];
 
 /**
- * Draws the geometric mean of each system, and the swarm's range over the workloads, in one panel per comparison.
+ * Draws the geometric mean of each system, and the swarm's range over the workloads, in one panel per comparison. The SVG
+ * has a white background, so that it is readable on dark pages.
  */
 export function speedUpPlot({ all, withRivals }: Comparisons): string {
   const panels = ['all IID workloads', `the ${withRivals[0]!.results.length} workloads with rivals`];
@@ -29,7 +32,9 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
   const models = MODELS.map((model) => ({ ...model, panel: panels[0]! }));
   const top = 1 + Math.ceil(Math.max(...references.map(({ y }) => y), ...ours.map(({ highest }) => highest)));
   const at = { fx: 'panel', x: 'bits' };
-  return svgOf({
+  const { document } = parseHTML('<!doctype html><html><body></body></html>');
+  const svg = Plot.plot({
+    document: document as never,
     width: 900,
     height: 340,
     marginTop: 36,
@@ -68,4 +73,6 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
       ),
     ],
   });
+  const style = 'background: #fff; color: #1c2330; font: 13px system-ui, sans-serif';
+  return `${svg.outerHTML.replace('<svg ', `<svg xmlns="http://www.w3.org/2000/svg" style="${style}" `)}\n`;
 }
