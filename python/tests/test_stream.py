@@ -72,7 +72,7 @@ def test_a_peer_that_takes_no_steps_follows_the_other_and_publishes_no_rounding(
 
 
 def pull_and_measure(model, wrapped, options, rate):
-    """Returns the norms of the moved weights at the start, before `finish`, and after it."""
+    """Returns the steps, and the norms of the moved weights at the start, before `finish`, and after it."""
 
     def norms():
         return [each.norm().item() for each in model.moved()]
@@ -80,8 +80,11 @@ def pull_and_measure(model, wrapped, options, rate):
     start = norms()
     with murmuration.join(wrapped, **options) as swarm:
         pull(model, swarm, rate)
+        # On busy cores, an idle peer takes those steps before the other has published any.
+        while norms() == start and swarm.steps < 20 * STEPS:
+            pull(model, swarm, rate, steps=1)
         during = norms()
-    return start, during, norms()
+    return swarm.steps, start, during, norms()
 
 
 def run_idle_rank(send, rank, store, options):
@@ -90,9 +93,9 @@ def run_idle_rank(send, rank, store, options):
     sizes, broadcast = [], dist.broadcast
     wrapped = DistributedDataParallel(model)
     dist.broadcast = lambda tensor, **options: (sizes.append(tensor.numel()), broadcast(tensor, **options))
-    norms = pull_and_measure(model, wrapped, options, rate=0)
+    steps, *norms = pull_and_measure(model, wrapped, options, rate=0)
     # The whole model crosses at the start and at the end, and perhaps once for the guard's first step.
-    assert sum(sizes) < (3 + STEPS / 6) * sum(each.numel() for each in model.parameters())
+    assert sum(sizes) < (3 + steps / 6) * sum(each.numel() for each in model.parameters())
     send(norms)
 
 
@@ -105,7 +108,7 @@ def test_all_ranks_of_a_ddp_group_receive_the_stream(tmp_path):
     ):
         *_, final = pull_and_measure(model, model, alone, rate=0.05)
         start, during, end = first()
-        assert second() == (start, during, end)
+        assert second() == [start, during, end]
     assert during != start
     assert end == pytest.approx(final)
 
