@@ -4,6 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
 import { bundleForPython, optionalAddon, SIMD_ADDONS } from './build-python.ts';
+import { VERSION } from './src/version.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -22,9 +23,9 @@ const shared = 'shared';
  */
 const entries = [
   'bin/murmur.ts',
-  'peer/trainer/threads/replica-threads.ts',
-  'peer/trainer/threads/start-thread.ts',
-  'src/compute/probe-process.ts',
+  'trainer/learner/threads/replica-threads.ts',
+  'trainer/learner/threads/start-thread.ts',
+  'trainer/compute/probe-process.ts',
   'runner/sidecar/sidecar-process.ts',
   'runner/sidecar/coding-worker.ts',
   'api/index.ts',
@@ -36,7 +37,7 @@ const entries = [
   'test/soak/main.ts',
   'test/soak/soak-loop.ts',
   ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'trainers-thread'].map(
-    (name) => `runner/simulator/trainer/${name}.ts`,
+    (name) => `runner/trainer/simulator/${name}.ts`,
   ),
   ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),
   ...['compression', 'controller', 'lookahead', 'memory', 'poison', 'prototype', 'scale'].map(
@@ -73,6 +74,16 @@ const tensorFlow: Plugin = {
     builder.onLoad({ filter: /./, namespace: 'tensorflow' }, ({ path }) => ({
       contents: `export const { ${Object.keys(require(path)).join(', ')} } = require('${path}');`,
     }));
+  },
+};
+
+/** Keeps the rest of package.json out of the bundles. */
+const versionOnly: Plugin = {
+  name: 'only the version of package.json',
+  setup(builder) {
+    builder.onLoad({ filter: /package\.json$/ }, ({ path }) =>
+      path === resolve('package.json') ? { contents: JSON.stringify({ version: VERSION }), loader: 'json' } : undefined,
+    );
   },
 };
 
@@ -150,7 +161,7 @@ const { outputFiles, metafile } = await build({
   platform: 'node',
   target: 'node20',
   external: separate,
-  plugins: [placed, tensorFlow, optionalAddon],
+  plugins: [placed, versionOnly, tensorFlow, optionalAddon],
   legalComments: 'none',
   // Smaller files load faster. Identifiers are kept so that profiles stay readable.
   minifyWhitespace: true,
@@ -174,7 +185,7 @@ for (const { path, text } of outputFiles) {
 }
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
 for (const addon of SIMD_ADDONS) cpSync(addon, join(made, addon));
-const external = 'runner/compare/external';
+const external = 'runner/trainer/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 await bundleForPython();
 chmodSync(join(made, 'bin/murmur.js'), 0o755);

@@ -1,15 +1,16 @@
-import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { FileTimes } from './test/run/file-times.ts';
+import { NoSkips } from './test/run/no-skips.ts';
+import { filesOutside, SELECTED, TAGS } from './test/run/suites.ts';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
-import { FileTimes } from './test/support/file-times.ts';
 
-// `npm test` runs the projects `waiting` and `virtual-time` beside all other tests, so that no core stays idle.
+// `npm test` runs the project `virtual-time` beside all other tests, so that no core stays idle.
 
 /** Tests that wait for timeouts or slow links, and leave the processor idle meanwhile. */
 const waiting = ['test/end-to-end/{homes,lan,launch-lost-host}.test.ts'];
 
-/** Long simulations, whose results do not depend on their speed. They run at the lowest priority. */
+/** Long simulations, whose results do not depend on their speed. */
 const onVirtualTime = ['test/simulation/**/!(planted-bugs).test.ts', 'test/peer/forwarding/*.test.ts'];
 
 /** Tests of real sockets and processes. Two run at a time, after the other tests of their priority. */
@@ -29,25 +30,15 @@ const onRealTime = [
 const sharing = [
   'test/{bin,docs,examples,protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
   'test/contract/!(compute|layer).test.ts',
-  'test/peer/!(trainer)/**/*.test.ts',
-  'test/src/!(compute|optimizers|inference)/**/*.test.ts',
+  'test/peer/*/**/*.test.ts',
+  'test/{src,trainer}/!(compute|optimizers|inference|learner)/**/*.test.ts',
 ];
 
-/** The files that the tag filter skips as a whole. Vitest would import each of them first, which takes seconds. */
-const skipped = process.argv.includes('--tagsFilter=!long')
-  ? readdirSync('test', { recursive: true, encoding: 'utf8' })
-      .map((path) => `test/${path.replaceAll('\\', '/')}`)
-      .filter((path) => path.endsWith('.test.ts') && readFileSync(path, 'utf8').includes('@module-tag long'))
-  : [];
+const skipped = SELECTED === null ? [] : filesOutside(SELECTED);
 
 const common = {
   exclude: skipped,
-  tags: [
-    {
-      name: 'long',
-      description: 'Slow tests, mostly of the built-in trainer and its packaging. Only `npm run test:long` runs them.',
-    },
-  ],
+  tags: TAGS,
   setupFiles: ['src/support/polyfill.ts', 'test/support/property-seed.ts'],
   // Some tests train a model, which is slow on a two-core machine.
   testTimeout: 120_000,
@@ -57,12 +48,14 @@ const common = {
   execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
 };
 
+/** Only the integration suite leaves idle time for simulations. On a busy machine, a low priority would starve them. */
+const backgroundSetup = SELECTED?.includes('integration') ? ['test/support/lowest-priority.ts'] : [];
 /** At the lowest priority, a test may get almost no processor time until the other projects have finished. */
-const STARVED_TIMEOUT_MS = 1_800_000;
+const STARVED_TIMEOUT_MS = 5_400_000;
 
 export default defineConfig({
   test: {
-    reporters: ['default', new FileTimes()],
+    reporters: ['default', new FileTimes(), new NoSkips()],
     projects: [
       {
         plugins: [plantedBugsPlugin],
@@ -101,7 +94,7 @@ export default defineConfig({
           name: 'virtual-time',
           include: onVirtualTime,
           isolate: false,
-          setupFiles: [...common.setupFiles, 'test/support/lowest-priority.ts'],
+          setupFiles: [...common.setupFiles, ...backgroundSetup],
           testTimeout: STARVED_TIMEOUT_MS,
           hookTimeout: STARVED_TIMEOUT_MS,
           sequence: { groupOrder: 3 },

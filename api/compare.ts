@@ -1,4 +1,4 @@
-import type { SystemResult } from '../runner/compare/systems.ts';
+import type { SystemResult } from '../runner/trainer/compare/systems.ts';
 import { AbortError } from './errors.ts';
 import type { ScenarioOptions, ScenarioSource } from './run.ts';
 
@@ -54,7 +54,7 @@ export async function compare(
   options: CompareOptions = {},
 ): Promise<ComparisonResult[]> {
   const { checkOptions, libraryComponents } = await import('./support.ts');
-  const { prepareComparison, runComparison } = await import('../runner/run-comparison.ts');
+  const { prepareComparison, runComparison } = await import('../runner/trainer/run-comparison.ts');
   checkOptions('compare', options);
   const init = await prepareComparison([scenarios].flat(), options);
   const { progress, signal = new AbortController().signal } = options;

@@ -9,10 +9,10 @@ export type { PeerSummary, Summary } from '../runner/summary/summary.ts';
 export { defineScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 export type { ModelSource } from '../scenarios/schema.ts';
 export * as tf from '../scenarios/tensorflow.ts';
-export type { BackendName } from '../src/compute/compute.ts';
-export type { Evaluation } from '../src/inference/evaluate-path.ts';
-export { type LayerCalls, type Network, type NetworkNode, network } from '../src/models/network.ts';
 export { type Failure, type FailureCode, MurmurError } from '../src/support/errors.ts';
+export type { BackendName } from '../trainer/compute/compute.ts';
+export type { Evaluation } from '../trainer/inference/evaluate-path.ts';
+export { type LayerCalls, type Network, type NetworkNode, network } from '../trainer/models/network.ts';
 export { type CompareOptions, type ComparisonResult, compare } from './compare.ts';
 export { AbortError } from './errors.ts';
 export {

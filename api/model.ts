@@ -1,6 +1,6 @@
-import type { BackendName } from '../src/compute/compute.ts';
-import type { Evaluation } from '../src/inference/evaluate-path.ts';
-import type { TaskName } from '../src/tasks/task.ts';
+import type { BackendName } from '../trainer/compute/compute.ts';
+import type { Evaluation } from '../trainer/inference/evaluate-path.ts';
+import type { TaskName } from '../trainer/tasks/task.ts';
 import { AbortError } from './errors.ts';
 
 /** The options of `loadModel`. */

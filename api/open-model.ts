@@ -1,13 +1,13 @@
-import { openContainer } from '../peer/machine/container-file.ts';
-import { probeBackend, setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
-import type { BackendName } from '../src/compute/compute.ts';
-import type { EvaluateInit } from '../src/inference/evaluate-path.ts';
-import type { GenerationSettings } from '../src/inference/generate.ts';
-import type { MemorySamples } from '../src/inference/memory-samples.ts';
-import type { OpenCompute } from '../src/inference/predict-samples.ts';
-import type { PredictedRow } from '../src/inference/prediction.ts';
-import { usageOf } from '../src/inference/usage-of.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import type { BackendName } from '../trainer/compute/compute.ts';
+import type { EvaluateInit } from '../trainer/inference/evaluate-path.ts';
+import type { GenerationSettings } from '../trainer/inference/generate.ts';
+import type { MemorySamples } from '../trainer/inference/memory-samples.ts';
+import type { OpenCompute } from '../trainer/inference/predict-samples.ts';
+import type { PredictedRow } from '../trainer/inference/prediction.ts';
+import { usageOf } from '../trainer/inference/usage-of.ts';
+import { openContainer } from '../trainer/machine/container-file.ts';
+import { probeBackend, setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 
 interface BackendOptions {
   readonly backend?: BackendName | undefined;
@@ -20,7 +20,7 @@ export function openCompute({ backend, onWarning = () => {} }: BackendOptions): 
   return async (topology, task) => {
     // The environment must be set before TensorFlow.js loads.
     setTensorFlowEnvironment();
-    const { createCompute } = await import('../src/compute/tensorflow-compute.ts');
+    const { createCompute } = await import('../trainer/compute/tensorflow-compute.ts');
     const compute = await createCompute({
       topology,
       task,
@@ -47,15 +47,15 @@ export async function openModel(file: string | null | undefined, options: Backen
     container,
     usage: usageOf(container),
     async predictEach(source: string | MemorySamples, take: (row: PredictedRow) => void) {
-      const { predict } = await import('../src/inference/predict.ts');
+      const { predict } = await import('../trainer/inference/predict.ts');
       return predict(container, source, open, take);
     },
     async *generate(settings: GenerationSettings) {
-      const { generateText } = await import('../src/inference/generate.ts');
+      const { generateText } = await import('../trainer/inference/generate.ts');
       yield* generateText(container, settings, open);
     },
     async evaluate(init: Omit<EvaluateInit, 'openCompute'>) {
-      const { evaluatePath } = await import('../src/inference/evaluate-path.ts');
+      const { evaluatePath } = await import('../trainer/inference/evaluate-path.ts');
       return evaluatePath(container, { ...init, openCompute: open });
     },
   };

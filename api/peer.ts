@@ -1,5 +1,5 @@
 import type { PeerEvent, PeerReport } from '../peer/events/events.ts';
-import type { BackendName } from '../src/compute/compute.ts';
+import type { BackendName } from '../trainer/compute/compute.ts';
 import { AbortError } from './errors.ts';
 
 /** The options of `startPeer`. They correspond to the flags of `murmur peer`. */
@@ -73,7 +73,7 @@ export interface RunningPeer {
 export async function startPeer(manifestFile: string, options: PeerOptions = {}): Promise<RunningPeer> {
   const { guardCallback } = await import('./support.ts');
   const { checkOptions, checkString } = await import('./options.ts');
-  const { preparePeers } = await import('../runner/prepare-peers.ts');
+  const { preparePeers } = await import('../runner/trainer/prepare-peers.ts');
   checkString('manifestFile', manifestFile, 'pass the path of the manifest that plan() wrote');
   checkOptions('startPeer', options);
   const peers = await preparePeers(manifestFile, options);

@@ -1,7 +1,7 @@
 import type { RunEvent } from '../runner/sinks/event-sink.ts';
 import type { Summary } from '../runner/summary/summary.ts';
 import type { ScenarioDefinition } from '../scenarios/define-scenario.ts';
-import type { BackendName } from '../src/compute/compute.ts';
+import type { BackendName } from '../trainer/compute/compute.ts';
 import { AbortError } from './errors.ts';
 
 /** A scenario definition, the name of a built-in scenario, or the path of a scenario script. */
@@ -46,7 +46,7 @@ export async function run(scenario: ScenarioSource, options: RunOptions = {}): P
   const { checkOptions, guardCallback, libraryComponents, scenarioOf, withAbsoluteFiles } = await import(
     './support.ts'
   );
-  const { runScenario } = await import('../runner/run-scenario.ts');
+  const { runScenario } = await import('../runner/trainer/run-scenario.ts');
   checkOptions('run', options);
   const resolved = await scenarioOf(scenario, options);
   if (options.signal?.aborted) throw new AbortError(options.signal.reason);

@@ -4,12 +4,12 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import type { ScenarioComponents } from '../runner/run-scenario.ts';
 import type { ProgressOutput } from '../runner/sinks/live-view.ts';
 import type { Summary } from '../runner/summary/summary.ts';
+import type { ScenarioComponents } from '../runner/trainer/run-scenario.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 
-export { scenarioOf } from '../runner/scenario-of.ts';
+export { scenarioOf } from '../runner/trainer/scenario-of.ts';
 export { checkOptions } from './options.ts';
 
 /** Returns the components for runs that print only to `progress`, if it is given. */

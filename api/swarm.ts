@@ -12,6 +12,7 @@ export type { LearnerInfo } from '../peer/replica/replica-host.ts';
 export type { LoopSummary } from '../runner/sidecar/messages.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';
+export type { EvaluateOptions, PooledScores, ScoreFunction } from './swarm/evaluation.ts';
 export { type JoinOptions, joinSwarm } from './swarm/join-swarm.ts';
 export type { LossProbeOptions } from './swarm/loss-probe.ts';
 export { loadWeights } from './swarm/model-file.ts';

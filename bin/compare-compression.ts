@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { compareCompression } from '../runner/compare/compression.ts';
-import { requireSuited, suitedMethods } from '../runner/compare/compression-methods.ts';
-import { compressionTable } from '../runner/compare/compression-table.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import { scenarioOf } from '../runner/scenario-of.ts';
+import { compareCompression } from '../runner/trainer/compare/compression.ts';
+import { requireSuited, suitedMethods } from '../runner/trainer/compare/compression-methods.ts';
+import { compressionTable } from '../runner/trainer/compare/compression-table.ts';
+import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { lookUpRegistered } from '../src/support/registered.ts';
 import { systemClock } from '../src/support/system-clock.ts';

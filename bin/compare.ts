@@ -6,7 +6,7 @@ import {
   exchangingStrategies,
   prepareComparison,
   runComparison,
-} from '../runner/run-comparison.ts';
+} from '../runner/trainer/run-comparison.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { parseSeeds } from './flags.ts';
@@ -54,9 +54,9 @@ async function compareScenarios(named: readonly string[], flags: CompareFlags): 
       return exitStatus.failed;
     }
     const { comparisonNote, comparisonRows, comparisonTitle, comparisonTitles } = await import(
-      '../runner/compare/comparison-page.ts'
+      '../runner/trainer/compare/comparison-page.ts'
     );
-    const { verdict } = await import('../runner/compare/systems.ts');
+    const { verdict } = await import('../runner/trainer/compare/systems.ts');
     for (const comparison of outcome.comparisons) {
       const rows = columns([comparisonTitles(comparison), ...comparisonRows(comparison)], ['system']);
       const lines = [comparisonTitle(comparison), ...rows, verdict(comparison), comparisonNote(comparison)];

@@ -2,14 +2,14 @@ import { Command } from 'commander';
 import { dataCacheFolder } from '../peer/machine/cache-folder.ts';
 import { resolveScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 import { applyOverrides, parseOverride } from '../scenarios/overrides.ts';
-import { type DataSourceName, dataSourceOf } from '../src/data/data-sources.ts';
-import { type Dataset, sampleSize } from '../src/data/dataset.ts';
-import { firstReadable, kindsAt, loadDataset } from '../src/data/load.ts';
 import { storedDataKind } from '../src/former-names.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { formatCount, formatList, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import type { TaskName } from '../src/tasks/task.ts';
+import { type DataSourceName, dataSourceOf } from '../trainer/data/data-sources.ts';
+import { type Dataset, sampleSize } from '../trainer/data/dataset.ts';
+import { firstReadable, kindsAt, loadDataset } from '../trainer/data/load.ts';
+import type { TaskName } from '../trainer/tasks/task.ts';
 import { type Overview, overviewOf } from './data/overview.ts';
 import { collect } from './flags.ts';
 

@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import { openModel } from '../api/open-model.ts';
-import type { Usage } from '../src/formats/mur/usage.ts';
-import type { TaskEvaluation } from '../src/inference/evaluate-path.ts';
 import { formatList, formatPercent, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import type { Usage } from '../trainer/formats/mur/usage.ts';
+import type { TaskEvaluation } from '../trainer/inference/evaluate-path.ts';
 import { type TestSetFlags, takesTestSet } from './flags.ts';
 import { metricsText, printNotice, printRemarks } from './output.ts';
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { openNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { writeFileAt } from '../runner/output-files.ts';
-import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/interchange/export-named.ts';
-import { withJsonMember } from '../src/formats/interchange/json-member.ts';
+import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/safetensors/export-named.ts';
+import { withJsonMember } from '../src/formats/safetensors/json-member.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 

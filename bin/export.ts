@@ -1,16 +1,16 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { openContainer } from '../peer/machine/container-file.ts';
 import { isNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { writeFileAt } from '../runner/output-files.ts';
-import { mergeLoraAdapters } from '../src/formats/interchange/merge-lora-adapters.ts';
-import { withPlainWeights } from '../src/formats/interchange/plain-weights.ts';
-import { usageMetadata } from '../src/formats/interchange/usage-metadata.ts';
-import { layersModelJson, WEIGHTS_FILE } from '../src/formats/interchange/write-layers-model.ts';
-import { encodeSafetensors } from '../src/formats/interchange/write-safetensors.ts';
-import { parametersOf } from '../src/formats/mur/container.ts';
-import { modelSpecOf } from '../src/models/model-spec.ts';
+import { encodeSafetensors } from '../src/formats/safetensors/write-safetensors.ts';
 import { printable } from '../src/support/printable.ts';
+import { mergeLoraAdapters } from '../trainer/formats/interchange/merge-lora-adapters.ts';
+import { withPlainWeights } from '../trainer/formats/interchange/plain-weights.ts';
+import { usageMetadata } from '../trainer/formats/interchange/usage-metadata.ts';
+import { layersModelJson, WEIGHTS_FILE } from '../trainer/formats/interchange/write-layers-model.ts';
+import { parametersOf } from '../trainer/formats/mur/container.ts';
+import { openContainer } from '../trainer/machine/container-file.ts';
+import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { exportNamed, unsupported } from './export-named.ts';
 
 interface ExportFlags {

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
 import { MAX_NAMED_RELAYS } from '../protocols/transports/libp2p/relay/constants.ts';
 import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/invitation/invitation.ts';
-import { readManifest } from '../runner/manifest-file.ts';
 import { requireRunKey } from '../runner/run-key.ts';
+import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { manifestDigest } from '../src/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { systemClock } from '../src/support/system-clock.ts';

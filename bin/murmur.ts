@@ -38,10 +38,10 @@ async function argumentsToCome(): Promise<readonly string[]> {
   // The parent may already have exited, and the thread below would keep this process alive.
   if (!process.connected) exit();
   const message = once(process, 'message') as Promise<[{ readonly args: readonly string[] }]>;
-  const { prepareReplicaThread } = await import('../peer/trainer/threads/replica-threads.ts');
+  const { prepareReplicaThread } = await import('../trainer/learner/threads/replica-threads.ts');
   prepareReplicaThread();
   await import('./peer.ts');
-  await import('../peer/trainer/run-peers.ts');
+  await import('../trainer/learner/run-peers.ts');
   await import('../protocols/transports/libp2p/network.ts');
   const [{ args }] = await message;
   process.off('disconnect', exit);

@@ -1,7 +1,7 @@
-import type { PredictionScore } from '../src/inference/prediction.ts';
+import { metricNames, type Scores } from '../src/metrics.ts';
 import { formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import { metricNames, type Scores } from '../src/tasks/metrics.ts';
+import type { PredictionScore } from '../trainer/inference/prediction.ts';
 
 /** Prints one line to standard error, prefixed with the command's name. */
 export function printNotice(line: string): void {

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { FIRST_PORT } from '../runner/launcher-environment.ts';
-import type { PeerSettings, PreparedPeers } from '../runner/prepare-peers.ts';
 import { peerSinks } from '../runner/sinks/sinks.ts';
+import type { PeerSettings, PreparedPeers } from '../runner/trainer/prepare-peers.ts';
 import { exitStatus } from './exit-status.ts';
 import {
   backendHelp,

@@ -1,7 +1,7 @@
 import { basename, resolve } from 'node:path';
 import { Command } from 'commander';
-import { scenarioOf } from '../runner/scenario-of.ts';
-import { writePlan } from '../runner/write-plan.ts';
+import { scenarioOf } from '../runner/trainer/scenario-of.ts';
+import { writePlan } from '../runner/trainer/write-plan.ts';
 import { formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { printNotice } from './output.ts';

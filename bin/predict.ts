@@ -1,9 +1,9 @@
 import { Command, Option } from 'commander';
 import { openModel } from '../api/open-model.ts';
-import type { Container } from '../src/formats/mur/container.ts';
-import type { PredictedRow, Prediction, PredictionScore } from '../src/inference/prediction.ts';
 import { formatPercent, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import type { Container } from '../trainer/formats/mur/container.ts';
+import type { PredictedRow, Prediction, PredictionScore } from '../trainer/inference/prediction.ts';
 import { metricsText, printNotice, printRemarks } from './output.ts';
 
 export const predictCommand = new Command('predict')
@@ -57,7 +57,7 @@ function jsonPrinter(): Printer {
 
 /** Standard output gets only the table. The score goes to standard error. */
 async function csvPrinter(container: Container): Promise<Printer> {
-  const { csvLayout, csvRecord } = await import('../src/inference/csv.ts');
+  const { csvLayout, csvRecord } = await import('../trainer/inference/csv.ts');
   const layout = csvLayout(container);
   const print = (cells: readonly string[]) => {
     const record = csvRecord(cells);

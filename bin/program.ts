@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import manifest from '../package.json' with { type: 'json' };
+import { VERSION } from '../src/version.ts';
 
 export const OTHERS = 'Other commands:';
 
@@ -17,7 +17,7 @@ export async function programFor(
 ): Promise<Command> {
   const program = new Command('murmur')
     .description('Train one neural network on many machines with no server.')
-    .version(manifest.version)
+    .version(VERSION)
     // The group of the built-in `help` command.
     .commandsGroup(OTHERS)
     .helpCommand(true)

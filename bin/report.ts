@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
-import { readManifest } from '../runner/manifest-file.ts';
 import { type LoggedTarget, parseLoggedTarget } from '../runner/summary/logged-target.ts';
+import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { printOwnLoopSummary, printSummary } from './exit-status.ts';
 import { printNotice } from './output.ts';
 

@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
-import type { ScenarioComponents, ScenarioOutcome } from '../runner/run-scenario.ts';
-import { scenarioOf } from '../runner/scenario-of.ts';
+import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-scenario.ts';
+import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { formatQuantity } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
@@ -43,7 +43,7 @@ async function runWith(peerCommand: PeerCommand, nameOrFile: string, flags: RunF
   if (scenario.mode === 'simulated' && !hasExplicitHeapSize()) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
   // Imported lazily to keep `murmur --help` fast.
-  const { runScenario } = await import('../runner/run-scenario.ts');
+  const { runScenario } = await import('../runner/trainer/run-scenario.ts');
   const components: ScenarioComponents = {
     clock: systemClock,
     peerCommand,

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { openModel } from '../api/open-model.ts';
-import type { GenerationSettings } from '../src/inference/generate.ts';
+import type { GenerationSettings } from '../trainer/inference/generate.ts';
 import { parseLength, parseSeed, parseTemperature } from './flags.ts';
 import { printNotice } from './output.ts';
 

@@ -4,12 +4,12 @@ import { homedir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { Argument, Command } from 'commander';
 import { proxiedFetch } from '../peer/machine/proxied-fetch.ts';
-import { setTensorFlowEnvironment, tensorflowFolder } from '../peer/machine/tensorflow-home.ts';
 import { showDownloads } from '../runner/local/download-bar.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import type { NativeBackend } from '../src/compute/native-builds.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { systemClock } from '../src/support/system-clock.ts';
+import { setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 import { exitStatus } from './exit-status.ts';
 import { installTensorFlow } from './setup/install-tensorflow.ts';
 import { installWebGpu } from './setup/install-webgpu.ts';
@@ -85,8 +85,8 @@ async function checkInNewProcess(backend: InstalledBackend): Promise<void> {
 /** Compares a small model's gradients on the backend with those on `cpu`. */
 async function check(backend: InstalledBackend | 'native'): Promise<void> {
   setTensorFlowEnvironment();
-  const { GRADIENT_TOLERANCE, gradientError } = await import('../src/compute/gradient-check.ts');
-  const { NoGpu } = await import('../src/compute/native-tensorflow.ts');
+  const { GRADIENT_TOLERANCE, gradientError } = await import('../trainer/compute/gradient-check.ts');
+  const { NoGpu } = await import('../trainer/compute/native-tensorflow.ts');
   const folder = tensorflowFolder();
   let where = '';
   const error = await gradientError(backend, folder).catch((problem) => {

@@ -1,13 +1,13 @@
 import { Command } from 'commander';
 import { openCompute } from '../api/open-model.ts';
-import { openContainer } from '../peer/machine/container-file.ts';
 import { writeFileAt } from '../runner/output-files.ts';
-import { budgetSearches, budgetSearchOf } from '../src/compression/budgets/budget-searches.ts';
-import { loadTestSet } from '../src/data/load.ts';
-import { encodeContainer } from '../src/formats/mur/encode-container.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import { budgetSearches, budgetSearchOf } from '../trainer/compression/budgets/budget-searches.ts';
+import { loadTestSet } from '../trainer/data/load.ts';
+import { encodeContainer } from '../trainer/formats/mur/encode-container.ts';
+import { openContainer } from '../trainer/machine/container-file.ts';
 import { parseLoss, type TestSetFlags, takesTestSet } from './flags.ts';
 import { printNotice } from './output.ts';
 
@@ -39,7 +39,7 @@ export const shrinkCommand = takesTestSet(new Command('shrink'))
     const dataset = await loadTestSet(data, seed, nodeDisk, '--data');
     const components = { dataset, openCompute: openCompute({ onWarning: printNotice }) };
     // Imported lazily to keep `murmur --help` fast.
-    const { shrinkContainer } = await import('../src/inference/evaluate.ts');
+    const { shrinkContainer } = await import('../trainer/inference/evaluate.ts');
     const {
       container: smaller,
       metric,

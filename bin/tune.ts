@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import type { ComparedRun } from '../runner/compare/compared-run.ts';
-import type { ExchangeTrial } from '../runner/compare/exchange-trials.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import { scenarioOf } from '../runner/scenario-of.ts';
+import type { ComparedRun } from '../runner/trainer/compare/compared-run.ts';
+import type { ExchangeTrial } from '../runner/trainer/compare/exchange-trials.ts';
+import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes, formatScore, formatSeconds } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
@@ -33,9 +33,9 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   const scenario = await scenarioOf(named, { ...flags, mode: 'simulated' });
   if (!hasExplicitHeapSize()) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
-  const { tuneExchange } = await import('../runner/compare/tune-exchange.ts');
-  const { trainingSecondsOf } = await import('../runner/compare/compared-run.ts');
-  const { isFaster } = await import('../runner/compare/tune-learning-rate.ts');
+  const { tuneExchange } = await import('../runner/trainer/compare/tune-exchange.ts');
+  const { trainingSecondsOf } = await import('../runner/trainer/compare/compared-run.ts');
+  const { isFaster } = await import('../runner/trainer/compare/tune-learning-rate.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);
   try {

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { MAX_MANIFEST_BYTES } from '../runner/manifest-file.ts';
+import { MAX_MANIFEST_BYTES } from '../runner/trainer/manifest-file.ts';
 import type { FollowedRun } from '../runner/watch/followed-run.ts';
 import { printable } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';

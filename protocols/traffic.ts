@@ -1,6 +1,6 @@
 /**
  * Categories of outgoing traffic:
- * - `updates`: update frames with their envelopes, all-reduce chunks, and the models that baselines exchange
+ * - `updates`: update frames with their envelopes, control variates, all-reduce chunks, and the models that baselines exchange
  * - `credit`: subscription requests and acknowledgments
  * - `replica`: snapshot transfers
  * - `status`: gossip, including signatures and status messages forwarded for other peers
@@ -42,7 +42,7 @@ export function trafficKindOf(protocol: string, isInitiator: boolean): TrafficKi
   if (owner === 'meshsub') return 'status';
   if (owner !== 'murmuration') return 'upkeep';
   if (name === 'updates') return isInitiator ? 'credit' : 'updates';
-  if (name === 'reduce' || name === 'models') return 'updates';
+  if (name === 'reduce' || name === 'models' || name === 'variates') return 'updates';
   if (name === 'tensors') return 'replica';
   return name === 'hello' || name === 'replica' ? name : 'upkeep';
 }

@@ -1,23 +1,86 @@
-"""Builds all release files into `release/`: the npm package, the sdist, and a wheel for each platform."""
+"""Builds the release files into `release/`, and tries the wheel and the npm archive outside the checkout.
 
+Run it after `npm install`, with a Python that has `requirements/core.txt`.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
 import os
+import re
+import shutil
+import site
 import subprocess
 import sys
+import sysconfig
+import tempfile
+import venv
 from pathlib import Path
 
-from hatch_build import TAGS, npm
+from hatch_build import TAGS, npm, this_platform
 
-PYTHON = Path(__file__).resolve().parent
-OUTPUT = PYTHON.parent / "release"
+ROOT = Path(__file__).resolve().parents[1]
+OUTPUT = ROOT / "release"
+VERSION = json.loads((ROOT / "package.json").read_text(encoding="utf-8"))["version"]
+
+
+def run(folder: Path, *command: str | Path, **variables: str) -> str:
+    environment = {**os.environ, "PYTHONPATH": "", **variables}
+    return subprocess.run(command, cwd=folder, env=environment, check=True, stdout=subprocess.PIPE).stdout.decode()
 
 
 def build(target: str, **variables: str) -> None:
-    command = [sys.executable, "-m", "hatchling", "build", "--target", target, "--directory", str(OUTPUT)]
-    subprocess.run(command, cwd=PYTHON, env={**os.environ, **variables}, check=True)
+    run(ROOT / "python", sys.executable, "-m", "hatchling", "build", "-t", target, "-d", OUTPUT, **variables)
 
 
-OUTPUT.mkdir(exist_ok=True)
-npm(PYTHON.parent, "pack", "--silent", f"--pack-destination={OUTPUT}")
-build("sdist")
-for platform in TAGS:
-    build("wheel", MURMUR_WHEEL_PLATFORM=platform)
+def tutorial_script(language: str) -> str:
+    page = (ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
+    return re.findall(rf"^```{language}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)[0]
+
+
+def require_training(folder: Path, commands: Path, *arguments: str | Path) -> None:
+    murmur = shutil.which("murmur", path=commands) or sys.exit(f"murmur was not installed into {commands}")
+    if run(folder, murmur, "--version").strip() != VERSION:
+        sys.exit(f"{murmur} does not report version {VERSION}")
+    if not json.loads(run(folder, murmur, *arguments))["fingerprintsEqual"]:
+        sys.exit(f"the peers of {murmur} ended with different models")
+
+
+def try_wheel(folder: Path) -> None:
+    venv.create(folder, symlinks=os.name != "nt")
+    paths = sysconfig.get_paths("nt" if os.name == "nt" else "posix_prefix", vars={"base": folder})
+    python = Path(paths["scripts"], "python.exe" if os.name == "nt" else "python")
+    wheel = OUTPUT / f"murmuration_swarm-{VERSION}-py3-none-{TAGS[this_platform()]}.whl"
+    run(folder, sys.executable, "-m", "pip", "--python", python, "install", "--no-compile", wheel)
+    # Installing PyTorch again would take minutes.
+    Path(paths["purelib"], "pytorch.pth").write_text("\n".join(site.getsitepackages()), encoding="utf-8")
+    check = f"assert murmuration.__version__ == {VERSION!r}\n"
+    (folder / "train.py").write_text(tutorial_script("python") + check, encoding="utf-8")
+    require_training(folder, python.parent, "exec", "--peers=2", "--json", "--", python, "train.py")
+
+
+def try_archive(folder: Path) -> None:
+    npm(folder, "install", "--prefix=.", "--silent", str(OUTPUT / f"murmuration-{VERSION}.tgz"))
+    (folder / "digits.ts").write_text(tutorial_script("ts"), encoding="utf-8")
+    require_training(folder, folder / "node_modules/.bin", "run", "digits.ts", "--json")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--all-platforms", action="store_true", help="also build the wheels of the other platforms")
+    platforms = TAGS if parser.parse_args().all_platforms else [this_platform()]
+    OUTPUT.mkdir(exist_ok=True)
+    npm(ROOT, "run", "--silent", "build")
+    npm(ROOT, "pack", "--silent", f"--pack-destination={OUTPUT}")
+    build("sdist")
+    for platform in platforms:
+        build("wheel", MURMUR_WHEEL_PLATFORM=platform)
+    for attempt in (try_wheel, try_archive):
+        with tempfile.TemporaryDirectory() as folder:
+            attempt(Path(folder))
+    print(f"The wheel and the npm archive of {VERSION} work, and are in {OUTPUT}.")
+
+
+if __name__ == "__main__":
+    main()

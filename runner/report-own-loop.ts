@@ -3,7 +3,7 @@ import { readLogs } from './logs/merge-logs.ts';
 import { type LoggedOwnLoop, ownLoopIn } from './logs/own-loop-logs.ts';
 import { renderOwnLoopReport } from './report/own-loop-report.ts';
 import { loggedTensorBoardFile } from './report/tensorboard.ts';
-import { findTargetReached, type LoggedTarget, requireLogged } from './summary/logged-target.ts';
+import { findTargetReached, type LoggedTarget, preferringPooled, requireLogged } from './summary/logged-target.ts';
 import { type OwnLoopSummary, summarizeOwnLoop } from './summary/own-loop-summary.ts';
 
 export interface ReportedOwnLoop {
@@ -32,8 +32,9 @@ export async function reportOwnLoop(
 export async function writeOwnLoopResults(
   folder: RunFolder,
   { run, digest, merged, metrics, remarks }: LoggedOwnLoop,
-  target: LoggedTarget | null,
+  given: LoggedTarget | null,
 ): Promise<ReportedOwnLoop> {
+  const target = given && preferringPooled(given, metrics);
   const reached = target && findTargetReached(target, metrics, merged);
   const summary = summarizeOwnLoop({ run, digest, metrics, target, reached });
   const startedAtMs = metrics.trainingFromMs ?? merged.events[0]!.atMs;

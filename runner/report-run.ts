@@ -1,8 +1,8 @@
 import { START_MS } from '../scenarios/simulation.ts';
 import { withStoredNames } from '../src/former-names.ts';
-import type { Manifest } from '../src/manifest.ts';
 import { manifestDigest } from '../src/run-identity.ts';
 import { isGossip } from '../src/swarm-config.ts';
+import type { Manifest } from '../trainer/manifest.ts';
 import { folderName, RunFolder } from './local/run-folder.ts';
 import { mergeLogs, noteExits, readLogs, unusableLog } from './logs/merge-logs.ts';
 import { manifestMismatch, peersOfOneRun } from './logs/one-run.ts';

@@ -2,6 +2,7 @@ import { parseSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
 import { decodeText } from '../src/support/decode-text.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
+import { redactInvitations } from './invitation/invitation.ts';
 
 /** A key file has 95 bytes, or twice as many in UTF-16. */
 const MAX_FILE_BYTES = 4096;
@@ -13,7 +14,7 @@ const VARIABLE = 'MURMUR_KEY';
 export async function readRunKey(file: string | undefined): Promise<Uint8Array | null> {
   if (file !== undefined) {
     const key = await keyIn(file);
-    if (key === null) throw unusable('--key', `${file} does not exist`);
+    if (key === null) throw unusable('--key', `${quoted(file)} does not exist`);
     return key;
   }
   const text = process.env[VARIABLE];
@@ -34,11 +35,11 @@ export async function requireRunKey(file: string | undefined): Promise<Uint8Arra
 /** Reads a key file. Returns null if it does not exist. Throws CONFIG_INVALID. */
 export async function keyIn(file: string): Promise<Uint8Array | null> {
   const bytes = await nodeDisk.read(file, MAX_FILE_BYTES).catch((error: unknown) => {
-    throw isFailure(error) ? unusable('--key', `${file} cannot be read, or is too large for a key`) : error;
+    throw isFailure(error) ? unusable('--key', `${quoted(file)} cannot be read, or is too large for a key`) : error;
   });
   if (bytes === null) return null;
   const key = parseSharedKey(decodeText(bytes) ?? '');
-  if (key === null) throw unusable('--key', `${file} does not contain a valid key`);
+  if (key === null) throw unusable('--key', `${quoted(file)} does not contain a valid key`);
   return key;
 }
 
@@ -46,4 +47,13 @@ export async function keyIn(file: string): Promise<Uint8Array | null> {
 function unusable(field: string, problem: string): MurmurError {
   const hint = 'create a key with murmur key FILE or openssl rand -hex 32 > FILE, and pass the same file to every peer';
   return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+}
+
+/** Whether a text contains what may be an invitation, a key, or half of a key. */
+function holdsSecret(text: string): boolean {
+  return /[\da-f]{32}|[\w+/-]{43}=|\/key\/swarm\/psk/i.test(text) || redactInvitations(text) !== text;
+}
+
+function quoted(file: string): string {
+  return holdsSecret(file) ? `a key itself belongs in ${VARIABLE}, and a file of that name` : file;
 }

@@ -1,4 +1,5 @@
 import { startupTimeoutMs } from '../peer/membership/bootstrap.ts';
+import { fetchGreeting } from '../protocols/hello/hello.ts';
 import type { Network } from '../protocols/network.ts';
 import { createLibp2pNetwork } from '../protocols/transports/libp2p/network.ts';
 import type { Libp2pNetworkInit } from '../protocols/transports/libp2p/node-options.ts';
@@ -23,7 +24,8 @@ export interface VisitInit extends Pick<Libp2pNetworkInit, 'privateKey' | 'share
 
 /**
  * Connects to a swarm without joining it, and returns the first answer to `ask`. Peers are found at the join addresses
- * and through the relays. Throws JOIN_FAILED if none answers in time, and any permanent error of `ask`.
+ * and through the relays. Throws JOIN_FAILED if none answers in time, MANIFEST_MISMATCH for another version, and any
+ * permanent error of `ask`.
  */
 export async function visitSwarm<T>(
   init: VisitInit,
@@ -54,6 +56,7 @@ export async function visitSwarm<T>(
     while (!signal.aborted && systemClock.nowMs() < startMs + startupTimeoutMs(1)) {
       for (const peer of [...network.connected]) {
         try {
+          await fetchGreeting({ network, clock: systemClock }, peer);
           return await ask(network, peer);
         } catch (error) {
           await noteTransient(error);

@@ -2,16 +2,16 @@ import type { Checkpoint } from '../peer/checkpoint/checkpoint.ts';
 import { invalidCheckpoint, maxCheckpointBytes } from '../peer/checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { parseSavedManifest } from '../peer/checkpoint/saved-manifest.ts';
-import { type InitialWeights, readStart, startValues } from '../peer/trainer/start-values.ts';
-import type { Container } from '../src/formats/mur/container.ts';
-import { manifestSchema } from '../src/manifest.ts';
-import { isTrainable, trainableLayout } from '../src/models/layout.ts';
-import { modelSpecOf } from '../src/models/model-spec.ts';
 import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../src/sum/fixed-point.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
 import { runAtOnce } from '../src/support/sliced-task.ts';
+import { isTrainable, trainableLayout } from '../src/variable-layout.ts';
+import type { Container } from '../trainer/formats/mur/container.ts';
+import { type InitialWeights, readStart, startValues } from '../trainer/learner/start-values.ts';
+import { manifestSchema } from '../trainer/manifest.ts';
+import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { check } from './check.ts';
 
 /**

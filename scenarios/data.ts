@@ -1,15 +1,15 @@
 import { access } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { dataCacheFolder } from '../peer/machine/cache-folder.ts';
-import type { DataSpec } from '../src/data/data-source.ts';
-import { dataSourceOf } from '../src/data/data-sources.ts';
-import type { Dataset } from '../src/data/dataset.ts';
-import { isDownloaded, loadDataset } from '../src/data/load.ts';
-import type { Manifest } from '../src/manifest.ts';
-import type { DataShapes } from '../src/models/zoo.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { MAX_PEERS } from '../src/swarm-config.ts';
+import type { DataSpec } from '../trainer/data/data-source.ts';
+import { dataSourceOf } from '../trainer/data/data-sources.ts';
+import type { Dataset } from '../trainer/data/dataset.ts';
+import { isDownloaded, loadDataset } from '../trainer/data/load.ts';
+import type { Manifest } from '../trainer/manifest.ts';
+import type { DataShapes } from '../trainer/models/zoo.ts';
 import type { Scenario } from './define-scenario.ts';
 
 /**

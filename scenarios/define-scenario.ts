@@ -1,8 +1,8 @@
 import type * as z from 'zod';
-import { requireKnownParts } from '../peer/trainer/check-manifest.ts';
 import { withCurrentNames } from '../src/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import type { TaskName } from '../src/tasks/task.ts';
+import { requireKnownParts } from '../trainer/learner/check-manifest.ts';
+import type { TaskName } from '../trainer/tasks/task.ts';
 import { check } from './check.ts';
 import { withExchangeDefaults } from './exchange-defaults.ts';
 import { type ModelSource, scenarioSchema } from './schema.ts';

@@ -1,5 +1,5 @@
-import { fillDataCache } from '../peer/machine/data-cache.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { fillDataCache } from '../trainer/machine/data-cache.ts';
 import { openAt, privateDataFolders, resolveDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 

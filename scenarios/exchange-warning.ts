@@ -1,4 +1,4 @@
-import type { Manifest } from '../src/manifest.ts';
+import type { Manifest } from '../trainer/manifest.ts';
 
 /** Above this many peers, `lookahead: auto` is `recent`. */
 const RESIDUAL_PEERS = 8;

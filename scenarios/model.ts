@@ -1,11 +1,11 @@
 import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { refuseHuggingFaceModel } from '../src/formats/interchange/hugging-face.ts';
-import type { Manifest } from '../src/manifest.ts';
-import { restructured } from '../src/models/structures.ts';
-import { type DataShapes, topologyOf, zooNames } from '../src/models/zoo.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { refuseHuggingFaceModel } from '../trainer/formats/interchange/hugging-face.ts';
+import type { Manifest } from '../trainer/manifest.ts';
+import { restructured } from '../trainer/models/structures.ts';
+import { type DataShapes, topologyOf, zooNames } from '../trainer/models/zoo.ts';
 import { resolveDataPaths, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import type { BuiltModel, ModelSource } from './schema.ts';
@@ -42,7 +42,7 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
   if (file === null) return topologyOf(source);
   await refuseHuggingFaceModel(nodeDisk, file, 'model');
   // Imported lazily, because it loads TensorFlow.js.
-  const { readTopology } = await import('../src/formats/interchange/read-layers-model.ts');
+  const { readTopology } = await import('../trainer/formats/interchange/read-layers-model.ts');
   return { name: 'model', topology: await readTopology(nodeDisk, file) };
 }
 

@@ -1,14 +1,14 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
 import * as z from 'zod';
 import type { StrategyName } from '../peer/strategies.ts';
-import type { DataSourceName } from '../src/data/data-sources.ts';
-import { manifestSchema } from '../src/manifest.ts';
-import type { Network } from '../src/models/network.ts';
-import type { DataShapes } from '../src/models/zoo.ts';
-import { DEFAULT_BETA2 } from '../src/optimizers/adamw.ts';
-import { DEFAULT_OPTIMIZER } from '../src/optimizers/optimizers.ts';
 import { defaultExchange, MAX_PEERS } from '../src/swarm-config.ts';
-import type { TaskName } from '../src/tasks/task.ts';
+import type { DataSourceName } from '../trainer/data/data-sources.ts';
+import { manifestSchema } from '../trainer/manifest.ts';
+import type { Network } from '../trainer/models/network.ts';
+import type { DataShapes } from '../trainer/models/zoo.ts';
+import { DEFAULT_BETA2 } from '../trainer/optimizers/adamw.ts';
+import { DEFAULT_OPTIMIZER } from '../trainer/optimizers/optimizers.ts';
+import type { TaskName } from '../trainer/tasks/task.ts';
 import { simulationSchema } from './simulation.ts';
 import { DEFAULT_KIND } from './training-defaults.ts';
 

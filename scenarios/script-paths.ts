@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { zooNames } from '../src/models/zoo.ts';
+import { zooNames } from '../trainer/models/zoo.ts';
 import type { ScenarioDefinition } from './define-scenario.ts';
 
 /** Fields that can hold a path, each with the values that are keywords instead. */

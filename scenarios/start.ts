@@ -1,19 +1,19 @@
 import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { isCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
-import { openContainer } from '../peer/machine/container-file.ts';
-import { type InitialWeights, startParameters } from '../peer/trainer/start-values.ts';
-import { refuseHuggingFaceModel } from '../src/formats/interchange/hugging-face.ts';
-import { conversionHint, HEAD_BYTES, modelFormatOf } from '../src/formats/interchange/model-formats.ts';
-import type { ImportedModel } from '../src/formats/interchange/read-layers-model.ts';
-import { readSafetensors } from '../src/formats/interchange/read-safetensors.ts';
-import type { Container } from '../src/formats/mur/container.ts';
-import { encodeContainer } from '../src/formats/mur/encode-container.ts';
-import type { Manifest } from '../src/manifest.ts';
-import { modelSpecOf } from '../src/models/model-spec.ts';
 import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { refuseHuggingFaceModel } from '../trainer/formats/interchange/hugging-face.ts';
+import { conversionHint, HEAD_BYTES, modelFormatOf } from '../trainer/formats/interchange/model-formats.ts';
+import type { ImportedModel } from '../trainer/formats/interchange/read-layers-model.ts';
+import { readSafetensors } from '../trainer/formats/interchange/read-safetensors.ts';
+import type { Container } from '../trainer/formats/mur/container.ts';
+import { encodeContainer } from '../trainer/formats/mur/encode-container.ts';
+import { type InitialWeights, startParameters } from '../trainer/learner/start-values.ts';
+import { openContainer } from '../trainer/machine/container-file.ts';
+import type { Manifest } from '../trainer/manifest.ts';
+import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { readCheckpointAsStart } from './checkpoint-start.ts';
 import { resolveDataPaths, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
@@ -63,7 +63,7 @@ async function containerIn(start: string, workingFolder: string, run: Omit<Initi
 
 async function readJson(path: string): Promise<ImportedModel> {
   // Imported lazily, because it loads TensorFlow.js.
-  const { readLayersModel } = await import('../src/formats/interchange/read-layers-model.ts');
+  const { readLayersModel } = await import('../trainer/formats/interchange/read-layers-model.ts');
   return readLayersModel(nodeDisk, path);
 }
 

@@ -1,6 +1,6 @@
-import { type Dataset, readTargets, sampleSize } from '../src/data/dataset.ts';
-import { modelSpecOf } from '../src/models/model-spec.ts';
 import { isFailure } from '../src/support/errors.ts';
+import { type Dataset, readTargets, sampleSize } from '../trainer/data/dataset.ts';
+import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { openData, resolveDataPaths } from './data.ts';
 import { expandShorthands, resolveScenario, type Scenario, type ScenarioDefinition } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';

@@ -1,7 +1,7 @@
-import { type Dataset, readTargets, type Split } from '../src/data/dataset.ts';
+import type { Goal, Scores } from '../src/metrics.ts';
 import { formatScore } from '../src/support/format.ts';
-import type { Goal, Scores } from '../src/tasks/metrics.ts';
-import type { Task } from '../src/tasks/task.ts';
+import { type Dataset, readTargets, type Split } from '../trainer/data/dataset.ts';
+import type { Task } from '../trainer/tasks/task.ts';
 
 /** A target is too easy if it is at least this fraction of a constant predictor's loss or mean absolute error. */
 const EASY_LOSS_FRACTION = 0.9;

@@ -1,7 +1,7 @@
-import { dataSourceOf } from '../src/data/data-sources.ts';
-import type { Manifest } from '../src/manifest.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { taskOf } from '../src/tasks/tasks.ts';
+import { dataSourceOf } from '../trainer/data/data-sources.ts';
+import type { Manifest } from '../trainer/manifest.ts';
+import { taskOf } from '../trainer/tasks/tasks.ts';
 import { openData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 

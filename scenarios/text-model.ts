@@ -1,6 +1,6 @@
-import { MAX_SAMPLE_ENTRIES } from '../src/models/layers/layer.ts';
-import { type DataShapes, topologyOf } from '../src/models/zoo.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
+import { MAX_SAMPLE_ENTRIES } from '../trainer/models/layers/layer.ts';
+import { type DataShapes, topologyOf } from '../trainer/models/zoo.ts';
 
 /** Builds a built-in model for text. If it exceeds a limit, the error names the data setting to change. Throws CONFIG_INVALID. */
 export function textTopologyOf(name: string, shapes: DataShapes): ReturnType<typeof topologyOf> {

@@ -1,6 +1,6 @@
-import { dataSources } from '../src/data/data-sources.ts';
-import { zooTraining } from '../src/models/zoo.ts';
-import { DEFAULT_OPTIMIZER, optimizers } from '../src/optimizers/optimizers.ts';
+import { dataSources } from '../trainer/data/data-sources.ts';
+import { zooTraining } from '../trainer/models/zoo.ts';
+import { DEFAULT_OPTIMIZER, optimizers } from '../trainer/optimizers/optimizers.ts';
 import { isSection } from './check.ts';
 
 /** The default `data.kind`. */

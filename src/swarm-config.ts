@@ -1,8 +1,8 @@
 import * as z from 'zod';
+import { metricNames } from './metrics.ts';
 import type { RunDescription } from './run-identity.ts';
 import type { TensorLayout } from './sum/tensor-layout.ts';
 import { type Random, seededRandom } from './support/random.ts';
-import { metricNames } from './tasks/metrics.ts';
 
 /** Maximum number of peers in a run. The direct topology suits about 16 peers, and gossip suits hundreds or more. */
 export const MAX_PEERS = 4096;

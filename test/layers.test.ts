@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** Each layer imports only itself and the layers before it. */
-const layers = ['src', 'protocols', 'peer', 'scenarios', 'runner', 'api', 'bin'];
+const layers = ['src', 'protocols', 'peer', 'trainer', 'scenarios', 'runner', 'api', 'bin'];
 /** The same rule inside `peer/`. `.` stands for the files directly in it. */
 const peerLayers = [
   'events',
@@ -25,7 +25,6 @@ const peerLayers = [
   '.',
   'machine',
   'sidecar',
-  'trainer',
 ];
 
 /** Files that nothing imports: the commands, the packages' entry points, and the scenarios that are run by name. */
@@ -90,7 +89,7 @@ describe('layers', () => {
     expect(lost).toEqual([]);
   });
 
-  test('import only what is below them: src <- protocols <- peer <- scenarios <- runner <- api <- bin', () => {
+  test('import only what is below them: src <- protocols <- peer <- trainer <- scenarios <- runner <- api <- bin', () => {
     const upward = sources.flatMap(({ path, imports }) =>
       imports
         .filter((name) => name.endsWith('.ts') && (layerOf(name) < 0 || layerOf(name) > layerOf(path)))
@@ -114,15 +113,18 @@ describe('layers', () => {
     expect(upward).toEqual([]);
   });
 
-  test('keep models, data, optimizers and TensorFlow.js out of the swarm core, even as types', () => {
+  test.each([
+    'peer/engine/engine.ts',
+    'runner/sidecar/sidecar-process.ts',
+    'runner/sidecar/coding-worker.ts',
+    'runner/sidecar/model-file-process.ts',
+    'api/swarm.ts',
+  ])('keep the built-in trainer and TensorFlow.js out of %s, even as types', (entry) => {
     const byPath = new Map(sources.map((source) => [source.path, source]));
-    const reached = new Set(['api/swarm.ts']);
+    const reached = new Set([entry]);
     for (const path of reached) for (const name of byPath.get(path)?.imports ?? []) reached.add(name);
-    expect(reached).toContain('peer/learner/peer.ts');
-    // An own loop compresses and saves its replica. The quantizers' types name tensor layouts, but no layers.
-    const foreign =
-      /^(@tensorflow|peer\/trainer|src\/(manifest|models|data|optimizers|formats\/interchange|inference))/;
-    expect([...reached].filter((name) => foreign.test(name))).toEqual(['src/models/layout.ts']);
+    expect(reached).toContain('src/support/errors.ts');
+    expect([...reached].filter((name) => /^@tensorflow|(^|\/)trainer\//.test(name))).toEqual([]);
   });
 
   test('let only the strategy registry import a baseline', () => {
@@ -156,8 +158,8 @@ describe('layers', () => {
   });
 });
 
-describe('src is pure', () => {
-  const pure = sources.filter(({ path }) => path.startsWith('src/'));
+describe('the code in src and the math of the trainer is pure', () => {
+  const pure = sources.filter(({ path }) => /^(src\/|trainer\/(?!learner|machine))/.test(path));
   const importersOf = (...names: string[]) =>
     pure.filter(({ imports }) => imports.some((name) => names.includes(name))).map(({ path }) => path);
 

@@ -8,7 +8,19 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
 const checkout = fileURLToPath(new URL('..', import.meta.url));
-const folders = ['docs', 'deploy', 'bin', 'peer', 'protocols', 'scenarios', 'src', 'runner', 'api', 'examples'];
+const folders = [
+  'docs',
+  'deploy',
+  'bin',
+  'peer',
+  'trainer',
+  'protocols',
+  'scenarios',
+  'src',
+  'runner',
+  'api',
+  'examples',
+];
 
 const read = (path: string) => readFileSync(join(checkout, path), 'utf8');
 const below = (folder: string) =>
@@ -60,10 +72,10 @@ test.each(pages)('every file that %s names is there', (page) => {
   expect(ours.filter((path) => !existsSync(join(checkout, path)))).toEqual([]);
 });
 
-test('the manual stays within 19,000 words, and a first run within 500', () => {
+test('the manual stays within 17,000 words, and a first run within 500', () => {
   const wordsOf = (text: string) => text.split(/\s+/).filter((each) => /\w/.test(each)).length;
   const manual = pages.filter((page) => page === 'README.md' || /^docs\/(?!reference)/.test(page));
-  expect(wordsOf(manual.map(read).join('\n'))).toBeLessThanOrEqual(19_000);
+  expect(wordsOf(manual.map(read).join('\n'))).toBeLessThanOrEqual(17_000);
   expect(wordsOf(read('docs/own-loop.md').split('## Finding the other peers')[0]!)).toBeLessThanOrEqual(500);
 });
 

@@ -1,3 +1,4 @@
+# This workflow has never run on GitHub. Its scripts have run only on Linux.
 name: test
 
 on: [push, pull_request]
@@ -6,27 +7,32 @@ permissions:
   contents: read
 
 jobs:
-  full:
+  linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with: { node-version: 22 }
-      - run: npm install && npm test && npm run test:long
+      - uses: actions/setup-python@v5
+        with: { python-version: "3.11" }
+      # Network namespaces need root. The runner lacks the data sets of a few tests.
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run --allow-skips
 
-  install:
+  smoke:
+    name: smoke on ${{ matrix.os }} (never run)
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest, windows-latest]
+        os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
-    defaults:
-      run: { shell: bash }
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 22 }
       - uses: actions/setup-python@v5
-        with: { python-version: "3.10" }
-      - run: pip install "./python[torch]" accelerate
-      - run: murmur exec --peers 2 -- python examples/with_accelerate.py
+        with: { python-version: "3.11" }
+      - run: npm install
+      - run: pip install -r python/requirements/core.txt -c python/requirements/constraints.txt
+      - run: python python/release.py

@@ -6,6 +6,7 @@ import type { RoundRunnerComponents } from '../../peer/learner/round-runner.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import { check } from '../../scenarios/check.ts';
 import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
+import type { Goal } from '../../src/metrics.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
 import { concatenate } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -18,7 +19,6 @@ import {
   type SwarmConfig,
   targetSchema,
 } from '../../src/swarm-config.ts';
-import type { Goal } from '../../src/tasks/metrics.ts';
 
 /** A run of a custom learner. Every peer must be given the same definition. */
 export interface SwarmDefinition {

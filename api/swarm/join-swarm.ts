@@ -44,6 +44,10 @@ export interface JoinOptions<Batch = unknown> {
   readonly maxSteps?: number | undefined;
   /** The samples in one optimizer step. If peers differ in it, pass it on all, so that every sample counts alike. */
   readonly batchSize?: number | undefined;
+  /** The name of a score of `evaluate`. `finish` then ends with the evaluated model that was best in it. */
+  readonly keepBest?: string | undefined;
+  /** Defaults to true, unless the name is that of a loss or an error. */
+  readonly greaterIsBetter?: boolean | undefined;
   /** Prunes this peer's replica gradually to this fraction of zeros, or to `'2:4'`. It needs `maxSteps`. */
   readonly sparsity?: number | '2:4' | undefined;
   /** Quantizes this peer's replica to 2 to 8 bits per weight. It needs `maxSteps`. */

@@ -1,7 +1,8 @@
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
-import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
+import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
 import type { LoopSummary, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { type EvaluateOptions, evaluateShared, type PooledScores, type ScoreFunction } from './evaluation.ts';
 import { register, unregister } from './live-swarms.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
@@ -155,6 +156,26 @@ export class Swarm {
     await this.#leavingOnError(() => client.request({ op: 'log', steps: this.#unsyncedSteps, values: finite }));
   }
 
+  /**
+   * Runs a function on the same shared weights on all peers, and returns the weighted means of its scores. This peer's
+   * weights are restored afterward, even if the function throws.
+   */
+  async evaluate(score: ScoreFunction, options: EvaluateOptions = {}): Promise<PooledScores> {
+    const { weight = 1, timeout = 0 } = options;
+    if (!(weight >= 0 && weight <= Number.MAX_SAFE_INTEGER))
+      throw invalid('weight', `is ${weight}`, 'pass the number of samples');
+    if (!(timeout >= 0)) throw invalid('timeout', `must not be negative, got ${timeout}`, 'pass a number of seconds');
+    const parts = this.#open();
+    const { failure, progress, ...pooled } = await this.#syncing(() => {
+      parts.model.refresh();
+      return evaluateShared(parts, score, { ...options, steps: this.#unsyncedSteps, progress: this.#progress });
+    });
+    if (this.#synced !== null) this.#progress = Math.max(this.#progress, progress);
+    this.#advance();
+    if (failure !== null) throw failure.error;
+    return pooled;
+  }
+
   /** Returns callbacks for `model.fit` that call `step` after each batch and `log` after each epoch. */
   callback(): FitCallback {
     const onBatchEnd = async () => {
@@ -180,6 +201,7 @@ export class Swarm {
         changed: await model.changed(),
       });
       await transfer.upload('weights', weights);
+      await transfer.download('best', model.named(offer.best));
       await transfer.upload('buffers', model.named(offer.buffers));
       const result = await client.request({ op: 'finish', timeout: Number.isFinite(timeout) ? timeout! : null });
       if (result.hasShared) await transfer.download('shared', weights);

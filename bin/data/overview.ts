@@ -1,7 +1,7 @@
-import { type Dataset, readTargets, type Split, sampleSize } from '../../src/data/dataset.ts';
-import { describeInput } from '../../src/data/images/normalization.ts';
-import type { ColumnSummary } from '../../src/data/tables/column-types.ts';
-import type { TaskName } from '../../src/tasks/task.ts';
+import { type Dataset, readTargets, type Split, sampleSize } from '../../trainer/data/dataset.ts';
+import { describeInput } from '../../trainer/data/images/normalization.ts';
+import type { ColumnSummary } from '../../trainer/data/tables/column-types.ts';
+import type { TaskName } from '../../trainer/tasks/task.ts';
 import { sampleText, unscaled } from './sample-text.ts';
 
 /** The number of samples to preview. */

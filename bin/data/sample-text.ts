@@ -1,10 +1,10 @@
-import { type Image, withChannels } from '../../src/data/images/image.ts';
-import { scalingOf } from '../../src/data/images/normalization.ts';
-import { resized } from '../../src/data/images/resize.ts';
-import type { Preparation } from '../../src/data/preparation.ts';
-import { type NumberColumn, type PreparedColumn, widthOf } from '../../src/data/tables/table-preparation.ts';
-import { tokenizerOf } from '../../src/data/text/tokens.ts';
 import { formatList } from '../../src/support/format.ts';
+import { type Image, withChannels } from '../../trainer/data/images/image.ts';
+import { scalingOf } from '../../trainer/data/images/normalization.ts';
+import { resized } from '../../trainer/data/images/resize.ts';
+import type { Preparation } from '../../trainer/data/preparation.ts';
+import { type NumberColumn, type PreparedColumn, widthOf } from '../../trainer/data/tables/table-preparation.ts';
+import { tokenizerOf } from '../../trainer/data/text/tokens.ts';
 
 /** The size of an image preview. Three fit side by side in a terminal, whose characters are twice as high as wide. */
 const COLUMNS = 24;

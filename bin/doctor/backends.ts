@@ -1,12 +1,12 @@
-import { setTensorFlowEnvironment, tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
-import { type BackendName, backendNames, isGpu } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { initialParameters } from '../../src/models/initial-parameters.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { type BackendName, backendNames, isGpu } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
+import { initialParameters } from '../../trainer/models/initial-parameters.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 
 const MODEL = 'lenet-300-100';

@@ -1,13 +1,13 @@
-import { Hello } from '../../protocols/hello/hello.ts';
+import { fetchGreeting, Hello } from '../../protocols/hello/hello.ts';
 import type { Network } from '../../protocols/network.ts';
 import { statusTopic } from '../../protocols/status/constants.ts';
 import { decodeStatus } from '../../protocols/status/messages.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import { manifestDigest, manifestDigests } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 import { pathFindings } from './paths.ts';
 
@@ -39,7 +39,7 @@ export async function peerFindings(clock: Clock, { manifest, addresses, relays, 
   const dial = (address: string) => network.dial(address, AbortSignal.timeout(DIAL_WITHIN_MS));
   const met: PeerName[] = [];
   const greet = async (peer: PeerName) => {
-    await hello?.greet(peer);
+    await (hello === null ? fetchGreeting({ network, clock }, peer) : hello.greet(peer));
     met.push(peer);
     return hello === null ? 'reachable' : 'reachable, and runs the same manifest';
   };

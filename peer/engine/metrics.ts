@@ -1,11 +1,11 @@
 import type { Network, Path } from '../../protocols/network.ts';
 import type { MemberPath } from '../../protocols/paths/paths.ts';
 import type { Status } from '../../protocols/status/messages.ts';
+import type { Scores } from '../../src/metrics.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';
 import { sequencesByPeer } from '../../src/sum/version-vector.ts';
 import { MAX_DIRECT_PEERS } from '../../src/swarm-config.ts';
-import type { Scores } from '../../src/tasks/metrics.ts';
 import type { Footprint, MemoryUse, PeerReport, Progress, ReportedScores } from '../events/events.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';

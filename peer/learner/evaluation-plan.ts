@@ -1,5 +1,5 @@
+import { type Goal, merit, reaches, type Scores } from '../../src/metrics.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
-import { type Goal, merit, reaches, type Scores } from '../../src/tasks/metrics.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import type { EvaluationScope } from './learner.ts';
@@ -31,7 +31,7 @@ const MAX_MISSES = 8;
  * Peers evaluate a subset of the test set at fixed intervals of swarm samples, staggered unless the peers run in
  * lockstep. If the subset comes close to the target, the whole test set is evaluated to confirm it. Training stops once
  * a majority of peers have recently confirmed. Each peer then evaluates its final model, and the run ends if a majority
- * of those models meet the target. See peer/trainer/README.md.
+ * of those models meet the target. See trainer/learner/README.md.
  */
 export class EvaluationPlan {
   readonly #config: SwarmConfig;

@@ -1,4 +1,4 @@
-import type { Scores } from '../../src/tasks/metrics.ts';
+import type { Scores } from '../../src/metrics.ts';
 import type {
   ArrivedFrame,
   PublishedUpdate,

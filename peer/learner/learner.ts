@@ -1,6 +1,6 @@
+import type { Scores } from '../../src/metrics.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
-import type { Scores } from '../../src/tasks/metrics.ts';
 import type { LossProbe } from '../replica/guards/loss-probe.ts';
 import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
 import type { LearnerInfo } from '../replica/replica-host.ts';

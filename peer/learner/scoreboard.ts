@@ -1,4 +1,4 @@
-import type { Goal } from '../../src/tasks/metrics.ts';
+import type { Goal } from '../../src/metrics.ts';
 import { type Metrics, progressOf, reportedScores } from '../engine/metrics.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { ReplicaScores } from './learner-host.ts';

@@ -162,6 +162,8 @@ export class LinkEstimate implements Link {
       // The latency includes the time that the first round took on the link.
       const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
       this.bandwidth = Math.max(this.bandwidth, proven);
+      // That proves nothing for a smaller round, and an estimate that is far too low allows only those.
+      if (proven <= 0) this.bandwidth = Math.max(this.bandwidth, round.bytes / (nowMs - round.atMs + noiseMs));
       if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;
     } else if (isGrowing && !this.isMeasured && (!round.isAppLimited || this.bandwidth === FIRST_BYTES_PER_MS)) {

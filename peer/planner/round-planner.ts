@@ -95,6 +95,10 @@ export class RoundPlanner {
   isBudgetTooLow = false;
   /** Whether the shards are non-IID, as far as the client knows. */
   isSkewed = false;
+  /** See `StreamConditions`. */
+  trainsTables = false;
+  /** What this peer uploads per step apart from its updates. */
+  reservedBytesPerStep = 0;
   /** See `isLinkBound`. It describes the latest plan. */
   isLinkBound = false;
   /** Null while this peer uploads a copy of each update for every receiver. */
@@ -114,6 +118,11 @@ export class RoundPlanner {
 
   get isPinned(): boolean {
     return this.#init.pinned !== null;
+  }
+
+  /** Whether a loop has to wait for its sidecar on any device, so that its passes are as planned. */
+  get needsPlannedPasses(): boolean {
+    return this.isSkewed || this.#init.streaming === 'pinned';
   }
 
   get stepMs(): number {
@@ -213,8 +222,10 @@ export class RoundPlanner {
       denseCodingMs: this.#denseCodingMs.value ?? 0,
       streamCosts: this.streamCosts.value,
     };
-    const budget =
-      receivers === 0 ? null : Math.min(this.#components.budget() ?? Number.POSITIVE_INFINITY, copies * limit);
+    const whole = this.#components.budget() ?? Number.POSITIVE_INFINITY;
+    const reserved = (1000 * this.reservedBytesPerStep) / Math.max(this.stepMs, Number.EPSILON) / BUDGET_SHARE;
+    const unreserved = Math.max(whole / 2, whole - reserved);
+    const budget = receivers === 0 ? null : Math.min(unreserved, copies * limit);
     const conditions = {
       ...this.#init,
       ...times,
@@ -230,7 +241,7 @@ export class RoundPlanner {
     const plan =
       streaming === null
         ? planRound(conditions)
-        : planStream({ ...conditions, streaming, takenSteps }, this.estimate?.plan);
+        : planStream({ ...conditions, streaming, takenSteps, trainsTables: this.trainsTables }, this.estimate?.plan);
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
     // Mixed shards may look skewed for a few passes, so skew is no reason to warn at once.
     const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };

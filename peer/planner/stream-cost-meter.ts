@@ -6,13 +6,15 @@ import { CALL_PARAMETERS } from './time-to-result.ts';
 const SMOOTHING = 0.15;
 /** One slow round, as during a garbage collection, counts as at most this many times the average. */
 const MAX_OUTLIER = 4;
+/** The first rounds run code that has not been compiled yet, and touch new memory. */
+const WARM_UP_ROUNDS = 4;
 
 /** Measures `StreamCosts`. A `share` is the fraction of the model that a round has covered. */
 export class StreamCostMeter {
   /** Replaces the measurements in a simulation, whose coding takes no virtual time. */
   charged: StreamCosts | null = null;
-  readonly #copyMs = new MovingAverage(SMOOTHING);
-  readonly #encodingMs = new MovingAverage(SMOOTHING);
+  readonly #copyMs = new RoundCost();
+  readonly #encodingMs = new RoundCost();
   readonly #busyMs = new MovingAverage(SMOOTHING);
   readonly #cpuMs = new MovingAverage(SMOOTHING);
   #totals: { readonly busyMs: number; readonly cpuMs: number } | null = null;
@@ -24,15 +26,15 @@ export class StreamCostMeter {
 
   get value(): StreamCosts {
     const cpuShare = this.#busyMs.value ? Math.min(1, this.#cpuMs.value! / this.#busyMs.value) : 1;
-    return this.charged ?? { copyMs: this.#copyMs.value ?? 0, encodingMs: this.#encodingMs.value ?? 0, cpuShare };
+    return this.charged ?? { copyMs: this.#copyMs.value, encodingMs: this.#encodingMs.value, cpuShare };
   }
 
   copied(ms: number, share: number): void {
-    addBounded(this.#copyMs, ms / (share + this.#callShare));
+    this.#copyMs.add(ms / (share + this.#callShare));
   }
 
   encoded(ms: number, rate: number, share: number): void {
-    addBounded(this.#encodingMs, ms / (share + this.#callShare) / streamCodingCost(rate));
+    this.#encodingMs.add(ms / (share + this.#callShare) / streamCodingCost(rate));
   }
 
   /** Takes the sidecar's total busy time and its total CPU time, once per round. */
@@ -45,6 +47,17 @@ export class StreamCostMeter {
   }
 }
 
-function addBounded(average: MovingAverage, value: number): void {
-  average.add(Math.min(value, MAX_OUTLIER * (average.value || value)));
+/** A moving average that forgets a slow start at once, and bounds outliers. */
+class RoundCost {
+  readonly #average = new MovingAverage(SMOOTHING);
+  #rounds = 0;
+
+  get value(): number {
+    return this.#average.value ?? 0;
+  }
+
+  add(ms: number): void {
+    if (++this.#rounds <= WARM_UP_ROUNDS && ms < this.value) this.#average.value = ms;
+    else this.#average.add(Math.min(ms, MAX_OUTLIER * (this.value || ms)));
+  }
 }

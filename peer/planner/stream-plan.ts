@@ -8,7 +8,14 @@ import {
   type RoundPlan,
   WAITING_SHARE,
 } from './round-plan.ts';
-import { NO_COSTS, relativeTime, type StreamConditions, slowdownsOf } from './time-to-result.ts';
+import {
+  CALL_PARAMETERS,
+  horizonOf,
+  NO_COSTS,
+  relativeTime,
+  type StreamConditions,
+  slowdownsOf,
+} from './time-to-result.ts';
 
 /** The choices for the partitions in a streamed pass, and for the bits per entry. Only the whole model gets a dense code. */
 const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
@@ -16,7 +23,7 @@ export const MAX_STREAMED_RATE = 2;
 const SPARSE_RATES = [MAX_STREAMED_RATE, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
 /** Slow coding lowers the rate, but not below this times the root of the steps per pass, since a long pass changes more. */
 const LEAST_PASS_RATE = 0.05;
-/** Updates of this many bits per entry leave little backlog. Non-IID shards need that, and so does a run that ends early. */
+/** Updates of this many bits per entry leave little backlog. Non-IID shards, tables and a run that ends early need that. */
 const PROMPT_RATE = 1.25;
 const SHORT_RUN_STEPS = 100;
 /** A large swarm learns more from sparser updates. The senders share `total` bits per entry, but get at least `each`. */
@@ -29,25 +36,56 @@ const MAX_PARTITION = 2 ** 27;
 const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
 /** Other partitions disturb the order of a pass, so a new plan has to be faster by this factor. */
 const HYSTERESIS = 1.01;
+/** On the CPU, costs lengthen a pass to at most these steps or this share of the horizon, so that a short run has several. */
+const LONGEST_PASS = { steps: 32, share: 1 / 8 };
+/** A rare row of a table gets only a few steps in the whole run, so each has to see the last one. */
+const LONGEST_TABLE_PASS = { steps: 8, share: 1 / 64 };
+/** The slowdowns of a run of unknown length are those after this many steps, because its first plans do not last. */
+const SETTLED_STEPS = 200;
 
 /** Chooses the pass and the rate with which an own loop is expected to reach a result soonest. See README.md. */
 export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
-  const costless = { ...conditions, fixedMs: 0, streamCosts: NO_COSTS };
-  const free = fastestOf(candidates(costless), costless, last);
-  const choices = candidates(conditions).filter((plan) => !conditions.isSkewed || suitsSkew(plan, free));
-  const plan = fastestOf(choices, conditions, last);
+  if (conditions.streaming === 'pinned') return pinnedPlan(conditions);
+  const { plan, free } = plansFor(conditions, last);
+  const settled = { ...conditions, takenSteps: Math.max(SETTLED_STEPS, conditions.takenSteps) };
+  const isEarly = !conditions.maxSteps && conditions.takenSteps < SETTLED_STEPS && plan.passRounds > 1;
+  const later = isEarly ? plansFor(settled, null) : { plan, free };
   return {
     ...plan,
     rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
     isRateReduced: plan.rate / plan.steps < free.rate / free.steps,
     // The model was fitted to streamed runs.
-    slowdowns: conditions.streaming === 'never' ? undefined : slowdownsOf(plan, free, conditions),
+    slowdowns: conditions.streaming === 'never' ? undefined : slowdownsOf(later.plan, later.free, settled),
   };
 }
 
-/** With non-IID shards, a peer with shorter passes pulls the model toward its own data, so its costs must hardly affect them. */
-function suitsSkew(plan: RoundPlan, free: RoundPlan): boolean {
-  return hasSamePass(plan, free) || (plan.passRounds === 1 && plan.steps <= FEW_STEPS);
+function pinnedPlan({ receivers, maxRate = MAX_RATE }: StreamConditions): RoundPlan {
+  const passRounds = MIN_STREAMED_PARTITIONS;
+  const rate = (receivers === 0 ? maxRate : MAX_STREAMED_RATE) / passRounds;
+  return { steps: 1, rate, waits: false, passRounds, collectSteps: 1 };
+}
+
+/** Returns the best plan, and the best one if syncs were `free`. */
+function plansFor(conditions: StreamConditions, last: RoundPlan | null): { plan: RoundPlan; free: RoundPlan } {
+  const costless = { ...conditions, fixedMs: 0, streamCosts: NO_COSTS };
+  const free = fastestOf(candidates(costless), costless, last);
+  const choices = candidates(conditions).filter(
+    (plan) => hasSamePass(plan, free) || mayReplace(plan, free, conditions),
+  );
+  return { plan: fastestOf(choices, conditions, last), free };
+}
+
+/** Whether costs may lead to this pass instead of the `free` one. */
+function mayReplace({ steps, passRounds }: RoundPlan, free: RoundPlan, conditions: StreamConditions): boolean {
+  // With non-IID shards, a peer with shorter passes pulls the model toward its own data.
+  if (conditions.isSkewed) return passRounds === 1 && steps <= FEW_STEPS;
+  if (passRounds === 1) return true;
+  // A larger partition would stall an accelerator for new buffers, so it skips steps only if finer ones do not pay off.
+  const finest = Math.min(PARTITION_COUNTS.at(-1)!, conditions.parameters / (2 * CALL_PARAMETERS));
+  if (conditions.isAccelerated) return steps <= free.steps || 2 * passRounds > finest;
+  const bound = conditions.trainsTables ? LONGEST_TABLE_PASS : LONGEST_PASS;
+  const longest = Math.max(bound.steps, bound.share * horizonOf(conditions));
+  return steps * passRounds <= Math.max(longest, free.steps * free.passRounds);
 }
 
 function hasSamePass(plan: RoundPlan, other: RoundPlan | null): boolean {
@@ -99,12 +137,13 @@ function partitionCounts({ streaming, parameters, receivers }: StreamConditions)
 
 /** Returns the choices for the bits per entry of a partition. */
 function entryRates(allowed: number, isWhole: boolean, passSteps: number, conditions: StreamConditions): number[] {
-  const { receivers, takenSteps, maxSteps, isSkewed, maxRate = MAX_RATE } = conditions;
+  const { receivers, takenSteps, maxSteps, isSkewed, trainsTables, maxRate = MAX_RATE } = conditions;
   // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
   if (receivers === 0) return [maxRate];
   const useful = isWhole || isSkewed ? allowed : Math.max(RECEIVED_RATE.each, RECEIVED_RATE.total / receivers);
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, MAX_STREAMED_RATE);
   const isShort = (maxSteps ?? 2 * takenSteps) <= SHORT_RUN_STEPS;
-  const lowest = Math.max(LEAST_PASS_RATE * Math.sqrt(passSteps), isSkewed || isShort ? PROMPT_RATE : 0);
+  const isPrompt = isSkewed || isShort || trainsTables;
+  const lowest = Math.max(LEAST_PASS_RATE * Math.sqrt(passSteps), isPrompt ? PROMPT_RATE : 0);
   return [highest, ...SPARSE_RATES.filter((rate) => rate < highest && rate >= lowest)];
 }

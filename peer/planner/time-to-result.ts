@@ -19,14 +19,19 @@ export const JOIN_AND_FINISH_MS = 3_000;
 
 export const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0 };
 
-/** Whether a client splits its model into partitions. With `auto`, it does unless it is alone. */
-export type Streaming = 'never' | 'auto' | 'always';
+/**
+ * Whether a client splits its model into partitions. With `auto`, it does unless it is alone. `pinned` is for the clients'
+ * tests: a model of any size gets the same short passes on any machine.
+ */
+export type Streaming = 'never' | 'auto' | 'always' | 'pinned';
 
 export interface StreamConditions extends PlanningConditions {
   readonly streaming: Streaming;
   /** The steps that each peer has taken so far, and those of the whole run if they are known. */
   readonly takenSteps: number;
   readonly maxSteps?: number | null | undefined;
+  /** Whether most of the change is in sparse tables. */
+  readonly trainsTables?: boolean;
   /** The `loopWorkOf` the rounds in which `fixedMs` was measured. By default, every round pauses the loop for that long. */
   readonly loopWork?: number | undefined;
 }
@@ -40,7 +45,7 @@ export function relativeTime(plan: RoundPlan, conditions: StreamConditions): num
 }
 
 /** Returns half of the run's steps. A run of unknown length is as likely to be in its first half as in its second. */
-function horizonOf({ takenSteps, maxSteps }: StreamConditions): number {
+export function horizonOf({ takenSteps, maxSteps }: StreamConditions): number {
   return maxSteps ? maxSteps / 2 : DOUBLING_PASS / 4 + takenSteps;
 }
 

@@ -29,6 +29,8 @@ interface Window {
 export class ShardConflict {
   /** From 0 for mixed shards to 1 for shards that pull the model apart. */
   level = 0;
+  /** The energy of this peer's updates in the last window, relative to that of all others. NaN if there were none. */
+  energyRatio = Number.NaN;
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
   readonly #length: number;
@@ -64,20 +66,23 @@ export class ShardConflict {
   endWindow(isCommon: (position: number) => boolean): void {
     const earlier = this.#earlier;
     const { own, others } = this.#open;
+    this.energyRatio = energyOf(own) / energyOf(others);
     const all = Array.from({ length: this.#length >> RUN_BITS }, (_, run) => run);
     // What only this peer trains is persistent, and never opposed.
     const common = all.filter(
       (run) =>
         isCommon(run * 2 ** this.#periodBits) && others.subarray(run << RUN_BITS, (run + 1) << RUN_BITS).some(Boolean),
     );
-    const excess = Math.max(0, alignment(own, earlier, common) - MOMENTUM.persistence) || 0;
-    const measured = Math.min(alignment(own, earlier, all), MOMENTUM.factor * excess - alignment(others, earlier, all));
+    const persistence = alignment(own, earlier, all);
+    const commonPersistence = common.length === all.length ? persistence : alignment(own, earlier, common);
+    const excess = Math.max(0, commonPersistence - MOMENTUM.persistence) || 0;
+    const measured = Math.min(persistence, MOMENTUM.factor * excess - alignment(others, earlier, all));
     // A window without updates of the others measures nothing.
     if (!Number.isNaN(measured)) this.#measured.add(measured);
     const level = Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE));
     // The rule's response to a conflict weakens its signs, so the level holds for as long as any remain.
     this.level = level > 0 ? Math.max(this.level, level) : 0;
-    for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + this.#last[i]!;
+    fadeAndAdd(earlier, this.#last);
     this.#last = this.#open.own;
     this.#open = this.#emptyWindow();
   }
@@ -92,11 +97,24 @@ export class ShardConflict {
     const { low, high } = extentOf(delta);
     for (let run = Math.floor(low / period); run * period < high; run++) {
       const start = run * period;
-      const after = entriesBefore(delta, start + (1 << RUN_BITS));
-      for (let k = entriesBefore(delta, start); k < after; k++)
-        into[(run << RUN_BITS) + offset + (positions?.[k] ?? k) - start]! += values[k]!;
+      const first = entriesBefore(delta, start) | 0;
+      const after = entriesBefore(delta, start + (1 << RUN_BITS)) | 0;
+      // Positions in a model are doubles, which would make these loops several times slower.
+      const shift = ((run << RUN_BITS) + offset - start) | 0;
+      if (positions === null) for (let k = first; k < after; k++) into[shift + k]! += values[k]!;
+      else for (let k = first; k < after; k++) into[shift + positions[k]!]! += values[k]!;
     }
   }
+}
+
+function fadeAndAdd(earlier: Float32Array, last: Float32Array): void {
+  for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + last[i]!;
+}
+
+function energyOf(values: Float32Array): number {
+  let sum = 0;
+  for (let i = 0; i < values.length; i++) sum += values[i]! * values[i]!;
+  return sum;
 }
 
 /** Like a cosine over some runs, but entries that only one vector has do not count. */

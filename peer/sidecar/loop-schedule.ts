@@ -1,9 +1,12 @@
-import type { ScheduleTerms } from '../../protocols/status/messages.ts';
+import type { IdleSteps, ScheduleTerms } from '../../protocols/status/messages.ts';
 import { formatCount } from '../../src/support/format.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
+import { idleAmong, type MeasuredPass, StallDetector } from './guards/stall-detector.ts';
 
 /** The pace is the median over this many syncs, so that one pause of the loop does not distort it. */
 const PACE_SYNCS = 5;
+/** No first stall begins after this fraction of the run. */
+const LAST_STALL = 0.9;
 
 /** How far a run with `maxSteps` has come. */
 export interface SwarmProgress {
@@ -25,6 +28,7 @@ export interface LoopScheduleInit {
 export class LoopSchedule {
   /** What this peer proposes, and after `agree` what the swarm has agreed on. */
   terms: ScheduleTerms;
+  readonly stalls = new StallDetector();
   readonly #node: SwarmNode;
   readonly #batchSize: number | null;
   #steps = 0;
@@ -75,13 +79,33 @@ export class LoopSchedule {
     this.#steps = steps;
   }
 
+  /** Adopts the progress that another loop has seen. */
+  catchUp(steps: number): void {
+    this.#steps = Math.max(this.#steps, steps);
+  }
+
+  /** Call when the loop has synced the whole model. */
+  endPass(pass: Omit<MeasuredPass, 'step'>): void {
+    const { members, metrics, reporter } = this.#node;
+    const isFirst = this.stalls.idle === undefined;
+    // Toward the end, the learning rate may reach zero a little sooner on one peer.
+    const ratio = isFirst && this.#steps > LAST_STALL * this.terms.maxSteps ? Number.NaN : pass.ratio;
+    const loops = members.trainers().map(({ status }) => status?.loop);
+    const hasActivePeer = loops.some((loop) => !loop?.final && (loop?.idle?.since ?? null) === null);
+    if (!this.stalls.endPass({ ...pass, ratio, step: metrics.swarm.own }, hasActivePeer)) return;
+    this.#node.announce();
+    const problem = "this peer's steps have almost stopped changing the weights, so they do not count toward max_steps";
+    if (isFirst) reporter.warn('STEPS_STALLED', `${problem}; clip its gradients, and pass its scheduler to join`);
+  }
+
   #count(): number {
     const { members, metrics } = this.#node;
     const { peers, firstStep, batchSize: unit } = this.terms;
-    const surplus = (steps: number, batchSize: number | null | undefined) =>
-      unit && batchSize ? steps * (batchSize / unit - 1) : 0;
-    let total = metrics.swarm.samples() + surplus(metrics.swarm.own, this.#batchSize);
-    for (const { samples, status } of members.all()) total += surplus(samples, status?.loop?.batchSize);
+    const surplus = (steps: number, batchSize: number | null | undefined, idle: IdleSteps | undefined) =>
+      (steps - idleAmong(steps, idle)) * (unit && batchSize ? batchSize / unit : 1) - steps;
+    let total = metrics.swarm.samples() + surplus(metrics.swarm.own, this.#batchSize, this.stalls.idle);
+    for (const { samples, status } of members.all())
+      total += surplus(samples, status?.loop?.batchSize, status?.loop?.idle);
     // The other peers may not have announced their first step yet.
     return Math.max(firstStep, total / peers);
   }

@@ -3,9 +3,9 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes } from '../membership/member.ts';
-import { BatchSketch } from './batch-sketch.ts';
+import { BatchSketch } from './guards/batch-sketch.ts';
+import type { StepMonitor } from './guards/step-monitor.ts';
 import type { LoopSchedule } from './loop-schedule.ts';
-import type { StepMonitor } from './step-monitor.ts';
 
 /** A peer is told once it has trained alone for this many steps, and for this fraction of all its steps. */
 const LONE_STEPS = 50;
@@ -47,6 +47,7 @@ export class LoopStatusBoard {
       stepSize,
       batchSize,
       schedule: schedule?.terms ?? null,
+      idle: schedule?.stalls.idle,
       conflict: this.#conflict,
     };
   }

@@ -14,25 +14,28 @@ import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { StreamCosts } from '../planner/round-plan.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
-import { ClosingPasses } from './closing-passes.ts';
-import { explainMismatch } from './explain-mismatch.ts';
-import { FinalAverage } from './final-average.ts';
-import { LoopCompression } from './loop-compression.ts';
-import { LoopEnding } from './loop-ending.ts';
-import { LoopPriority } from './loop-priority.ts';
-import { LoopProbe } from './loop-probe.ts';
+import { BestModelKeeper, type Criterion } from './evaluation/best-model.ts';
+import { LoopEvaluation } from './evaluation/loop-evaluation.ts';
+import { ClosingPasses } from './finishing/closing-passes.ts';
+import { FinalAverage } from './finishing/final-average.ts';
+import { LoopEnding } from './finishing/loop-ending.ts';
+import { TailAverage } from './finishing/tail-average.ts';
+import { LoopProbe } from './guards/loop-probe.ts';
+import { PaceWarnings } from './guards/pace-warnings.ts';
+import { StepMonitor } from './guards/step-monitor.ts';
+import { explainMismatch } from './joining/explain-mismatch.ts';
+import { SharedTensors } from './joining/shared-tensors.ts';
+import { warnOfConstants } from './joining/start-agreement.ts';
 import { LoopSchedule } from './loop-schedule.ts';
-import { LoopState } from './loop-state.ts';
 import { LoopStatusBoard } from './loop-status.ts';
-import { LoopSync } from './loop-sync.ts';
-import { LoopWeights } from './loop-weights.ts';
 import type { ModelLayout } from './model-layout.ts';
-import { PaceWarnings } from './pace-warnings.ts';
-import { SharedTensors } from './shared-tensors.ts';
-import { warnOfConstants } from './start-agreement.ts';
-import { StepMonitor } from './step-monitor.ts';
-import { type CodingThreads, StreamedReplica } from './streamed-replica.ts';
-import { TailAverage } from './tail-average.ts';
+import { LoopState } from './storage/loop-state.ts';
+import { LoopCompression } from './syncing/loop-compression.ts';
+import { LoopPriority } from './syncing/loop-priority.ts';
+import { LoopSync } from './syncing/loop-sync.ts';
+import { LoopWeights } from './syncing/loop-weights.ts';
+import { type CodingThreads, StreamedReplica } from './syncing/streamed-replica.ts';
+import { ControlVariates } from './variates/control-variates.ts';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
@@ -79,6 +82,8 @@ export interface SidecarInit {
   readonly batchSize: number | null;
   /** Null to train on the shared weights as they are. Requires `maxSteps`. */
   readonly compression: CompressionPlan | null;
+  /** Null to end with the final model. */
+  readonly keepBest: Criterion | null;
   /** The folder for checkpoints, or null to write none. */
   readonly state: string | null;
   readonly emit: (event: PeerEvent) => void;
@@ -92,6 +97,9 @@ export interface SidecarParts {
   readonly sync: LoopSync;
   readonly status: LoopStatusBoard;
   readonly probe: LoopProbe | null;
+  readonly variates: ControlVariates | null;
+  readonly evaluation: LoopEvaluation;
+  readonly best: BestModelKeeper | null;
   readonly monitor: StepMonitor;
   readonly warnings: PaceWarnings;
   readonly ending: LoopEnding;
@@ -188,6 +196,11 @@ export function createSidecarParts(
   const warnings = new PaceWarnings(engine, clock);
   const shareOf = (tensor: number) => sync.rule.finalShareOf(tensor);
   const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
+  const isCommon = (position: number): boolean => sync.rule.isCommon(position);
+  // Nothing would bound or test what an untrusted peer announces.
+  const variates = isTrusted
+    ? new ControlVariates({ network, engine, status, isCommon, supervise }, config.layout)
+    : null;
   const sync: LoopSync = new LoopSync(
     {
       engine,
@@ -201,6 +214,7 @@ export function createSidecarParts(
       probe,
       priority,
       status,
+      variates,
       average,
       supervise,
     },
@@ -225,10 +239,13 @@ export function createSidecarParts(
     },
     init,
   );
+  const best =
+    init.keepBest && new BestModelKeeper({ ...components, pause, reporter: node.reporter }, init.keepBest, init.state);
+  const evaluation = new LoopEvaluation({ ...components, engine, replica, weights, pause, best }, config, model);
   replica.onCoded = (ms) => rounds.coded(ms);
   replica.onFrame = (frame) => tail.record(frame);
   const contentOf = (name: RegionName, digest: string) =>
-    tensors.regions[name]?.digest === digest ? tensors.regions[name].content : null;
+    tensors.regions[name]?.digest === digest ? tensors.regions[name].content : evaluation.buffersWith(digest);
   serveTensors(
     { network, clock },
     {
@@ -239,5 +256,21 @@ export function createSidecarParts(
         node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),
     },
   );
-  return { engine, replica, tensors, weights, sync, status, probe, monitor, warnings, ending, compression, state };
+  return {
+    engine,
+    replica,
+    tensors,
+    weights,
+    sync,
+    status,
+    probe,
+    variates,
+    evaluation,
+    best,
+    monitor,
+    warnings,
+    ending,
+    compression,
+    state,
+  };
 }

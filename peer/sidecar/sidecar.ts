@@ -1,25 +1,31 @@
+import type { Result, Scores } from '../../protocols/evaluation/messages.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { linkedAbort, rejectOnAbort } from '../../src/support/linked-abort.ts';
+import { POOLED_PREFIX, SITE_PREFIX } from '../../src/support/score-names.ts';
 import type { Engine } from '../engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { ExchangeEstimate } from '../planner/estimate.ts';
-import type { Outcome } from './final-model.ts';
-import type { LoopCompression } from './loop-compression.ts';
-import type { LoopEnding, SidecarResult } from './loop-ending.ts';
-import type { LoopProbe } from './loop-probe.ts';
-import { type StartSource, startLoop } from './loop-startup.ts';
-import type { LoopState } from './loop-state.ts';
+import type { BestModelKeeper } from './evaluation/best-model.ts';
+import type { LoopEvaluation } from './evaluation/loop-evaluation.ts';
+import { meanLoss } from './evaluation/pooling.ts';
+import type { Outcome } from './finishing/final-model.ts';
+import type { LoopEnding, SidecarResult } from './finishing/loop-ending.ts';
+import type { LoopProbe } from './guards/loop-probe.ts';
+import type { PaceWarnings } from './guards/pace-warnings.ts';
+import type { StepMonitor } from './guards/step-monitor.ts';
+import { type StartSource, startLoop } from './joining/loop-startup.ts';
+import type { BestModel, SharedTensors } from './joining/shared-tensors.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
-import type { LoopSync, SyncedSteps } from './loop-sync.ts';
-import type { LoopWeights } from './loop-weights.ts';
 import type { ModelTensor } from './model-layout.ts';
-import type { PaceWarnings } from './pace-warnings.ts';
-import type { BestModel, SharedTensors } from './shared-tensors.ts';
 import { createSidecarParts, type SidecarComponents, type SidecarInit } from './sidecar-parts.ts';
-import type { StepMonitor } from './step-monitor.ts';
-import type { StreamedReplica } from './streamed-replica.ts';
+import type { LoopState } from './storage/loop-state.ts';
+import type { LoopCompression } from './syncing/loop-compression.ts';
+import type { LoopSync, SyncedSteps } from './syncing/loop-sync.ts';
+import type { LoopWeights } from './syncing/loop-weights.ts';
+import type { StreamedReplica } from './syncing/streamed-replica.ts';
+import type { ControlVariates } from './variates/control-variates.ts';
 
 const CHECKPOINT_POLL_MS = 1_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
@@ -50,6 +56,10 @@ export class Sidecar {
   readonly status: LoopStatusBoard;
   /** Null if peers trust each other. */
   readonly probe: LoopProbe | null;
+  /** Null unless peers trust each other. */
+  readonly variates: ControlVariates | null;
+  readonly evaluation: LoopEvaluation;
+  readonly #best: BestModelKeeper | null;
   readonly #components: SidecarComponents;
   readonly #init: SidecarInit;
   readonly #engine: Engine;
@@ -81,6 +91,9 @@ export class Sidecar {
     this.sync = parts.sync;
     this.status = parts.status;
     this.probe = parts.probe;
+    this.variates = parts.variates;
+    this.evaluation = parts.evaluation;
+    this.#best = parts.best;
     this.#monitor = parts.monitor;
     this.#warnings = parts.warnings;
     this.#ending = parts.ending;
@@ -143,6 +156,7 @@ export class Sidecar {
     const { schedule } = this.status;
     if (schedule !== null) this.#stepOffset = Math.floor(schedule.progress.steps) - node.metrics.swarm.own;
     await this.#compression?.refreshIfDue();
+    await this.evaluation.start(this.tensors.regions.start!.digest);
     this.#monitor.isLate = source.kind === 'swarm';
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     this.sync.begin();
@@ -161,7 +175,7 @@ export class Sidecar {
     this.#supervise(concluding);
     await concluding;
     this.status.advance(synced.steps);
-    this.#warnings.check();
+    this.#warnings.check(synced.steps);
     if (this.#compression !== null) this.#supervise(this.#compression.refreshIfDue());
     await this.sync.waitForPeers();
     return isDiscarded;
@@ -186,6 +200,27 @@ export class Sidecar {
     reporter.emit({ type: 'logged', step: this.step + steps, swarmSamples, bytesSent, values });
   }
 
+  /** See `LoopEvaluation.begin`. */
+  beginEvaluation(timeoutMs: number | null): Promise<void> {
+    return this.#guarded(this.evaluation.begin(timeoutMs, this.#stop.signal));
+  }
+
+  /** Pools the scores of an evaluation, and logs them. See `LoopEvaluation.pool` and `log`. */
+  async pool(
+    scores: Scores,
+    weight: number,
+    { steps, progress }: { steps: number; progress: number },
+  ): Promise<Result> {
+    const result = await this.#guarded(
+      this.evaluation.pool(scores, weight, this.status.schedule === null ? 0 : progress),
+    );
+    this.status.schedule?.catchUp(result.progress);
+    const named = (prefix: string, values: Scores) =>
+      Object.entries(values).map(([name, each]) => [prefix + name, each]);
+    this.log(Object.fromEntries([...named(POOLED_PREFIX, result.scores), ...named(SITE_PREFIX, scores)]), steps);
+    return result;
+  }
+
   /**
    * Prepares the last upload, and returns the layout of its `buffers` region. See `SharedTensors.offer`.
    *
@@ -203,7 +238,8 @@ export class Sidecar {
       this.#node.reporter.warn('FROZEN_TENSORS_CHANGED', `${problem}, so all peers take those of one peer`);
     }
     this.sync.beginLast(steps);
-    return this.tensors.offer(untrained, changed, best);
+    const kept = this.#best?.kept;
+    return this.tensors.offer(untrained, changed, kept ? { loss: meanLoss(kept.sites), hasWeights: true } : best);
   }
 
   /**
@@ -228,6 +264,7 @@ export class Sidecar {
     } finally {
       cancel?.();
     }
+    if (outcome.bestLoss === null) this.#best?.warnIfEmpty([]);
     return this.#ending.report(outcome, this.#scores);
   }
 
@@ -262,6 +299,8 @@ export class Sidecar {
 
   /** Settles like `action`, unless a background task fails first. */
   #guarded<T>(action: Promise<T>): Promise<T> {
-    return Promise.race([action, rejectOnAbort(this.#failure.signal)]);
+    const failed = linkedAbort(this.#failure.signal);
+    const failure = rejectOnAbort(failed.signal).catch(() => Promise.reject(this.#failure.signal.reason));
+    return Promise.race([action, failure]).finally(() => failed.abort());
   }
 }

@@ -5,7 +5,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { RateLimit } from '../../src/support/rate-limit.ts';
 import type { Network } from '../network.ts';
 import { HELLO_MAX_BYTES, HELLO_PROTOCOL, HELLO_RATE, HELLO_TIMEOUT_MS } from './constants.ts';
-import { differingSections, encodeHello } from './messages.ts';
+import { decodeHello, differingSections, encodeHello, type Greeting, OWN_VERSION } from './messages.ts';
 
 export interface HelloComponents {
   readonly network: Network;
@@ -43,43 +43,49 @@ export class Hello {
     });
   }
 
-  /**
-   * Performs the handshake with `peer`. Throws MANIFEST_MISMATCH if its manifest differs, STREAM_CLOSED or TIMED_OUT if
-   * it does not respond, and MESSAGE_INVALID if the response is malformed.
-   */
+  /** Performs the handshake with `peer`. Throws like `fetchGreeting`, and MANIFEST_MISMATCH if its manifest differs. */
   async greet(peer: PeerName): Promise<void> {
-    const { network, clock } = this.#components;
-    const channel = await network.open(peer, HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES });
-    let timedOut = false;
-    const cancel = clock.after(HELLO_TIMEOUT_MS, () => {
-      timedOut = true;
-      channel.abort();
-    });
-    try {
-      for await (const message of channel.messages()) {
-        const sections = differingSections(message, this.#digests);
-        if (sections.length === 0) return;
-        const hint = sections.includes('murmuration')
-          ? 'install the same version of murmuration on every machine'
-          : 'start all peers with the same manifest file';
-        throw (await this.#explain?.(peer)) ?? new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections, hint });
-      }
-      throw new MurmurError({
-        code: 'STREAM_CLOSED',
-        peer,
-        problem: 'closed the stream before completing the handshake',
-      });
-    } catch (error) {
-      if (!timedOut) throw error;
-      throw new MurmurError({
-        code: 'TIMED_OUT',
-        waitedFor: `the handshake with peer ${peer}`,
-        timeoutMs: HELLO_TIMEOUT_MS,
-        hint: 'check whether that peer is overloaded',
-      });
-    } finally {
-      cancel();
-      void channel.close().catch(() => channel.abort());
+    const sections = differingSections(await fetchGreeting(this.#components, peer), this.#digests);
+    if (sections.length === 0) return;
+    const hint = 'start all peers with the same manifest file';
+    throw (await this.#explain?.(peer)) ?? new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections, hint });
+  }
+}
+
+/**
+ * Throws MANIFEST_MISMATCH if the peer has an incompatible version, STREAM_CLOSED or TIMED_OUT if it does not respond,
+ * and MESSAGE_INVALID if the response is malformed.
+ */
+export async function fetchGreeting({ network, clock }: HelloComponents, peer: PeerName): Promise<Greeting> {
+  const channel = await network.open(peer, HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES });
+  let timedOut = false;
+  const cancel = clock.after(HELLO_TIMEOUT_MS, () => {
+    timedOut = true;
+    channel.abort();
+  });
+  try {
+    for await (const message of channel.messages()) {
+      const greeting = decodeHello(message);
+      if (greeting.isCompatible) return greeting;
+      const problem = `peer ${peer} runs murmuration ${greeting.version}, which cannot train with this peer's ${OWN_VERSION}`;
+      const hint = 'install the same version on every machine';
+      throw new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections: ['murmuration'], problem, hint });
     }
+    throw new MurmurError({
+      code: 'STREAM_CLOSED',
+      peer,
+      problem: 'closed the stream before completing the handshake',
+    });
+  } catch (error) {
+    if (!timedOut) throw error;
+    throw new MurmurError({
+      code: 'TIMED_OUT',
+      waitedFor: `the handshake with peer ${peer}`,
+      timeoutMs: HELLO_TIMEOUT_MS,
+      hint: 'check whether that peer is overloaded',
+    });
+  } finally {
+    cancel();
+    void channel.close().catch(() => channel.abort());
   }
 }

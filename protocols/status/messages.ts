@@ -18,6 +18,7 @@ export type PeerState = (typeof peerStates)[number];
 /** The flags of `FinalStatus`. */
 const AVERAGES = 1;
 const COMPRESSED = 2;
+const LOADED_MODEL = 4;
 
 /** Digests of the parts of a model that are not in the shared sum. See `SharedTensors.finalDigests`. */
 export interface FinalDigests {
@@ -28,6 +29,7 @@ export interface FinalDigests {
 export interface FinalStatus extends FinalDigests {
   /** See `FinalAverage`. */
   readonly averages: boolean;
+  readonly hasLoadedModel?: boolean;
   /** The buffers of a compressed replica fit only its own weights, so it neither copies nor offers any. */
   readonly isCompressed: boolean;
   /** The loss of the peer's best checkpoint, if its loop wants to end with the best model of all peers. */
@@ -41,6 +43,12 @@ export interface ScheduleTerms {
   readonly firstStep: number;
   /** The batch size that counts as one step, or null if every step does. */
   readonly batchSize: number | null;
+}
+
+/** The steps that do not count toward `maxSteps`: those of `earlier` stalls, and all `since` this count. */
+export interface IdleSteps {
+  readonly earlier: number;
+  readonly since: number | null;
 }
 
 /** The fields that only the peer of a user's own loop sends. */
@@ -59,6 +67,7 @@ export interface LoopStatus {
   readonly schedule: ScheduleTerms | null;
   /** How much the peer finds the shards in conflict, from 0 to 1 in `CONFLICT_LEVELS` steps. Omitted if it is 0. */
   readonly conflict?: number | undefined;
+  readonly idle?: IdleSteps | undefined;
 }
 
 /** The status message that each peer broadcasts about itself. */
@@ -100,7 +109,7 @@ export interface Status {
 const VERSION = 5;
 export const CONFLICT_LEVELS = 4;
 /** The conflict takes the bits above the flags. */
-const CONFLICT_SHIFT = 2;
+const CONFLICT_SHIFT = 3;
 const FLOAT_BYTES = 4;
 const batchSizeField = z.number().min(1).max(MAX_COUNT).nullable();
 const scheduleField = z
@@ -115,33 +124,38 @@ const loopField = z
     z
       .int()
       .min(0)
-      .max(AVERAGES | COMPRESSED | (CONFLICT_LEVELS << CONFLICT_SHIFT)),
+      .max(AVERAGES | COMPRESSED | LOADED_MODEL | (CONFLICT_LEVELS << CONFLICT_SHIFT)),
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
-    z.number().optional(),
+    z.number().nullable().optional(),
+    z.tuple([countField, countField.nullable()]).optional(),
   ])
-  .transform(([done, sketch, start, changed, flags, stepSize, batchSize, schedule, bestLoss]): LoopStatus => {
-    const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
-    return {
-      isDone: done === 1,
-      sketch: floats && [...floats],
-      final:
-        start === null
-          ? null
-          : {
-              start,
-              changed,
-              averages: (flags & AVERAGES) > 0,
-              isCompressed: (flags & COMPRESSED) > 0,
-              ...(bestLoss !== undefined && { bestLoss }),
-            },
-      stepSize,
-      batchSize,
-      schedule,
-      ...(flags >> CONFLICT_SHIFT > 0 && { conflict: (flags >> CONFLICT_SHIFT) / CONFLICT_LEVELS }),
-    };
-  });
+  .transform(
+    ([done, sketch, start, changed, flags, stepSize, batchSize, schedule, bestLoss = null, idle]): LoopStatus => {
+      const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
+      return {
+        isDone: done === 1,
+        sketch: floats && [...floats],
+        final:
+          start === null
+            ? null
+            : {
+                start,
+                changed,
+                averages: (flags & AVERAGES) > 0,
+                ...((flags & LOADED_MODEL) > 0 && { hasLoadedModel: true }),
+                isCompressed: (flags & COMPRESSED) > 0,
+                ...(bestLoss !== null && { bestLoss }),
+              },
+        stepSize,
+        batchSize,
+        schedule,
+        ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
+        ...(flags >> CONFLICT_SHIFT > 0 && { conflict: (flags >> CONFLICT_SHIFT) / CONFLICT_LEVELS }),
+      };
+    },
+  );
 const schema = z.tuple([
   z.literal(VERSION),
   hexField(8),
@@ -199,14 +213,37 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, conflict = 0 }: LoopStatus): unknown[] {
+function encodeLoop({
+  isDone,
+  sketch,
+  final,
+  stepSize,
+  batchSize,
+  schedule,
+  conflict = 0,
+  idle,
+}: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { start = null, changed = null, averages = false, isCompressed = false } = final ?? {};
   const flags =
-    (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0) | ((conflict * CONFLICT_LEVELS) << CONFLICT_SHIFT);
+    (averages ? AVERAGES : 0) |
+    (isCompressed ? COMPRESSED : 0) |
+    (final?.hasLoadedModel ? LOADED_MODEL : 0) |
+    ((conflict * CONFLICT_LEVELS) << CONFLICT_SHIFT);
   const best = final?.bestLoss === undefined ? [] : [final.bestLoss];
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
-  return [Number(isDone), floats, bytesOfHex(start), bytesOfHex(changed), flags, stepSize, batchSize, terms, ...best];
+  const optional = idle ? [best[0] ?? null, [idle.earlier, idle.since]] : best;
+  return [
+    Number(isDone),
+    floats,
+    bytesOfHex(start),
+    bytesOfHex(changed),
+    flags,
+    stepSize,
+    batchSize,
+    terms,
+    ...optional,
+  ];
 }
 
 function bytesOfHex(hex: string | null): Uint8Array | null {

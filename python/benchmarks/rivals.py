@@ -1,152 +1,138 @@
-"""One of the processes that train a small ResNet on CIFAR-10 with DDP, PowerSGD, hivemind or Murmuration.
+"""One of the processes that fine-tune a language model with the `Trainer`, alone or under one of four systems.
 
 Usage: python rivals.py JOB RANK
 
-test/benchmarks/rival-run.ts writes the JSON file JOB, starts the processes, reads their JSON lines and kills them. Only
-`connect` depends on the system. Rank 0 keeps copies of its model in memory and evaluates them after training, so that
-evaluation takes no time from any system.
+test/benchmarks/rival-run.ts writes the JSON file JOB, starts the processes, reads the JSON line of rank 0 and kills
+them. Rank 0 keeps copies of its model in memory and evaluates them after training, so that evaluation takes no time.
 """
 
 import json
+import os
 import sys
 import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import torch
 import torch.distributed as dist
-import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
 from torch.nn.parallel import DistributedDataParallel
 from torch.optim import Optimizer
+from transformers import AutoModelForCausalLM, AutoTokenizer, Trainer, TrainerCallback, TrainingArguments
 
 PORT = 4001
-LEARNING_RATE = 0.1
-WARMUP_STEPS = 20
-SNAPSHOT_EVERY = 10
-TEST_SAMPLES = 2000
+CONTEXT = 64
+VALIDATION_SEQUENCES = 64
+# For one machine's longer run, it beats both half and twice this rate.
+LEARNING_RATE = 5e-5
+WARMUP = 0.05
+SNAPSHOTS = 4
 # A DDP bucket size in megabytes that is larger than the model.
 ONE_BUCKET = 1024
 
 Job = dict[str, Any]
 
 
-class System(NamedTuple):
-    forward: Callable[[Tensor], Tensor]
-    step: Callable[[], object]
+class Schedule(TrainerCallback):
+    """Decays the learning rate over the job's steps, or over its seconds if it has those, and copies the model."""
+
+    def __init__(self, job: Job, rank: int, model: nn.Module) -> None:
+        self.began = self.progress = 0.0
+        self.snapshots: list[tuple[float, int, Tensor]] = []
+        self._job, self._rank, self._model = job, rank, model
+        self._copies = [nn.utils.parameters_to_vector(model.parameters()).detach() for _ in range(1 + SNAPSHOTS)]
+
+    def factor(self, step: int) -> float:
+        warmup = max((step + 1) / self._job["steps"], self.progress) / WARMUP
+        return min(warmup, 1 - self.progress)
+
+    def on_train_begin(self, args: Any, state: Any, control: Any, **kwargs: Any) -> None:
+        self.snapshots.append((0, 0, self._copies.pop()))
+        publish(self._job, f"ready-{self._rank}", True)
+        for other in range(len(self._job["addresses"])):
+            wait_for(self._job, f"ready-{other}")
+        self.began = time.monotonic()
+
+    def on_optimizer_step(self, args: Any, state: Any, control: Any, **kwargs: Any) -> None:
+        seconds, elapsed = self._job["seconds"], time.monotonic() - self.began
+        progress = torch.tensor(elapsed / seconds if seconds else (state.global_step + 1) / state.max_steps)
+        if dist.is_initialized():
+            dist.broadcast(progress, 0)
+        self.progress = progress.item()
+
+    def on_step_end(self, args: Any, state: Any, control: Any, **kwargs: Any) -> None:
+        control.should_training_stop = self.progress >= 1
+        if len(self.snapshots) / SNAPSHOTS <= self.progress < 1:
+            self.snapshot(state.global_step)
+
+    @torch.no_grad()
+    def snapshot(self, step: int) -> None:
+        seconds, parts = time.monotonic() - self.began, [each.view(-1) for each in self._model.parameters()]
+        self.snapshots.append((seconds, step, torch.cat(parts, out=self._copies.pop())))
 
 
-class Snapshot(NamedTuple):
-    at_ms: float
-    state: dict[str, Tensor]
+class HivemindStep(TrainerCallback):
+    """Lets hivemind take the optimizer's step, and average the weights in the background."""
+
+    def __init__(self, job: Job, rank: int, optimizer: Optimizer) -> None:
+        # hivemind 1.1 decorates two helpers with `torch.jit.script`, which recent versions of PyTorch have removed.
+        if not hasattr(torch.jit, "script"):
+            torch.jit.script = lambda function: function
+        import hivemind
+        from hivemind.compression import Float16Compression, Uniform8BitQuantization
+
+        settings = job["settings"]
+        others = wait_for(job, "dht") if rank > 0 else None
+        dht = hivemind.DHT(host_maddrs=[f"/ip4/{job['addresses'][rank]}/tcp/{PORT}"], initial_peers=others, start=True)
+        if rank == 0:
+            publish(job, "dht", [str(address) for address in dht.get_visible_maddrs()])
+        compression = {"float16": Float16Compression, "8-bit": Uniform8BitQuantization}
+        self._optimizer = hivemind.Optimizer(
+            dht=dht,
+            run_id="rivals",
+            optimizer=optimizer,
+            batch_size_per_step=job["batch"],
+            target_batch_size=settings["target batch"],
+            use_local_updates=True,
+            delay_state_averaging=True,
+            state_averaging_compression=compression[settings["compression"]](),
+            matchmaking_time=3.0,
+            averager_opts={"target_group_size": len(job["addresses"])},
+        )
+
+    def on_pre_optimizer_step(self, args: Any, state: Any, control: Any, **kwargs: Any) -> None:
+        self._optimizer.step()
+        # Without gradients, the Trainer's own step does nothing.
+        kwargs["model"].zero_grad()
 
 
-def conv_bn(inputs: int, outputs: int, size: int, stride: int) -> nn.Module:
-    return nn.Sequential(nn.Conv2d(inputs, outputs, size, stride, size // 2, bias=False), nn.BatchNorm2d(outputs))
-
-
-class BasicBlock(nn.Module):
-    def __init__(self, inputs: int, outputs: int, stride: int) -> None:
-        super().__init__()
-        self.body = nn.Sequential(conv_bn(inputs, outputs, 3, stride), nn.ReLU(), conv_bn(outputs, outputs, 3, 1))
-        self.shortcut = nn.Identity() if stride == 1 else conv_bn(inputs, outputs, 1, stride)
-
-    def forward(self, x: Tensor) -> Tensor:
-        return F.relu(self.body(x) + self.shortcut(x))
-
-
-def resnet() -> nn.Module:
-    """A ResNet-8 of twice the usual width. Its stem downsamples by 4, as for ImageNet, to keep steps cheap on a CPU."""
-    stem = [conv_bn(3, 32, 3, 2), nn.ReLU(), nn.MaxPool2d(2)]
-    stages = [BasicBlock(32, 32, 1), BasicBlock(32, 64, 2), BasicBlock(64, 128, 2)]
-    return nn.Sequential(*stem, *stages, nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(128, 10))
-
-
-def read_records(folder: str, pattern: str) -> Tensor:
-    """Reads CIFAR-10's binary batches. Each row is a label followed by an image."""
-    files = sorted(Path(folder).glob(pattern))
-    if not files:
-        raise FileNotFoundError(f"{folder} has no file {pattern}")
-    contents = [torch.from_file(str(file), size=file.stat().st_size, dtype=torch.uint8) for file in files]
-    return torch.cat(contents).view(-1, 1 + 3 * 32 * 32)
-
-
-def decode(records: Tensor) -> tuple[Tensor, Tensor]:
-    return (records[:, 1:].reshape(-1, 3, 32, 32).float() - 120) / 64, records[:, 0].long()
-
-
-def batches_of(job: Job, rank: int, count: int) -> Tensor:
-    """Returns the sample indices of each step. As with `DistributedSampler`, the ranks split each shuffled epoch."""
-    shape = (job["steps"], len(job["addresses"]), job["batch"])
-    total = torch.Size(shape).numel()
-    generator = torch.Generator().manual_seed(job["seed"])
-    epochs = [torch.randperm(count, generator=generator) for _ in range(0, total, count)]
-    return torch.cat(epochs)[:total].view(shape)[:, rank]
-
-
-def connect_ddp(job: Job, rank: int, model: nn.Module) -> nn.Module:
-    addresses, settings = job["addresses"], job["settings"]
+def with_ddp(job: Job, rank: int, model: nn.Module) -> nn.Module:
+    addresses = job["addresses"]
     dist.init_process_group("gloo", f"tcp://{addresses[0]}:{PORT}", world_size=len(addresses), rank=rank)
-    is_low_rank = job["system"] == "powersgd"
-    # With several buckets, their PowerSGD all-reduces interleave and gloo mismatches them.
-    ddp = DistributedDataParallel(model, broadcast_buffers=False, bucket_cap_mb=ONE_BUCKET if is_low_rank else None)
-    if is_low_rank:
-        # Error feedback and warm start are on by default, and allow no earlier start.
-        state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=settings["rank"], start_powerSGD_iter=2)
-        ddp.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
-    elif settings["compression"] == "float16":
+    if job["system"] == "ddp":
+        ddp = DistributedDataParallel(model, init_sync=False, broadcast_buffers=False)
         ddp.register_comm_hook(None, default_hooks.fp16_compress_hook)
+        return ddp
+    # With several buckets, their all-reduces interleave and gloo mismatches them. The search for unused parameters
+    # keeps DDP from rebuilding the bucket, so PowerSGD needs no uncompressed steps, which would take most of the run.
+    options = {"bucket_cap_mb": ONE_BUCKET, "find_unused_parameters": True, "gradient_as_bucket_view": True}
+    ddp = DistributedDataParallel(model, init_sync=False, broadcast_buffers=False, **options)
+    state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=job["settings"]["rank"])
+    state.start_powerSGD_iter = 0
+    ddp.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
     return ddp
 
 
-def connect_hivemind(job: Job, rank: int, optimizer: Optimizer) -> Optimizer:
-    """Takes local steps and averages the weights in the background, with the timeouts of hivemind's quickstart."""
-    # hivemind 1.1 decorates two helpers with `torch.jit.script`, which recent versions of PyTorch have removed.
-    if not hasattr(torch.jit, "script"):
-        torch.jit.script = lambda function: function
-    import hivemind
-    from hivemind.compression import Float16Compression, Uniform8BitQuantization
-
-    settings = job["settings"]
-    listen = [f"/ip4/{job['addresses'][rank]}/tcp/{PORT}"]
-    if rank == 0:
-        dht = hivemind.DHT(host_maddrs=listen, start=True)
-        publish(job, "dht", [str(address) for address in dht.get_visible_maddrs()])
-    else:
-        dht = hivemind.DHT(host_maddrs=listen, initial_peers=wait_for(job, "dht"), start=True)
-    compression = {"float16": Float16Compression, "8-bit": Uniform8BitQuantization}
-    return hivemind.Optimizer(
-        dht=dht,
-        run_id="rivals",
-        optimizer=optimizer,
-        batch_size_per_step=job["batch"],
-        target_batch_size=settings["target batch"],
-        use_local_updates=True,
-        delay_state_averaging=True,
-        state_averaging_compression=compression[settings["compression"]](),
-        matchmaking_time=3.0,
-        averaging_timeout=10.0,
-        averager_opts={"target_group_size": len(job["addresses"])},
-    )
-
-
-def connect_murmuration(job: Job, rank: int, model: nn.Module, optimizer: Optimizer) -> None:
-    import murmuration
+def callbacks_of(job: Job, rank: int, optimizer: Optimizer) -> list[TrainerCallback]:
+    if job["system"] == "hivemind":
+        return [HivemindStep(job, rank, optimizer)]
+    if job["system"] != "murmuration":
+        return []
+    from murmuration.transformers import SwarmCallback
 
     addresses = [f"{address}:{PORT}" for address in job["addresses"]]
-    others = addresses[:1] if rank > 0 else []
-    murmuration.join(model, optimizer, peers=len(addresses), shard=rank, listen=addresses[rank], join=others)
-
-
-def connect(job: Job, rank: int, model: nn.Module, optimizer: Optimizer) -> System:
-    if job["system"] == "hivemind":
-        return System(model, connect_hivemind(job, rank, optimizer).step)
-    if job["system"] == "murmuration":
-        connect_murmuration(job, rank, model, optimizer)
-        return System(model, optimizer.step)
-    return System(connect_ddp(job, rank, model), optimizer.step)
+    return [SwarmCallback(split=False, peers=len(addresses), shard=rank, listen=addresses[rank], join=addresses[:rank])]
 
 
 def publish(job: Job, name: str, value: object) -> None:
@@ -163,65 +149,60 @@ def wait_for(job: Job, name: str) -> Any:
     return json.loads(file.read_text())
 
 
-def report(kind: str, **fields: object) -> None:
-    print(json.dumps({"type": kind, "atMs": 1000 * time.time(), **fields}), flush=True)
+def read_sequences(job: Job) -> tuple[Tensor, Tensor]:
+    """Returns the training and the validation set, which are a random split of the text."""
+    text = Path(job["data"]).read_text(encoding="utf-8")
+    sequences = torch.tensor(AutoTokenizer.from_pretrained(job["model"])(text).input_ids).unfold(0, CONTEXT, CONTEXT)
+    shuffled = sequences[torch.randperm(len(sequences), generator=torch.Generator().manual_seed(job["seed"]))]
+    return shuffled[VALIDATION_SEQUENCES:], shuffled[:VALIDATION_SEQUENCES]
 
 
-def train(job: Job, rank: int, model: nn.Module, optimizer: Optimizer, system: System) -> list[Snapshot]:
-    """Trains until the last step or the time limit, and returns the snapshots of rank 0."""
-    records = read_records(job["data"], "data_batch_*.bin")
-    batches = batches_of(job, rank, len(records))
-    publish(job, f"ready-{rank}", True)
-    for other in range(len(job["addresses"])):
-        wait_for(job, f"ready-{other}")
-
-    report("begun", parameters=sum(parameter.numel() for parameter in model.parameters()))
-    deadline = time.monotonic() + job["seconds"]
-    snapshots = []
-    for step, batch in enumerate(batches, 1):
-        for group in optimizer.param_groups:
-            group["lr"] = LEARNING_RATE * min(step / WARMUP_STEPS, 1 - (step - 1) / len(batches))
-        images, labels = decode(records[batch])
-        model.zero_grad()
-        F.cross_entropy(system.forward(images), labels).backward()
-        system.step()
-        report("step")
-        is_last = step == len(batches) or time.monotonic() >= deadline
-        if rank == 0 and (is_last or step % SNAPSHOT_EVERY == 0):
-            state = {name: tensor.clone() for name, tensor in model.state_dict().items()}
-            snapshots.append(Snapshot(1000 * time.time(), state))
-        if is_last:
-            break
-    return snapshots
+def train(job: Job, rank: int, model: nn.Module, shard: Tensor) -> Schedule:
+    arguments = TrainingArguments(
+        str(Path(job["scratch"], str(rank))),
+        max_steps=job["steps"] * (4 if job["seconds"] else 1),
+        per_device_train_batch_size=job["settings"].get("batch", job["batch"]),
+        use_cpu=True,
+        save_strategy="no",
+        disable_tqdm=True,
+        remove_unused_columns=False,
+    )
+    rate = job["settings"].get("learning rate", LEARNING_RATE)
+    optimizer = torch.optim.AdamW(model.parameters(), rate, weight_decay=0, fused=True)
+    schedule = Schedule(job, rank, model)
+    trainer = Trainer(
+        with_ddp(job, rank, model) if job["system"] in ("ddp", "powersgd") else model,
+        arguments,
+        train_dataset=[{"input_ids": each, "labels": each} for each in shard],
+        optimizers=(optimizer, torch.optim.lr_scheduler.LambdaLR(optimizer, schedule.factor)),
+        callbacks=[schedule, *callbacks_of(job, rank, optimizer)],
+    )
+    schedule.snapshot(trainer.train().global_step)
+    return schedule
 
 
 @torch.no_grad()
-def evaluate(job: Job, snapshots: list[Snapshot]) -> None:
-    """Reports the accuracy of each snapshot up to the first that reaches the target, and of the last one."""
-    images, labels = decode(read_records(job["data"], "test_batch.bin")[:TEST_SAMPLES])
+def validation_loss(job: Job, weights: Tensor, validation: Tensor) -> float:
     # Use a new model, because a system may still write to the trained one.
-    model = resnet().eval().to(memory_format=torch.channels_last)
-    is_reached = False
-    for snapshot in snapshots:
-        if is_reached and snapshot is not snapshots[-1]:
-            continue
-        model.load_state_dict(snapshot.state)
-        predictions = torch.cat([model(part).argmax(1) for part in images.split(250)])
-        accuracy = (predictions == labels).sum().item() / len(labels)
-        report("score", atMs=snapshot.at_ms, accuracy=accuracy)
-        is_reached = accuracy >= job["target"]
+    model = AutoModelForCausalLM.from_pretrained(job["model"], dtype=torch.float32)
+    nn.utils.vector_to_parameters(weights, model.parameters())
+    return torch.stack([model(each, labels=each).loss for each in validation.split(2)]).mean().item()
 
 
 def main(job: Job, rank: int) -> None:
-    torch.manual_seed(job["seed"])
-    model = resnet()
-    optimizer = torch.optim.SGD(model.parameters(), lr=LEARNING_RATE, momentum=0.9, weight_decay=5e-4)
-    system = connect(job, rank, model, optimizer)
-    snapshots = train(job, rank, model, optimizer, system)
+    # Child processes, such as the sidecar, inherit this core.
+    os.sched_setaffinity(0, [sorted(os.sched_getaffinity(0))[job["core"] + rank]])
+    torch.set_flush_denormal(True)
+    training, validation = read_sequences(job)
+    model = AutoModelForCausalLM.from_pretrained(job["model"], dtype=torch.float32)
+    schedule = train(job, rank, model, training[rank :: len(job["addresses"])])
     if rank == 0:
-        evaluate(job, snapshots)
-        report("done")
-    # Stay connected, because slower processes may still need this one.
+        scores = [
+            {"seconds": seconds, "steps": steps, "loss": validation_loss(job, weights, validation)}
+            for seconds, steps, weights in schedule.snapshots
+        ]
+        print(json.dumps({"scores": scores}), flush=True)
+    # Stay connected, because a slower process may still need this one.
     sys.stdin.read()
 
 

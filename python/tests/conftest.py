@@ -8,7 +8,7 @@ import pytest
 import torch
 
 from murmuration._core import live_swarms
-from support import processes
+from support import PINNED_PLAN, processes, with_current_plan
 
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
@@ -33,6 +33,18 @@ def _close_sidecars():
         swarm.leave()
 
 
+@pytest.fixture
+def pinned_plan(monkeypatch):
+    monkeypatch.setenv(PINNED_PLAN, "1")
+
+
+@pytest.fixture(params=[False, True], ids=["whole", "streamed"])
+def is_streamed(request):
+    if request.param:
+        request.getfixturevalue("pinned_plan")
+    return request.param
+
+
 @pytest.fixture(scope="module")
 def own_process():
     with concurrent.futures.ProcessPoolExecutor(1, processes) as pool:
@@ -43,12 +55,27 @@ def pytest_pyfunc_call(pyfuncitem):
     if pyfuncitem.get_closest_marker("own_process") is None:
         return None
     arguments = {name: pyfuncitem.funcargs[name] for name in inspect.signature(pyfuncitem.obj).parameters}
-    pyfuncitem.funcargs["own_process"].submit(pyfuncitem.obj, **arguments).result()
+    pyfuncitem.funcargs["own_process"].submit(with_current_plan(pyfuncitem.obj), **arguments).result()
     return True
 
 
+def pytest_addoption(parser):
+    parser.addoption("--allow-skips", action="store_true", help="skip the tests that this machine cannot run")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    if report.skipped and not item.config.getoption("allow_skips"):
+        report.outcome, report.longrepr = "failed", f"{report.longrepr[2]}; pass --allow-skips to accept that"
+    return report
+
+
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
     for item in items:
+        if item.path.parent.name == "integration":
+            item.add_marker("integration")
         if item.get_closest_marker("own_process") is not None and "own_process" not in item.fixturenames:
             item.fixturenames.append("own_process")
 

@@ -1,6 +1,7 @@
 """Tiny models, and peers that run in threads or processes on loopback."""
 
 import contextlib
+import functools
 import itertools
 import json
 import multiprocessing
@@ -11,6 +12,7 @@ import threading
 import time
 from pathlib import Path
 
+import pytest
 import torch
 from torch import nn
 
@@ -20,9 +22,8 @@ ROOT = Path(__file__).parents[2]
 ANY_PORT = "127.0.0.1:0"
 # Only a test that hangs takes this long.
 TIMEOUT = 120
-# With the first ballast, a model is always streamed. With the second, it is unless its peer is alone.
-STREAMED = 2**23
-SWITCHING = 2**17
+# If this is set, a sidecar streams any model, in passes of eight steps whatever the machine's load.
+PINNED_PLAN = "_MURMUR_PINNED_PLAN"
 # Each pytest worker has its own ports, below those that the system hands out to other sockets.
 _ports = itertools.count(12_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]))
 
@@ -33,13 +34,15 @@ processes.set_forkserver_preload(["torch", "torch._dynamo", "pytest"])
 FORK = multiprocessing.get_context("fork")
 
 
-def mlp(seed=0, hidden=16, ballast=0):
-    """`ballast` adds this many trainable parameters that the loss does not depend on."""
+streamed = pytest.mark.usefixtures("pinned_plan")
+whole_and_streamed = pytest.mark.usefixtures("is_streamed")
+
+
+def mlp(seed=0, hidden=None):
     torch.manual_seed(seed)
-    model = nn.Sequential(nn.Linear(8, hidden), nn.Tanh(), nn.Linear(hidden, 1))
-    if ballast:
-        model.ballast = nn.Parameter(torch.zeros(ballast))
-    return model
+    # A partition needs a few hundred entries, or its update has no room for any.
+    hidden = hidden or (256 if os.environ.get(PINNED_PLAN) else 16)
+    return nn.Sequential(nn.Linear(8, hidden), nn.Tanh(), nn.Linear(hidden, 1))
 
 
 def sgd(model, lr=0.05):
@@ -148,7 +151,7 @@ def train_together(models, optimizers, steps=20):
 def in_process(function, *arguments, context=processes):
     """Runs `function(send, *arguments)` in a process. Yields the process and a function that receives what it sends."""
     reader, writer = context.Pipe(duplex=False)
-    process = context.Process(target=function, args=(writer.send, *arguments))
+    process = context.Process(target=with_current_plan(function), args=(writer.send, *arguments))
     process.start()
     writer.close()
 
@@ -161,6 +164,16 @@ def in_process(function, *arguments, context=processes):
     finally:
         process.kill()
         process.join()
+
+
+def with_current_plan(function):
+    """A fork server passes on the environment that it has started with, so the plan travels with the function."""
+    return functools.partial(_run_with_plan, os.environ.get(PINNED_PLAN, ""), function)
+
+
+def _run_with_plan(plan, function, /, *arguments, **keywords):
+    os.environ[PINNED_PLAN] = plan
+    return function(*arguments, **keywords)
 
 
 def in_two_processes(function, *arguments):

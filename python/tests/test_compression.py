@@ -11,7 +11,6 @@ import murmuration
 from support import (
     FORK,
     ROOT,
-    SWITCHING,
     assert_same_bits,
     finish_all,
     in_process,
@@ -24,12 +23,10 @@ from support import (
 STEPS = 400
 
 
-def convnet(dtype=torch.float32, ballast=0):
+def convnet(dtype=torch.float32):
     torch.manual_seed(0)
     convolutions = (nn.Conv2d(3, 16, 3), nn.BatchNorm2d(16), nn.ReLU(), nn.Conv2d(16, 16, 3), nn.ReLU())
     model = nn.Sequential(*convolutions, nn.Flatten(), nn.Linear(256, 32), nn.ReLU(), nn.Linear(32, 1))
-    if ballast:
-        model.ballast = nn.Parameter(torch.zeros(ballast))
     return model.to(dtype)
 
 
@@ -62,16 +59,15 @@ def zeros(tensor):
     return (tensor == 0).float().mean().item()
 
 
-@pytest.mark.parametrize("ballast", [0, SWITCHING], ids=["whole", "streamed"])
-def test_peers_with_different_replicas_share_one_sum(ballast, tmp_path):
-    models = [convnet(dtype, ballast) for dtype in (torch.float32, torch.bfloat16, torch.float32)]
+def test_peers_with_different_replicas_share_one_sum(is_streamed, tmp_path):
+    models = [convnet(dtype) for dtype in (torch.float32, torch.bfloat16, torch.float32)]
     forms = [{"sparsity": 0.8, "bits": 4}, {"sparsity": "2:4", "bits": 8}, {}]
     optimizers = [torch.optim.SGD(model.parameters(), lr=0.02) for model in models]
     swarms = join_all(
         models, optimizers, [place | form | {"max_steps": STEPS} for place, form in zip(places(3), forms)]
     )
     in_threads(train, models, optimizers, swarms)
-    assert [swarm._syncs.plan["partition"] is not None for swarm in swarms] == [ballast > 0] * 3
+    assert [swarm._syncs.plan["partition"] is not None for swarm in swarms] == [is_streamed] * 3
     summaries = finish_all(swarms)
     sparse, paired, dense = models
 
@@ -90,10 +86,11 @@ def test_peers_with_different_replicas_share_one_sum(ballast, tmp_path):
     sizes = []
     for model, swarm in zip(models, swarms):
         swarm.save(file := tmp_path / "replica.mur")
-        murmuration.load(loaded := convnet(model[0].weight.dtype, ballast), file)
+        murmuration.load(loaded := convnet(model[0].weight.dtype), file)
         assert_same_bits(state_of(loaded), state_of(model))
         sizes.append(file.stat().st_size)
-    assert ballast > 0 or (sizes[0] < sizes[2] / 7 and sizes[1] < sizes[2] / 3)
+    assert sizes[0] < sizes[2] / 7
+    assert sizes[1] < sizes[2] / 3
 
 
 def test_a_run_that_ends_early_is_compressed_at_once_with_a_warning():
@@ -158,6 +155,7 @@ def llama(seed=0):
 @pytest.mark.parametrize(
     ("dtype", "options"), [(torch.float32, {"bits": 4}), (torch.bfloat16, {"bits": 8, "sparsity": "2:4"})]
 )
+@pytest.mark.integration
 def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dtype, options):
     from safetensors.torch import load_file
     from transformers import AutoModelForCausalLM
@@ -179,7 +177,7 @@ def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dt
     )
 
 
-@pytest.mark.long
+@pytest.mark.integration
 @pytest.mark.parametrize("kind", ["t5", "mixtral"])
 def test_an_export_keeps_the_config_and_lists_the_spared_layers(kind, tmp_path):
     import transformers
@@ -219,6 +217,7 @@ def run_trainer(send, folder):
     send((zeros(model.model.layers[0].mlp.up_proj.weight), zeros(model.lm_head.weight), callback.summary["warnings"]))
 
 
+@pytest.mark.integration
 def test_a_callback_takes_the_same_options(tmp_path):
     with in_process(run_trainer, tmp_path, context=FORK) as (_, receive):
         assert receive() == (0.5, 0, [])

@@ -1,4 +1,4 @@
-"""What every client promises, with a streamed model. Each pair of peers runs three times in its two processes."""
+"""What every client promises, with a streamed model. Each pair of peers runs four times in its two processes."""
 
 import importlib
 import os
@@ -6,10 +6,12 @@ import os
 import numpy as np
 import pytest
 
-from clients import task
-from support import assert_agree, events_in, in_process, places
+from clients import task, with_pytorch
+from support import PINNED_PLAN, assert_agree, events_in, in_process, places
 
 STEPS, BAD_STEP = 64, 24
+# A fast peer may have taken all the steps of the first run, and must have some left in the second.
+RESUMED_STEPS = 160
 # A detector's run takes a minute on two idle cores.
 RUN_TIMEOUT = 600
 
@@ -17,44 +19,50 @@ RUN_TIMEOUT = 600
 def run_peer(send, client, runs):
     module, _, backend = client.partition("-")
     os.environ["KERAS_BACKEND"] = backend
-    train = importlib.import_module(f"clients.with_{module}").train
-    for options, plan in runs:
-        send(train(options, plan))
+    loops = importlib.import_module(f"clients.with_{module}")
+    # The detector is large enough to be streamed by default. The last run of every client has the default plan.
+    os.environ[PINNED_PLAN] = "" if module == "ultralytics" else "1"
+    for options, plan in runs[:-1]:
+        send(loops.train(options, plan))
+    del os.environ[PINNED_PLAN]
+    send(loops.train_and_reload(*runs[-1]))
 
 
 def runs_of(shard, all_places, folder):
-    shared, resumed, compressed = ({**each[shard], "shard": shard} for each in all_places)
+    shared, resumed, compressed, reloaded = ({**each[shard], "shard": shard} for each in all_places)
     state = folder / f"state-{shard}"
     unequal = {"pause": 0.3} if shard == 1 else {"bad_step": BAD_STEP}
     compression = {"sparsity": 0.5, "bits": 4} if shard == 1 else {}
     return [
-        ({**shared, "max_steps": STEPS, "state": state}, task.Plan(STEPS, folder, **unequal)),
-        ({**resumed, "state": state}, task.Plan(2 * STEPS, folder)),
-        ({**compressed, "max_steps": STEPS, **compression}, task.Plan(STEPS, folder)),
+        ({**shared, "max_steps": STEPS, "state": state}, task.Plan("shared", STEPS, folder, **unequal)),
+        ({**resumed, "state": state}, task.Plan("resumed", RESUMED_STEPS, folder)),
+        ({**compressed, "max_steps": STEPS, **compression}, task.Plan("compressed", STEPS, folder)),
+        (reloaded, folder / f"{shard}.mur"),
     ]
 
 
 @pytest.fixture(
     scope="module",
     params=[
-        ("mlx", "mlx"),
-        pytest.param(("pytorch", "pytorch"), marks=pytest.mark.long),
-        pytest.param(("jax", "jax"), marks=pytest.mark.long),
-        pytest.param(("keras-jax", "keras-torch"), marks=pytest.mark.long),
-        pytest.param(("keras-torch", "keras-jax"), marks=pytest.mark.long),
-        pytest.param(("ultralytics", "ultralytics"), marks=pytest.mark.long),
+        pytest.param(("mlx", "mlx"), marks=pytest.mark.integration),
+        ("pytorch", "pytorch"),
+        pytest.param(("jax", "jax"), marks=pytest.mark.integration),
+        pytest.param(("keras-jax", "keras-torch"), marks=pytest.mark.integration),
+        pytest.param(("keras-torch", "keras-jax"), marks=pytest.mark.integration),
+        pytest.param(("ultralytics", "ultralytics"), marks=pytest.mark.integration),
     ],
     ids="+".join,
 )
 def runs(request, tmp_path_factory):
     """The first run shares its work, and its fast peer has a bad batch. The second resumes it. The third compresses."""
-    folder, all_places = tmp_path_factory.mktemp("contract"), [places(2) for _ in range(3)]
+    folder, all_places = tmp_path_factory.mktemp("contract"), [places(2) for _ in range(4)]
     first, second = request.param
     with (
         in_process(run_peer, first, runs_of(0, all_places, folder)) as (_, receive_first),
         in_process(run_peer, second, runs_of(1, all_places, folder)) as (_, receive_second),
     ):
-        results = {name: (receive_first(RUN_TIMEOUT), receive_second()) for name in ("shared", "resumed", "compressed")}
+        names = "shared", "resumed", "compressed", "reloaded"
+        results = {name: (receive_first(RUN_TIMEOUT), receive_second()) for name in names}
     return {**results, "folder": folder, "is_detector": first == "ultralytics"}
 
 
@@ -99,7 +107,7 @@ def test_scores_are_logged(runs):
 def test_peers_resume_from_their_state_and_take_only_the_remaining_steps(runs):
     for peer in runs["resumed"]:
         assert peer["first_step"] > 0
-        assert peer["first_step"] + peer["steps"] == pytest.approx(2 * STEPS, abs=16 * runs["is_detector"])
+        assert peer["first_step"] + peer["steps"] == pytest.approx(RESUMED_STEPS, abs=16 * runs["is_detector"])
 
 
 def test_one_peer_prunes_and_quantizes_its_replica(runs):
@@ -112,3 +120,14 @@ def test_one_peer_prunes_and_quantizes_its_replica(runs):
     assert np.mean(ours == 0) >= 0.5 > np.mean(theirs == 0)
     assert len(np.unique(ours)) < ours.size / 4
     assert compressed["loss"] < (1.1 if runs["is_detector"] else 0.3)
+
+
+def test_sites_with_different_statistics_predict_alike_and_so_do_their_files(runs):
+    summaries, predictions = zip(*runs["reloaded"])
+    assert_agree(summaries)
+    assert all(np.array_equal(own[0], each) for own in predictions for each in own)
+    # Another backend rounds differently.
+    np.testing.assert_allclose(*predictions, rtol=0, atol=1e-5)
+    for shard in () if runs["is_detector"] else range(2):
+        in_pytorch = with_pytorch.predict_from(runs["folder"] / f"{shard}.mur")
+        np.testing.assert_allclose(in_pytorch, predictions[shard][0], rtol=0, atol=1e-5)

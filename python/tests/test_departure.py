@@ -11,7 +11,7 @@ import murmuration
 from murmuration import MurmurationError
 from murmuration._core import node
 from murmuration._core.sidecar import Sidecar
-from support import STREAMED, events_in, mlp, sgd, train, wait_until
+from support import events_in, mlp, sgd, train, wait_until, whole_and_streamed
 
 
 @pytest.fixture
@@ -33,9 +33,9 @@ def interrupt_next_sync(monkeypatch):
     signal.signal(signal.SIGINT, previous)
 
 
-@pytest.mark.parametrize("ballast", [0, STREAMED])
-def test_an_interrupted_loop_goes_on_in_the_swarm(ballast, interrupt_next_sync):
-    model = mlp(ballast=ballast)
+@whole_and_streamed
+def test_an_interrupted_loop_goes_on_in_the_swarm(interrupt_next_sync):
+    model = mlp()
     optimizer = sgd(model)
     swarm = murmuration.join(model, optimizer, max_steps=100)
     interrupt_next_sync(1)

@@ -6,7 +6,7 @@ import pytest
 import torch
 from torch import nn
 
-from support import STREAMED, assert_same_bits, faults_in, finish_all, in_threads, join_all, loss_of, mlp, state_of
+from support import assert_same_bits, faults_in, finish_all, in_threads, join_all, loss_of, mlp, state_of
 
 
 def train_slowly(step, steps):
@@ -18,7 +18,9 @@ def train_slowly(step, steps):
 
 @pytest.mark.parametrize("steps", [20, 150])
 def test_a_model_that_is_mostly_unused_ends_as_good_as_its_replicas(steps):
-    models = [mlp(hidden=256, ballast=STREAMED) for _ in range(2)]
+    models = [mlp(hidden=256) for _ in range(2)]
+    for model in models:
+        model.unused = torch.nn.Parameter(torch.zeros(2**23))
     optimizers = [torch.optim.SGD(each.parameters(), 0.02 / steps) for each in models]
     swarms = join_all(models, optimizers)
     untrained = loss_of(models[0], -1).item()

@@ -2,11 +2,13 @@
 
 import collections
 import contextlib
+import inspect
 import json
 import os
 import subprocess
 import sys
 import time
+import types
 
 import psutil
 import pytest
@@ -20,7 +22,7 @@ import murmuration
 from murmuration._torch import device as _device
 from murmuration._torch import doctor as _doctor
 from murmuration._torch import group as _group
-from murmuration._torch import samples, staging
+from murmuration._torch import staging
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
 from support import ROOT, faults_in, in_process, places
@@ -125,13 +127,47 @@ def time_a_sync_without_streams(send):
     stopwatch = _device.Stopwatch(device)
     gpu.compute(1, device)
     (step := gpu.Event()).record(gpu.current_stream(device))
+    # On this clock, the step takes a second, and nothing else takes time.
+    _device.time = types.SimpleNamespace(perf_counter=lambda: float(step.query()))
     with stopwatch.running():
-        send(step.query())
+        _device.link_to(device).download(torch.empty(3), torch.empty(3, dtype=torch.float32, device=device))
+    send((step.query(), stopwatch.take()))
 
 
-def test_on_a_device_without_streams_a_pause_begins_only_after_the_step():
+def test_on_a_device_without_streams_the_wait_for_the_step_is_no_pause():
     with in_process(time_a_sync_without_streams) as (_, receive):
-        assert receive()
+        assert receive() == (True, 0)
+
+
+def train_without_streams(send, options, folder):
+    send(train(simulated_gpu.install(has_streams=False), options, ["sim:0"], folder))
+
+
+def test_two_peers_without_streams_learn_each_others_rows_and_change_nothing_else(tmp_path):
+    with contextlib.ExitStack() as stack:
+        processes = [stack.enter_context(in_process(train_without_streams, each, tmp_path)) for each in places(2)]
+        for peer in [receive() for _, receive in processes]:
+            assert (peer["complete"], peer["changed"]) == (True, 0)
+            assert peer["error"] < _doctor.TOLERANCE
+            assert peer["others_rows"] < 0.9 * 0.02
+
+
+def test_mps_gets_blocking_copies():
+    assert type(_device.link_to(torch.device("mps"))) is _device.Link
+
+
+@pytest.mark.parametrize("name", ["cuda", "xpu"])
+def test_the_calls_of_a_side_stream_match_the_signatures_of(name):
+    """ROCm uses `torch.cuda`."""
+    device = torch.device(name, 0)
+    module = _device.stream_module(device)
+    for function in (module.Stream, module.current_stream, module.device, module.stream):
+        inspect.signature(function).bind(device)
+    inspect.signature(module.Event).bind(enable_timing=True)
+    for method in (module.Stream.wait_stream, module.Event.record, module.Event.elapsed_time):
+        inspect.signature(method).bind("self", "other")
+    for method in (module.Stream.synchronize, module.Event.query, module.Event.synchronize):
+        inspect.signature(method).bind("self")
 
 
 def weights_of(tensors):
@@ -239,17 +275,10 @@ class FakeStream:
         pass
 
 
-@pytest.mark.parametrize(("dtype", "gpus"), [(torch.float32, 1), (torch.bfloat16, 2)])
-def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send(dtype, gpus, monkeypatch, request):
-    for name, fake in {"Stream": FakeStream, "current_stream": FakeStream}.items():
-        monkeypatch.setattr(torch.cuda, name, fake)
-    for name in ("device", "stream"):
-        monkeypatch.setattr(torch.cuda, name, contextlib.nullcontext)
-    for module in (_device, staging):
-        monkeypatch.setattr(module, "host_buffer", lambda size, dtype, _: torch.empty(size, dtype=dtype))
-    # The client caches tensors and streams by device.
-    caches = [_device.link_to, samples.positions, samples._distinct_positions]
-    request.addfinalizer(lambda: [each.cache_clear() for each in caches])
+def count_launches(send, dtype, gpus):
+    torch.cuda.Stream = torch.cuda.current_stream = FakeStream
+    torch.cuda.device = torch.cuda.stream = contextlib.nullcontext
+    _device.host_buffer = staging.host_buffer = lambda size, dtype, _: torch.empty(size, dtype=dtype)
     with FakeTensorMode():
         tensors = [torch.empty(1626, 2048, dtype=dtype, device=f"cuda:{k * gpus // 300}") for k in range(300)]
         weights, size = weights_of(tensors), sum(each.numel() for each in tensors)
@@ -261,9 +290,17 @@ def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send
             weights.apply(0, {"partition": partition, "pieces": [(index, 50_000) for index in range(25, 300)]})
         with pytest.raises(RuntimeError, match="device"):
             tensors[0].add_(torch.empty(1626, 2048))
+    send(launches.counts)
+
+
+@pytest.mark.parametrize(("dtype", "gpus"), [(torch.float32, 1), (torch.bfloat16, 2)])
+def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send(dtype, gpus):
+    # Fake tensors register a CUDA device for good. Autograd would start a thread for it, and then fail in forked tests.
+    with in_process(count_launches, dtype, gpus) as (_, receive):
+        counts = receive()
     # The checks of step sizes and of overwritten weights add at most 45 launches to a step.
-    assert launches.counts["launches"] <= 355
-    assert launches.counts["blocking"] == 0
+    assert counts["launches"] <= 355
+    assert counts["blocking"] == 0
 
 
 def lead_beside_nccl(send, rank, store):
@@ -290,16 +327,18 @@ def doctor(device, folder, planted=""):
     return result.returncode, {each["check"]: each["state"] for each in json.loads(result.stdout)["findings"]}
 
 
+@pytest.mark.integration
 def test_the_doctor_passes_on_the_cpu(tmp_path):
     checks = ["software", "device", "copies", "training", "slowdown"]
     assert doctor("cpu", tmp_path) == (0, dict.fromkeys(checks, "good"))
 
 
+@pytest.mark.integration
 def test_the_doctor_names_a_missing_device(tmp_path):
     assert doctor("cuda", tmp_path) == (1, {"software": "good", "device": "bad"})
 
 
-@pytest.mark.long
+@pytest.mark.integration
 def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal(tmp_path):
     planted = """
 import sys

@@ -65,7 +65,7 @@ def test_a_regression_reaches_a_large_intercept():
     assert models[0].bias.item() == pytest.approx(500, abs=0.5)
 
 
-@pytest.mark.long
+@pytest.mark.integration
 def test_untrusted_peers_expel_one_that_climbs_the_loss():
     models = [mlp() for _ in range(4)]
     optimizers = [torch.optim.Adam(model.parameters(), lr=3e-3, maximize=model is models[3]) for model in models]
@@ -117,3 +117,15 @@ def test_the_large_step_of_a_rare_embedding_row_is_not_a_bad_step():
             optimizer.step()
     assert swarm.finish()["warnings"] == []
     assert table.weight.abs().min() > 0
+
+
+def test_a_bad_step_is_discarded_in_a_layer_of_which_few_entries_train():
+    model = torch.nn.Linear(1000, 12, bias=False)
+    optimizer = torch.optim.SGD(model.parameters(), 0.01)
+    with murmuration.join(model, optimizer) as swarm:
+        for step in range(20):
+            model.weight.grad = torch.zeros(12, 1000)
+            model.weight.grad.view(-1)[5::375] = 1000 if step == 10 else 1
+            optimizer.step()
+    assert "UPDATE_DISCARDED" in swarm.finish()["warnings"]
+    assert model.weight.abs().max() < 1

@@ -9,7 +9,6 @@ import torch
 import murmuration
 from support import (
     ANY_PORT,
-    STREAMED,
     assert_same_bits,
     events_in,
     finish_all,
@@ -20,24 +19,20 @@ from support import (
     places,
     sgd,
     train,
+    whole_and_streamed,
 )
 
 
-@pytest.fixture(params=[0, STREAMED], ids=["whole", "streamed"])
-def ballast(request):
-    return request.param
-
-
-@pytest.mark.parametrize(("peers", "ballast"), [(2, 0), (None, STREAMED)])
-def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(peers, ballast):
-    models = [mlp(0, ballast=ballast), mlp(1, ballast=ballast)]
+def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(is_streamed):
+    peers = None if is_streamed else 2
+    models = [mlp(0), mlp(1)]
     optimizers = [sgd(model) for model in models]
     untrained = loss_of(models[0], 0).item()
     first, leaver = join_all(models, optimizers)
     leaver.leave()
     train(models[0], optimizers[0], 128)
 
-    model = mlp(2, ballast=ballast)
+    model = mlp(2)
     optimizer = sgd(model)
     scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.99)
     late = murmuration.join(model, optimizer, peers, ANY_PORT, first.addresses, scheduler=scheduler)
@@ -51,8 +46,9 @@ def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(peers, ballast
     assert_same_bits(model.state_dict(), models[0].state_dict())
 
 
-def test_a_paused_peer_stalls_nobody_and_catches_up(ballast):
-    models = [mlp(ballast=ballast), mlp(ballast=ballast)]
+@whole_and_streamed
+def test_a_paused_peer_stalls_nobody_and_catches_up():
+    models = [mlp(), mlp()]
     optimizers = [sgd(model) for model in models]
     swarms = join_all(models, optimizers)
     train(models[1], optimizers[1], 2, shard=1)
@@ -63,8 +59,8 @@ def test_a_paused_peer_stalls_nobody_and_catches_up(ballast):
     assert_same_bits(models[0].state_dict(), models[1].state_dict())
 
 
-def train_and_crash(send, options, ballast=0):
-    model = mlp(ballast=ballast)
+def train_and_crash(send, options):
+    model = mlp()
     optimizer = sgd(model)
     swarm = murmuration.join(model, optimizer, **options)
     train(model, optimizer, 20, shard=1)
@@ -75,12 +71,13 @@ def train_and_crash(send, options, ballast=0):
     os.kill(os.getpid(), signal.SIGKILL)
 
 
-def test_a_killed_peer_restarts_from_its_state_folder(tmp_path, ballast):
+@whole_and_streamed
+def test_a_killed_peer_restarts_from_its_state_folder(tmp_path):
     first_place, place = places(2)
     place["state"] = tmp_path
-    model, restarted = mlp(0, ballast=ballast), mlp(1, ballast=ballast)
+    model, restarted = mlp(0), mlp(1)
     optimizer, restarted_optimizer = sgd(model), sgd(restarted)
-    with in_process(train_and_crash, place, ballast) as (_, receive):
+    with in_process(train_and_crash, place) as (_, receive):
         first = murmuration.join(model, optimizer, **first_place)
         receive()
     train(model, optimizer, 128)
@@ -92,8 +89,9 @@ def test_a_killed_peer_restarts_from_its_state_folder(tmp_path, ballast):
     assert_same_bits(model.state_dict(), restarted.state_dict())
 
 
-def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path, ballast):
-    model, restarted = mlp(0, ballast=ballast), mlp(1, ballast=ballast)
+@whole_and_streamed
+def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path):
+    model, restarted = mlp(0), mlp(1)
     optimizer = sgd(model)
     with murmuration.join(model, optimizer, state=tmp_path):
         train(model, optimizer, 10)

@@ -6,12 +6,12 @@ from torch import nn
 
 import murmuration
 from murmuration._core.transfer import Transfer
-from support import STREAMED
+from support import whole_and_streamed
 
 
-@pytest.mark.parametrize("ballast", [1, STREAMED])
+@whole_and_streamed
 @pytest.mark.parametrize("optimizer_type", [torch.optim.Muon, torch.optim.SGD])
-def test_only_muon_sends_rows_of_its_momentum(optimizer_type, ballast, monkeypatch):
+def test_only_muon_sends_rows_of_its_momentum(optimizer_type, monkeypatch):
     sent = []
     upload = Transfer.upload_gradients
 
@@ -23,7 +23,7 @@ def test_only_muon_sends_rows_of_its_momentum(optimizer_type, ballast, monkeypat
             sent.append((index, torch.frombuffer(values, dtype=torch.float32)))
 
     monkeypatch.setattr(Transfer, "upload_gradients", record)
-    model = nn.ParameterDict({"a": torch.zeros(3), "b": torch.randn(128, 8), "c": torch.zeros(ballast)})
+    model = nn.ParameterDict({"a": torch.zeros(3), "b": torch.randn(128, 8)})
     optimizer = optimizer_type([model["b"]], lr=1e-3, momentum=0.9)
     with murmuration.join(model, optimizer):
         model["b"].grad = torch.randn(128, 8)

@@ -20,9 +20,11 @@ from murmuration._torch import shards
 from murmuration._torch.group import Group
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
-from support import STREAMED, assert_agree, assert_same_bits, free_port, in_process, places
+from support import assert_agree, assert_same_bits, free_port, in_process, places, streamed
 
 SYMBOLS, WIDTH = 13, 16
+pytestmark = pytest.mark.integration
+
 STEPS = 30
 
 
@@ -57,7 +59,7 @@ def launcher_variables():
 class Tiny(nn.Module):
     """Has tied weights, sizes that no number of ranks divides, a frozen layer and a buffer."""
 
-    def __init__(self, ballast=0, seed=0):
+    def __init__(self, seed=0):
         super().__init__()
         torch.manual_seed(seed)
         self.embedding = nn.Embedding(SYMBOLS, WIDTH)
@@ -66,7 +68,7 @@ class Tiny(nn.Module):
         self.head = nn.Linear(WIDTH, SYMBOLS, bias=False)
         self.head.weight = self.embedding.weight
         self.scale = nn.Parameter(torch.full((1,), 0.1))
-        self.ballast = nn.Parameter(torch.zeros(1 + ballast // 1000, 1000))
+        self.unused = nn.Parameter(torch.zeros(1, 1000))
         self.register_buffer("steps", torch.zeros((), dtype=torch.int64))
 
     def forward(self, symbols):
@@ -98,9 +100,9 @@ def whole_state(model):
     }
 
 
-def train_peer(kind, ballast, options, file=None, steps=STEPS):
+def train_peer(kind, options, file=None, steps=STEPS):
     """Returns the summary, the final loss and the bytes of the final model."""
-    model = Tiny(ballast, seed=options.get("shard", 0))
+    model = Tiny(seed=options.get("shard", 0))
     model = model if kind is None else sharded(model, kind)
     optimizer = torch.optim.AdamW([each for each in model.parameters() if each.requires_grad], lr=0.02)
     with murmuration.join(model, optimizer, **options) as swarm:
@@ -126,21 +128,19 @@ def train_peer(kind, ballast, options, file=None, steps=STEPS):
 
 
 @pytest.mark.parametrize(
-    ("kind", "ranks", "ballast"),
-    [
-        ("fsdp", 3, STREAMED),
-        *(pytest.param(*each, marks=pytest.mark.long) for each in [("hybrid", 4, 0), ("tensor", 4, STREAMED)]),
-    ],
+    ("kind", "ranks", "is_streamed"),
+    [("fsdp", 3, True), ("hybrid", 4, False), ("tensor", 4, True)],
+    indirect=["is_streamed"],
 )
-def test_a_sharded_site_and_a_plain_peer_end_with_one_model(kind, ranks, ballast, tmp_path):
+def test_a_sharded_site_and_a_plain_peer_end_with_one_model(kind, ranks, is_streamed, tmp_path):
     plain, group = places(2)
-    with site(ranks, tmp_path, train_peer, kind, ballast, group, tmp_path / "model.mur") as results:
+    with site(ranks, tmp_path, train_peer, kind, group, tmp_path / "model.mur") as results:
         # The plain peer takes no step, so all that it learns comes from the site.
-        summaries, losses, states = zip(train_peer(None, ballast, plain, steps=0), *results(), strict=True)
+        summaries, losses, states = zip(train_peer(None, plain, steps=0), *results(), strict=True)
     assert_agree(summaries)
     assert all(state == states[0] for state in states)
     assert max(losses) < 0.5
-    murmuration.load(model := Tiny(ballast, seed=7), tmp_path / "model.mur")
+    murmuration.load(model := Tiny(seed=7), tmp_path / "model.mur")
     assert {name: each.numpy().tobytes() for name, each in whole_state(model).items()} == states[0]
 
 
@@ -150,7 +150,7 @@ def fit_with_lightning(options, folder):
     class Module(lightning.LightningModule):
         def __init__(self):
             super().__init__()
-            self.model = Tiny(STREAMED)
+            self.model = Tiny()
 
         def configure_model(self):
             fully_shard(self.model, mesh=self.device_mesh["data_parallel"])
@@ -172,10 +172,10 @@ def fit_with_lightning(options, folder):
     return callback.summary, whole_state(module.model)["scale"].item()
 
 
-@pytest.mark.long
+@streamed
 def test_lightnings_model_parallel_strategy_is_one_peer(tmp_path):
     plain, group = places(2)
-    model = nn.ModuleDict({"model": Tiny(STREAMED)})
+    model = nn.ModuleDict({"model": Tiny()})
     with site(2, tmp_path, fit_with_lightning, group, tmp_path) as results:
         summary = murmuration.join(model, **plain).finish()
         summaries, scales = zip(*results(), strict=True)
@@ -254,7 +254,7 @@ def test_all_ranks_refuse_what_is_not_supported(tmp_path):
 
 
 def train_until_rank_dies(state):
-    model = sharded(Tiny(STREAMED), "fsdp")
+    model = sharded(Tiny(), "fsdp")
     optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
     try:
         with murmuration.join(model, optimizer, state=state):
@@ -269,11 +269,12 @@ def train_until_rank_dies(state):
 
 
 def resume(state):
-    model = sharded(Tiny(STREAMED), "fsdp")
+    model = sharded(Tiny(), "fsdp")
     with murmuration.join(model, state=state) as swarm:
         return swarm.steps, whole_state(model)["scale"].item()
 
 
+@streamed
 def test_a_dead_rank_ends_its_site_which_resumes_with_another_number_of_ranks(tmp_path):
     store, state = tmp_path / "store", tmp_path / "state"
     with (

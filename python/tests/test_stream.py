@@ -130,9 +130,10 @@ def test_weights_that_all_peers_load_at_the_end_are_final(steps):
 def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
     model = Large()
     with murmuration.join(model) as swarm:
-        pull(model, swarm, steps=10)
+        # Steps on a few rows would make the model a sparse table, whose loop does wait.
+        pull(model, swarm, rate=0, steps=10)
         while swarm._syncs.unsynced_steps > 0 or swarm._syncs.plan["partition"] is None:
-            pull(model, swarm, steps=1)
+            pull(model, swarm, rate=0, steps=1)
         sidecar = psutil.Process(swarm._syncs.peer.sidecar.pid)
         sidecar.suspend()
         try:
@@ -144,7 +145,7 @@ def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
         pull(model, swarm, steps=10)
 
 
-@pytest.mark.long
+@pytest.mark.integration
 def test_a_sidecar_with_worker_threads_agrees_with_one_without(monkeypatch):
     program, script = node.command_of("sidecar.mjs")
     cores = "import os from 'os'; import m from 'module'; os.availableParallelism = () => %d; m.syncBuiltinESMExports()"
@@ -157,13 +158,14 @@ def test_a_sidecar_with_worker_threads_agrees_with_one_without(monkeypatch):
     def train(model, swarm):
         # The first pass averages the changes, and it takes more steps on a busy machine.
         while swarm.steps < STEPS or min(each._syncs.streamed_entries for each in swarms) < 2 * model[0].numel():
-            model[0].data[swarm.shard :: 64].mul_(0.9)
+            # The rows move toward 2. Rows that only shrink would count as weight decay, which is averaged.
+            model[0].data[swarm.shard :: 64].mul_(0.9).add_(0.2)
             time.sleep(0.2)
             swarm.step()
 
     in_threads(train, models, swarms)
-    assert all(model[0].data[1 - swarm.shard :: 64].mean() < 0.99 for model, swarm in zip(models, swarms))
+    assert all(model[0].data[1 - swarm.shard :: 64].mean() > 1.01 for model, swarm in zip(models, swarms))
     finish_all(swarms)
     assert threads[0] != threads[1]
     assert torch.equal(models[0][0], models[1][0])
-    assert models[0][0][:2].max() < 0.2
+    assert (models[0][0][:2] - 2).abs().max() < 0.2

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { formatSharedKey, KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
-import { gpuForRank, parseGpuList } from '../../src/compute/gpu-assignment.ts';
+import { gpuForRank, parseGpuList } from '../../trainer/compute/gpu-assignment.ts';
 
 /** `nvidia-smi` can hang if a GPU has fallen off the bus. */
 const LIST_GPUS_TIMEOUT_MS = 20_000;

@@ -1,8 +1,8 @@
-import type { Manifest } from '../../src/manifest.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { formatCount } from '../../src/support/format.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 
 /** A peer's log that was excluded from the report, with the reason. */

@@ -1,4 +1,4 @@
-import type { Manifest } from '../../src/manifest.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import type { PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
 import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
 import type { Summary } from '../summary/summary.ts';

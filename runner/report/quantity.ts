@@ -1,4 +1,4 @@
-import type { MetricName } from '../../src/tasks/metrics.ts';
+import type { MetricName } from '../../src/metrics.ts';
 
 /** A measured quantity and the units that its axis can use. */
 export interface Quantity {

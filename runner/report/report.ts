@@ -1,6 +1,6 @@
-import type { Manifest } from '../../src/manifest.ts';
+import type { MetricName } from '../../src/metrics.ts';
 import { formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
-import type { MetricName } from '../../src/tasks/metrics.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { detailLines, resultLines, type SummaryLine } from '../summary/final-lines.ts';
 import type { PeerSummary, Summary } from '../summary/summary.ts';
 import type { Figure } from './figure.ts';

@@ -1,5 +1,5 @@
-import type { Manifest } from '../../src/manifest.ts';
 import { printable } from '../../src/support/printable.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import type { EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
 import { loggedNames, loggedPoints } from '../summary/logged-values.ts';
 import { spread } from '../summary/summary.ts';

@@ -2,10 +2,10 @@ import { describeTransfer } from '../../peer/events/describe-transfer.ts';
 import { describePeer } from '../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { describeEstimate } from '../../peer/planner/estimate.ts';
-import type { CompressedReplica } from '../../peer/sidecar/loop-compression.ts';
-import type { SidecarResult } from '../../peer/sidecar/loop-ending.ts';
-import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
+import type { SidecarResult } from '../../peer/sidecar/finishing/loop-ending.ts';
+import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { Activity } from '../../peer/sidecar/sidecar.ts';
+import type { CompressedReplica } from '../../peer/sidecar/syncing/loop-compression.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { formatBytes, formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
@@ -62,7 +62,7 @@ export class LoopLog {
       const once = `uploading each update once, to the forwarder ${event.forwarder}`;
       this.#write('info', event.forwarder === null ? 'uploading updates to every peer again' : once);
     } else if (event.type === 'listening' && !hasKey && event.addresses.some(isExternallyReachable)) {
-      const hint = 'create a key with openssl rand -hex 32 > swarm.key, and pass that file as key to every peer';
+      const hint = 'create a key with murmur key swarm.key, and pass that file as key to every peer';
       this.warn(`listening without a key, so anyone who can reach the port can join; ${hint}`);
     }
   }

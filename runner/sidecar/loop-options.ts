@@ -1,15 +1,18 @@
 import * as z from 'zod';
+import type { Criterion } from '../../peer/sidecar/evaluation/best-model.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
+import { MAX_SCORE_NAME_LENGTH } from '../../protocols/evaluation/messages.ts';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
 import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
+import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { type CompressionPlan, compressionOptionsSchema, planCompression } from '../../src/compression/named/plan.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { isLowerBetter } from '../../src/support/score-names.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
-import type { Invitation } from '../invitation/invitation.ts';
+import { type Invitation, redactInvitations } from '../invitation/invitation.ts';
 import { FIRST_PORT, launchedPlace, launchedRanks } from '../launcher-environment.ts';
-
-type Environment = Readonly<Record<string, string | undefined>>;
+import { type Environment, expandHome, unknownVariables, variableIn } from './environment.ts';
 
 const addresses = z.array(z.string().max(256)).max(64);
 const path = z.string().min(1);
@@ -33,6 +36,8 @@ export const loopOptionsSchema = z
     state: path,
     budget: z.number().min(MIN_BUDGET_BYTES_PER_SECOND),
     events: path,
+    keepBest: z.string().min(1).max(MAX_SCORE_NAME_LENGTH),
+    greaterIsBetter: z.boolean(),
     untrusted: z.boolean(),
     metrics: z.int().min(0).max(65_535),
     ...compressionOptionsSchema.shape,
@@ -77,7 +82,9 @@ export function resolveLoopOptions(
   inGroup: boolean,
   invitation: Invitation | null = null,
 ): ResolvedOptions {
+  for (const [option, value] of Object.entries(given)) refuseSecret(option, option, String(value));
   const explicit = withInvitation({ ...optionsIn(env), ...given }, invitation);
+  for (const option of ['key', 'allow', 'state', 'events'] as const) explicit[option] &&= expandHome(explicit[option]);
   // Peers that meet at a relay or by invitation were not started by one launcher, even if this one runs inside a job.
   const options = inGroup || explicit.relay !== undefined ? explicit : withLauncherDefaults(explicit, env);
   const { relay = [], announce = [], shard } = options;
@@ -104,12 +111,33 @@ export function resolveLoopOptions(
   };
 }
 
+export function warningsAboutVariables(env: Environment): string[] {
+  return unknownVariables(env, Object.keys(variables));
+}
+
+/** Other messages quote options. A run or its folder may be named after a hash, which looks like a key. */
+function refuseSecret(option: string, field: string, text: string): void {
+  const isKey = !['name', 'key', 'state'].includes(option) && parseSharedKey(text) !== null;
+  if (option === 'invite' || (!isKey && redactInvitations(text) === text)) return;
+  const hint = 'pass an invitation as invite, and a key in MURMUR_KEY or in a file';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: 'contains a key or an invitation', hint });
+}
+
 /** Returns null if the loop does not compress its replica. Throws CONFIG_INVALID. */
 export function compressionOf({ trainable }: ModelLayout, options: LoopOptions): CompressionPlan | null {
   const plan = planCompression(trainable, options);
   if (plan === null || options.maxSteps !== undefined) return plan;
   const problem = 'is needed, because the replica is pruned and quantized gradually over the run';
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'maxSteps', problem, hint: 'pass it on all peers' });
+}
+
+/** Throws CONFIG_INVALID. */
+export function criterionOf({ keepBest: name, greaterIsBetter, sparsity, bits }: LoopOptions): Criterion | null {
+  if (name === undefined) return null;
+  if (sparsity === undefined && bits === undefined)
+    return { name, isGreaterBetter: greaterIsBetter ?? !isLowerBetter(name) };
+  const problem = 'an earlier dense model cannot replace a compressed replica';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'keepBest', problem, hint: 'omit it on this peer' });
 }
 
 function withInvitation(options: LoopOptions, invitation: Invitation | null): LoopOptions {
@@ -132,8 +160,9 @@ function optionsIn(env: Environment): LoopOptions {
   const options: Record<string, unknown> = {};
   for (const [option, parse] of Object.entries(variables)) {
     const field = `MURMUR_${option.toUpperCase()}`;
-    const text = env[field]?.trim();
-    if (!text) continue;
+    const text = variableIn(env, field);
+    if (text === undefined) continue;
+    refuseSecret(option, field, text);
     const { error } = loopOptionsSchema.safeParse({ [option]: parse(text) });
     if (error !== undefined) {
       const problem = `${text} is not a valid value (${error.issues[0]!.message})`;

@@ -1,11 +1,13 @@
 import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
-import type { ProbeRequest } from '../../peer/sidecar/loop-probe.ts';
+import type { ProbeRequest } from '../../peer/sidecar/guards/loop-probe.ts';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
-import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
-import type { Collected } from '../../peer/sidecar/loop-weights.ts';
-import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sidecar/loop-weights.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
+import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
+import type { Collected } from '../../peer/sidecar/syncing/loop-weights.ts';
+import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sidecar/syncing/loop-weights.ts';
+import type { VariateOrders } from '../../peer/sidecar/variates/control-variates.ts';
+import { MAX_SCORE_NAME_LENGTH, MAX_SCORES, type Scores } from '../../protocols/evaluation/messages.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../scenarios/check.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
@@ -13,7 +15,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 8;
+export const SIDECAR_PROTOCOL_VERSION = 9;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -50,15 +52,28 @@ export const requestSchema = z.discriminatedUnion('op', [
   }),
   z.strictObject({
     op: z.literal('upload'),
-    region: z.enum(['start', 'constants', 'weights', 'declined', 'buffers']),
+    region: z.enum(['start', 'constants', 'weights', 'declined', 'buffers', 'variates', 'replica']),
     ...chunk,
     stepSize,
     /** The steps since the last sync, if they may differ from those of the plan. */
     steps: count.optional(),
+    /** Those of the order that `variates` answers. */
+    ranks: z.array(count).max(MAX_TENSORS).optional(),
   }),
   z.strictObject({
     op: z.literal('download'),
-    region: z.enum(['constants', 'weights', 'shared', 'buffers', 'probe', 'current']),
+    region: z.enum([
+      'constants',
+      'weights',
+      'shared',
+      'buffers',
+      'probe',
+      'current',
+      'variates',
+      'replica',
+      'evaluated',
+      'best',
+    ]),
     ...chunk,
   }),
   /** See `LearningRule.setGradient`. */
@@ -87,6 +102,17 @@ export const requestSchema = z.discriminatedUnion('op', [
       .refine((values) => Object.keys(values).length <= MAX_LOGGED_NAMES, `at most ${MAX_LOGGED_NAMES} values`),
   }),
   z.strictObject({ op: z.literal('probe'), losses: z.array(z.number()).max(PROBE_BATCHES) }),
+  z.strictObject({ op: z.literal('prepare'), tensors: tensorsSchema }),
+  z.strictObject({ op: z.literal('meet'), timeout: z.number().min(0).nullable() }),
+  z.strictObject({
+    op: z.literal('pool'),
+    steps: count,
+    progress: count,
+    weight: z.number().min(0).max(Number.MAX_SAFE_INTEGER),
+    scores: z
+      .record(z.string().max(MAX_SCORE_NAME_LENGTH), z.number())
+      .refine((scores) => Object.keys(scores).length <= MAX_SCORES, `at most ${MAX_SCORES} scores`),
+  }),
   z.strictObject({ op: z.literal('stop') }),
   z.strictObject({
     op: z.literal('end'),
@@ -168,13 +194,24 @@ export interface Responses {
     readonly discarded: boolean;
     /** Whether to send `probe` requests before training on. */
     readonly probes: boolean;
+    /** `size` is that of the `variates` region to download, if there is a correction. */
+    readonly variates: VariateOrders & { readonly size: number };
   };
   /** `next` is null after the last request. */
   readonly probe: { readonly next: ProbeRequest | null; readonly batches: number };
   readonly log: object;
+  /** The tensors of the `replica` and `evaluated` regions. */
+  readonly prepare: { readonly names: readonly string[] };
+  readonly meet: object;
+  readonly pool: {
+    readonly scores: Scores;
+    readonly shards: readonly number[];
+    readonly weight: number;
+    readonly progress: number;
+  };
   readonly stop: object;
-  /** `buffers` names the tensors to upload as that region. */
-  readonly end: { readonly buffers: readonly string[] };
+  /** `buffers` names the tensors to upload as that region, after downloading those of `best`. */
+  readonly end: { readonly buffers: readonly string[]; readonly best: readonly string[] };
   readonly finish: {
     readonly summary: LoopSummary;
     readonly isMain: boolean;

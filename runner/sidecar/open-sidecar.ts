@@ -24,8 +24,9 @@ import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
 import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
 import { codingThreadCount, startCodingThreads } from './coding-threads.ts';
+import { expandHome, variableIn } from './environment.ts';
 import type { LoopLog } from './loop-log.ts';
-import { compressionOf, resolveLoopOptions } from './loop-options.ts';
+import { compressionOf, criterionOf, resolveLoopOptions, warningsAboutVariables } from './loop-options.ts';
 import type { Request } from './messages.ts';
 import type { OpenedSidecar } from './session.ts';
 
@@ -37,10 +38,13 @@ export async function openSidecar(
   { script, framework, broadcastsBuffers, inGroup, isAccelerated, options: given }: Extract<Request, { op: 'open' }>,
   model: ModelLayout,
   log: LoopLog,
+  yieldToIo: () => Promise<void>,
 ): Promise<OpenedSidecar> {
+  for (const warning of warningsAboutVariables(process.env)) log.warn(warning);
   const compression = compressionOf(model, given);
-  const invite = given.invite ?? process.env[INVITATION_VARIABLE]?.trim();
-  const invitation = invite ? await readInvitation(invite, 'invite') : null;
+  const keepBest = criterionOf(given);
+  const invite = given.invite ?? variableIn(process.env, INVITATION_VARIABLE);
+  const invitation = invite ? await readInvitation(expandHome(invite), 'invite') : null;
   const options = resolveLoopOptions(given, process.env, inGroup, invitation);
   const sharedKey = invitation !== null && options.key === undefined ? invitation.key : await readRunKey(options.key);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
@@ -77,8 +81,10 @@ export async function openSidecar(
       maxSteps: options.maxSteps ?? null,
       batchSize: options.batchSize ?? null,
       compression,
+      keepBest,
       isAccelerated,
       ...sidecarLimits(run.parameters),
+      ...(process.env['_MURMUR_PINNED_PLAN'] && { streaming: 'pinned' as const }),
       state: options.state ?? null,
     };
     const threadCount = codingThreadCount(run.parameters, availableParallelism());
@@ -88,7 +94,7 @@ export async function openSidecar(
         clock: systemClock,
         disk: nodeDisk,
         createSpool,
-        yieldToIo: () => new Promise(setImmediate),
+        yieldToIo,
         cpuMs,
         memory: memoryOfProcess,
         threads: threadCount === 0 ? null : startCodingThreads(threadCount, config),

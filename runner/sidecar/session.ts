@@ -1,9 +1,14 @@
 import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import type { StartSource } from '../../peer/sidecar/loop-startup.ts';
-import { CHUNK_ENTRIES, CHUNK_VALUES, createChunk, requireFiniteWeights } from '../../peer/sidecar/loop-weights.ts';
+import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
-import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
+import { bytesOf, RegionWriter } from '../../peer/sidecar/storage/region.ts';
+import {
+  CHUNK_ENTRIES,
+  CHUNK_VALUES,
+  createChunk,
+  requireFiniteWeights,
+} from '../../peer/sidecar/syncing/loop-weights.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
@@ -31,6 +36,7 @@ type RequestOf<Op> = Extract<Request, { op: Op }>;
 /** A longer timer would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
+const timerMs = (seconds: number | null) => (seconds === null ? null : Math.min(MAX_TIMER_MS, 1000 * seconds));
 const namesOf = ({ tensors }: TensorLayout) => tensors.map(({ name }) => name);
 
 /** Returns the size of a slot. A small model has small ones, so that several are in flight. */
@@ -94,20 +100,34 @@ export class Session {
       case 'sync': {
         const discarded = await sidecar.commit(request);
         const probes = sidecar.probe?.isDue ?? false;
-        return { ...this.#outlook, discarded, probes } satisfies Responses['sync'];
+        const variates = { ...sidecar.variates?.takeOrders(), size: sidecar.variates?.correction.length ?? 0 };
+        return { ...this.#outlook, discarded, probes, variates } satisfies Responses['sync'];
       }
       case 'probe':
         return { next: await sidecar.probe!.next(request.losses), batches: PROBE_BATCHES } satisfies Responses['probe'];
       case 'log':
         sidecar.log(request.values, request.steps);
         return {};
+      case 'prepare':
+        return { names: sidecar.evaluation.prepare(request.tensors) } satisfies Responses['prepare'];
+      case 'meet':
+        await sidecar.beginEvaluation(timerMs(request.timeout));
+        return {};
+      case 'pool': {
+        const { scores, sites, progress } = await sidecar.pool(request.scores, request.weight, request);
+        const weight = sites.reduce((sum, site) => sum + site.weight, 0);
+        return { scores, shards: sites.map(({ shard }) => shard), weight, progress } satisfies Responses['pool'];
+      }
       case 'stop':
         sidecar.status.stop();
         return {};
       case 'end': {
         sidecar.blocked(request.blockedMs ?? 0);
         const offered = sidecar.end(request.steps, request.tensors, new Set(request.changed), request.best);
-        return { buffers: namesOf(offered) } satisfies Responses['end'];
+        return {
+          buffers: namesOf(offered),
+          best: sidecar.evaluation.namesOfBest(request.tensors),
+        } satisfies Responses['end'];
       }
       case 'finish':
         return this.#finish(request.timeout);
@@ -158,16 +178,17 @@ export class Session {
     return collected;
   }
 
-  #upload({ region, stepSize = null, steps }: RequestOf<'upload'>, values: Float32Array, offset: number): void {
+  #upload({ region, stepSize = null, steps, ranks }: RequestOf<'upload'>, values: Float32Array, offset: number): void {
+    const { sync, weights, variates, evaluation } = this.#opened.sidecar;
+    if (region === 'weights') sync.upload(values, offset, stepSize, steps);
+    else if (region === 'declined') weights.takeBack(values, offset);
+    else if (region === 'variates') variates!.upload(values, offset, ranks!);
+    else if (region === 'replica') evaluation.region(region).set(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
+    else this.#writeRegion(region, values, offset);
+  }
+
+  #writeRegion(region: RegionName, values: Float32Array, offset: number): void {
     const { sidecar, createSpool } = this.#opened;
-    if (region === 'weights') {
-      sidecar.sync.upload(values, offset, stepSize, steps);
-      return;
-    }
-    if (region === 'declined') {
-      sidecar.weights.takeBack(values, offset);
-      return;
-    }
     const layout = sidecar.tensors.layouts[region];
     if (region === 'start') requireFiniteWeights(layout, values, offset);
     if (offset === 0) this.#writer = new RegionWriter(createSpool());
@@ -181,12 +202,11 @@ export class Session {
     if (region === 'current') return sidecar.weights.handedOut(offset, count);
     if (region === 'probe') return sidecar.weights.startPlus(sidecar.probe!.change, offset, count);
     if (region === 'shared') return sidecar.weights.final(offset, count);
-    return this.#readRegion(region, offset, count);
-  }
-
-  #readRegion(region: RegionName, offset: number, count: number): Float32Array {
+    if (region === 'variates') return sidecar.variates!.correction.subarray(offset, offset + count);
+    const isShared = region === 'constants' || region === 'buffers';
+    const content = isShared ? sidecar.tensors.regions[region]!.content : sidecar.evaluation.region(region);
     const values = this.#chunk.subarray(0, count);
-    this.#opened.sidecar.tensors.regions[region]!.content.readInto(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
+    content.readInto(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
     return values;
   }
 
@@ -203,7 +223,7 @@ export class Session {
 
   async #finish(timeoutSeconds: number | null): Promise<Responses['finish']> {
     const { sidecar } = this.#opened;
-    const result = await sidecar.finish(timeoutSeconds === null ? null : Math.min(MAX_TIMER_MS, 1000 * timeoutSeconds));
+    const result = await sidecar.finish(timerMs(timeoutSeconds));
     this.#phase = 'finished';
     this.#log.ended(result);
     const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds, model } = result.report;

@@ -8,7 +8,7 @@ import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
-import { tuneGarbageCollection } from './garbage-collection.ts';
+import { allowHeadroom, tuneGarbageCollection } from './garbage-collection.ts';
 import { LoopLog } from './loop-log.ts';
 import { BUFFER_SLOTS, departureSchema, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
 import { openSidecar } from './open-sidecar.ts';
@@ -43,12 +43,19 @@ function sendHeartbeat(): void {
   process.stdout.write(`${JSON.stringify(HEARTBEAT)}\n`);
 }
 
+function yieldToIo(): Promise<void> {
+  // Most updates are garbage as soon as they have been applied.
+  collectGarbage();
+  return new Promise(setImmediate);
+}
+
 async function respond(message: unknown): Promise<object> {
   const request = parseRequest(message);
   if (request.op !== 'open') return session!.handle(request);
   if (request.inGroup) setInterval(sendHeartbeat, HEARTBEAT_MS);
   const model = modelLayoutOf(request.tensors);
-  const opened = await openSidecar(request, model, log);
+  allowHeadroom(model.trainable.size);
+  const opened = await openSidecar(request, model, log, yieldToIo);
   session = new Session(model, opened, log, TransferBuffer.create(BUFFER_SLOTS, slotValuesFor(model)));
   return session.opening;
 }
@@ -92,7 +99,9 @@ async function serve(message: unknown): Promise<void> {
     if ('pieces' in response) collectGarbage();
   } catch (error) {
     if (!isFailure(error)) return crash(error);
-    const isMismatch = error.code === 'TENSORS_DIFFER' || (error.code === 'CONFIG_INVALID' && session !== null);
+    const isMismatch =
+      ['TENSORS_DIFFER', 'MANIFEST_MISMATCH'].includes(error.code) ||
+      (error.code === 'CONFIG_INVALID' && session !== null);
     if (isMismatch) await new Promise((resolve) => setTimeout(resolve, LINGER_MS));
     sendFailure(error);
     await exit(1, `of the error ${error.code}`);

@@ -10,7 +10,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import type { LoopLog } from '../sidecar/loop-log.ts';
-import { compressionOf } from '../sidecar/loop-options.ts';
+import { compressionOf, criterionOf } from '../sidecar/loop-options.ts';
 import type { Request, Responses } from '../sidecar/messages.ts';
 import { parseRequest, SLOT_VALUES } from '../sidecar/messages.ts';
 import { Session } from '../sidecar/session.ts';
@@ -100,6 +100,7 @@ export class VirtualSidecar {
         batchSize: options.batchSize ?? null,
         compression: compressionOf(model, options),
         ...sidecarLimits(parameters),
+        keepBest: criterionOf(options),
         state: null,
         emit: (event) => {
           emit(event);

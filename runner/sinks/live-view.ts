@@ -1,10 +1,10 @@
 import { stripVTControlCharacters } from 'node:util';
 import pc from 'picocolors';
-import type { Manifest } from '../../src/manifest.ts';
+import { perfect } from '../../src/metrics.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { formatCount, formatScore, formatSeconds } from '../../src/support/format.ts';
 import { printable, writeStyled } from '../../src/support/printable.ts';
-import { perfect } from '../../src/tasks/metrics.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { spread } from '../summary/summary.ts';
 import type { EventSink, RunEvent } from './event-sink.ts';
 import { progressTable } from './progress-table.ts';

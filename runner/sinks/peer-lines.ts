@@ -1,6 +1,7 @@
 import { describeTransfer } from '../../peer/events/describe-transfer.ts';
 import { describePeer } from '../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
+import type { MetricName } from '../../src/metrics.ts';
 import {
   formatBytes,
   formatCount,
@@ -10,7 +11,6 @@ import {
   formatSeconds,
 } from '../../src/support/format.ts';
 import { printable } from '../../src/support/printable.ts';
-import type { MetricName } from '../../src/tasks/metrics.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 
 /** Prints each event of a peer as one human-readable line. */

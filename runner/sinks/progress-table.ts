@@ -1,6 +1,6 @@
-import type { Manifest } from '../../src/manifest.ts';
+import type { MetricName } from '../../src/metrics.ts';
 import { formatBytes, formatCount, formatQuantity, formatScore, formatSeconds } from '../../src/support/format.ts';
-import type { MetricName } from '../../src/tasks/metrics.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { formatLogged, loggedNames } from '../summary/logged-values.ts';
 import { spread } from '../summary/summary.ts';
 import { type PeerMetrics, type RunMetrics, trainingLoss } from './run-metrics.ts';

@@ -8,8 +8,8 @@ import {
   type ReportedScores,
 } from '../../peer/events/events.ts';
 import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
+import type { MetricName } from '../../src/metrics.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { MetricName } from '../../src/tasks/metrics.ts';
 import { type Totals, withEarlierTotals } from './earlier-processes.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 

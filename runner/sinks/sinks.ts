@@ -1,4 +1,4 @@
-import type { Manifest } from '../../src/manifest.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import type { RunFolder } from '../local/run-folder.ts';
 import { combineSinks, type EventSink } from './event-sink.ts';
 import { EventsFile } from './events-file.ts';

@@ -1,4 +1,5 @@
 import { basename, join } from 'node:path';
+import type { MetricName } from '../../src/metrics.ts';
 import {
   formatBytes,
   formatCount,
@@ -7,7 +8,6 @@ import {
   formatScore,
   formatSeconds,
 } from '../../src/support/format.ts';
-import type { MetricName } from '../../src/tasks/metrics.ts';
 import type { ProcessEnd } from '../sinks/run-metrics.ts';
 import type { PeerEnding } from './endings.ts';
 import type { PeerSummary, Spread, Summary } from './summary.ts';

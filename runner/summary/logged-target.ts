@@ -1,4 +1,5 @@
 import { MurmurError } from '../../src/support/errors.ts';
+import { isLowerBetter, POOLED_PREFIX } from '../../src/support/score-names.ts';
 import type { MergedLogs } from '../logs/merge-logs.ts';
 import { type EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
 import { loggedNames, peersLogging } from './logged-values.ts';
@@ -11,10 +12,6 @@ export interface LoggedTarget {
   readonly better: 'lower' | 'higher';
 }
 
-/** Abbreviations only count as whole words, because `wer` is also part of `answer` and `power`. */
-const LOWER_IS_BETTER =
-  /loss|error|perplexity|(?<![a-z])(err|ppl|r?msl?e|mae|s?mape|wer|cer|nll|bpb|bpc|fid|kld?|(cross_?)?entropy)(?![a-z])/;
-
 /** Parses `NAME=VALUE`, `NAME<=VALUE` or `NAME>=VALUE`. Throws CONFIG_INVALID. */
 export function parseLoggedTarget(text: string): LoggedTarget {
   const [, metric, operator, number] = /^(.+?)\s*([<>]?=)\s*([^=\s]+)$/.exec(text.trim()) ?? [];
@@ -24,15 +21,20 @@ export function parseLoggedTarget(text: string): LoggedTarget {
     const hint = 'for example, use --target accuracy=0.98';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: '--target', problem, hint });
   }
-  const words = metric.replace(/([a-z])([A-Z])/g, '$1_$2').toLowerCase();
-  const isLower = operator === '=' ? LOWER_IS_BETTER.test(words) : operator === '<=';
+  const isLower = operator === '=' ? isLowerBetter(metric) : operator === '<=';
   return { metric, value, better: isLower ? 'lower' : 'higher' };
+}
+
+/** A pooled score takes precedence over what each peer has logged under its name. */
+export function preferringPooled(target: LoggedTarget, metrics: RunMetrics): LoggedTarget {
+  const metric = POOLED_PREFIX + target.metric;
+  return loggedNames(metrics).includes(metric) ? { ...target, metric } : target;
 }
 
 /** Throws CONFIG_INVALID if no peer logged the target's name. */
 export function requireLogged({ metric }: LoggedTarget, metrics: RunMetrics): void {
   const names = loggedNames(metrics);
-  if (names.includes(metric)) return;
+  if (names.includes(metric) || names.includes(POOLED_PREFIX + metric)) return;
   const problem = `no peer logged ${JSON.stringify(metric)}`;
   const hint = names.length === 0 ? 'pass it to swarm.log in the training loop' : `use one of ${names.join(', ')}`;
   throw new MurmurError({ code: 'CONFIG_INVALID', field: '--target', problem, hint });

@@ -1,11 +1,11 @@
 import type { Footprint, Limit, MemoryUse, Quantiles } from '../../peer/events/events.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
-import type { Manifest } from '../../src/manifest.ts';
-import { trainableLayout } from '../../src/models/layout.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import { trainableLayout } from '../../src/variable-layout.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../sinks/run-metrics.ts';
 import { agreement, endingOf, type PeerEnding, updatesIn } from './endings.ts';
 import { addWireBytes, type WireBytes, wireBytes } from './wire-bytes.ts';

@@ -1,6 +1,6 @@
 import type { OwnLoopRun, PeerEvent } from '../../peer/events/events.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { parseEvent } from '../local/event-schema.ts';
 import { LineSplitter } from '../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../local/peer-process.ts';

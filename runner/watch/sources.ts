@@ -8,8 +8,8 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { ownLoopRunSchema } from '../local/event-schema.ts';
 import { jsonIn, readLog } from '../logs/read-log.ts';
-import { parseManifest, readManifest } from '../manifest-file.ts';
 import { EVENTS_PATH } from '../sinks/http-endpoint.ts';
+import { parseManifest, readManifest } from '../trainer/manifest-file.ts';
 import { FollowedRun } from './followed-run.ts';
 
 /** How often a followed file is checked for new data. */

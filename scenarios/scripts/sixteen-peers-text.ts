@@ -1,4 +1,4 @@
-import { transformer } from '../../src/models/transformer.ts';
+import { transformer } from '../../trainer/models/transformer.ts';
 import { defineScenario } from '../define-scenario.ts';
 
 export default defineScenario({

@@ -62,6 +62,11 @@ export class ReplicatedSum {
     return order;
   }
 
+  /** Adds a delta without recording an update. The caller has to take it back before anything else uses the sum. */
+  shift(delta: Delta): void {
+    addDelta(this.values, delta, this.carries);
+  }
+
   /** Replaces this sum with another peer's snapshot. Both must have the same initial weights. */
   adopt({ values, vector, fingerprints, carries = [] }: SumSnapshot): void {
     // A large snapshot is decoded in place.

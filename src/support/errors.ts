@@ -23,8 +23,8 @@ export type Failure =
   | { code: 'ADDRESS_UNAVAILABLE'; address: string; problem: string; hint: string }
   /** No peer could be reached at any of the given addresses. */
   | { code: 'JOIN_FAILED'; address: string; problem: string; hint: string }
-  /** A remote peer is running a different manifest. */
-  | { code: 'MANIFEST_MISMATCH'; peer: string; sections: string[]; hint: string }
+  /** A remote peer is running a different manifest, or an incompatible version. */
+  | { code: 'MANIFEST_MISMATCH'; peer: string; sections: string[]; problem?: string; hint: string }
   /** A remote peer trains tensors with other names or shapes. */
   | { code: 'TENSORS_DIFFER'; peer: string; tensor: string; problem: string; hint: string }
   /** Bytes from the network or a file are malformed. Such a message is counted and dropped, never applied. */
@@ -80,6 +80,7 @@ export function describeFailure(failure: Failure): string {
     case 'JOIN_FAILED':
       return `--join ${failure.address}: ${failure.problem}; ${failure.hint}`;
     case 'MANIFEST_MISMATCH': {
+      if (failure.problem !== undefined) return `version: ${failure.problem}; ${failure.hint}`;
       const problem = `peer ${failure.peer} runs a manifest that differs in ${failure.sections.join(', ')}`;
       return `manifest: ${problem}; ${failure.hint}`;
     }

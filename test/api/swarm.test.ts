@@ -58,7 +58,7 @@ test('the linear regression example finds the true weights on every peer', async
 
 test.each(['partial', 'all-reduce'])(
   'a custom learner trains with %s, to the same bits each time',
-  { tags: 'long' },
+  { tags: 'integration' },
   async (strategy) => {
     const run = () => simulate({ ...definition, exchange: { ...definition.exchange, strategy } });
     const [first, second] = await run();

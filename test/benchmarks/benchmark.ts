@@ -22,8 +22,6 @@ export interface BenchmarkOptions {
     readonly seeds: readonly number[] | undefined;
     readonly links: readonly number[] | undefined;
   };
-  /** The upload limit of each peer in `fine-tuning`, in bytes per second. */
-  readonly budget: number;
   /** If true, nothing is measured, and the results come from the cached runs alone. */
   readonly cachedOnly: boolean;
 }
@@ -31,8 +29,8 @@ export interface BenchmarkOptions {
 export interface Benchmark {
   /** The name of the marked block that receives the results. */
   readonly name: string;
-  /** The page with that block. Defaults to `MANUAL_PAGE`. */
-  readonly page?: string;
+  /** The page with that block. Defaults to `MANUAL_PAGE`. With null, the results are only printed. */
+  readonly page?: string | null;
   /** Approximate duration on two cores. */
   readonly minutes: number;
   /** Whether it runs only if it is named. */

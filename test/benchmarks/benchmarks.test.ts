@@ -5,10 +5,13 @@ import { benchmarks } from './benchmarks.ts';
 import { withBlock } from './blocks.ts';
 import { jsonLines } from './commands.ts';
 
-test.each(benchmarks)('the docs have a block for $name', ({ name, page = MANUAL_PAGE }) => {
-  const text = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8');
-  expect(() => withBlock(text, name, '')).not.toThrow();
-});
+test.each(benchmarks.filter(({ page }) => page !== null))(
+  'the docs have a block for $name',
+  ({ name, page = MANUAL_PAGE }) => {
+    const text = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8');
+    expect(() => withBlock(text, name, '')).not.toThrow();
+  },
+);
 
 test('the default benchmarks take at most 90 minutes', () => {
   expect(

@@ -1,5 +1,4 @@
 import type { Benchmark } from './benchmark.ts';
-import { fineTuning } from './fine-tuning.ts';
 import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
@@ -22,6 +21,5 @@ export const benchmarks: readonly Benchmark[] = [
   rivals,
   gpu,
   sidecarSpeed,
-  fineTuning,
   homes,
 ];

@@ -15,7 +15,6 @@ export interface FinetuneResult {
   readonly seconds: number;
   readonly compute_seconds: number;
   readonly bytes_sent?: number;
-  readonly blocked_seconds?: number;
   /** A hash of the trained weights. */
   readonly weights: string;
   /** Only the first shard reports the validation loss. */

@@ -8,6 +8,7 @@ const CASES = [
   { parameters: 124e6, dtype: 'float32', stepMs: 150, mbits: 100, steps: 100 },
   { parameters: 350e6, dtype: 'bfloat16', stepMs: 500, mbits: 20, steps: 40 },
   { parameters: 25e6, dtype: 'float32', stepMs: 50, mbits: 1000, steps: 240 },
+  { parameters: 110e6, dtype: 'float32', stepMs: 200, mbits: 50, steps: 100, hasStreams: false },
 ];
 
 /** The line that the script prints for each peer. */
@@ -15,6 +16,7 @@ interface PeerResult {
   readonly slowdown: number;
   readonly measured_blocked: number;
   readonly logged_blocked: number;
+  readonly syncs_per_step: number;
   readonly pass_steps: number;
   readonly bytes_per_parameter: number;
 }
@@ -22,23 +24,20 @@ interface PeerResult {
 /** Measures how much two real peers slow down loops on a simulated GPU. */
 export const gpu: Benchmark = {
   name: 'gpu',
-  minutes: 12,
+  minutes: 8,
   async run({ out, python, cachedOnly }) {
     const rows: string[][] = [];
-    for (const { parameters, dtype, stepMs, mbits, steps } of CASES) {
+    for (const { parameters, dtype, stepMs, mbits, steps, hasStreams = true } of CASES) {
       const flags = [`--dtype=${dtype}`, `--step-seconds=${stepMs / 1000}`, `--mbits=${mbits}`, `--steps=${steps}`];
-      for (const isCharged of [true, false]) {
-        const file = join(out, `${parameters}-${isCharged ? 'charged' : 'uncharged'}.jsonl`);
-        const script = [python, SCRIPT, String(parameters), ...flags, ...(isCharged ? [] : ['--uncharged'])];
-        if (!cachedOnly) await cacheOutput(file, [...execCommand(2, out), ...script]);
-        const peers = await readCachedOutput<PeerResult>(file);
-        if (peers.length === 0) continue;
-        const setup = `${parameters / 1e6} M, ${dtype}, ${stepMs} ms, ${mbits} Mbit/s`;
-        rows.push([setup, isCharged ? 'a GPU' : 'this processor', ...figuresOf(peers)]);
-      }
+      const file = join(out, `${parameters}.jsonl`);
+      const script = [python, SCRIPT, String(parameters), ...flags, ...(hasStreams ? [] : ['--no-streams'])];
+      if (!cachedOnly) await cacheOutput(file, [...execCommand(2, out), ...script]);
+      const peers = await readCachedOutput<PeerResult>(file);
+      const setup = `${parameters / 1e6} M, ${dtype}, ${stepMs} ms, ${mbits} Mbit/s${hasStreams ? '' : ', no side streams'}`;
+      if (peers.length > 0) rows.push([setup, ...figuresOf(peers)]);
     }
-    const titles = ['slowdown', 'blocked: measured, logged', 'steps per pass', 'bytes per parameter'];
-    return rows.length === 0 ? NOT_MEASURED : markdownTable([['two peers', 'device as fast as', ...titles], ...rows]);
+    const titles = ['slowdown', 'blocked: measured, logged', 'steps per sync', 'steps per pass', 'bytes per parameter'];
+    return rows.length === 0 ? NOT_MEASURED : markdownTable([['two peers', ...titles], ...rows]);
   },
 };
 
@@ -49,6 +48,7 @@ function figuresOf(peers: readonly PeerResult[]): string[] {
   return [
     percent(slowest.slowdown),
     `${percent(slowest.measured_blocked)}, ${percent(slowest.logged_blocked)}`,
+    (1 / Math.min(...peers.map((peer) => peer.syncs_per_step))).toFixed(1),
     worst('pass_steps').toFixed(0),
     worst('bytes_per_parameter').toFixed(1),
   ];

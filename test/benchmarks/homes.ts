@@ -10,7 +10,7 @@ import { formatInvitation } from '../../runner/invitation/invitation.ts';
 import { ownPeerCommand } from '../../runner/local/peer-process.ts';
 import { formatBytes, formatSeconds } from '../../src/support/format.ts';
 import { HOME_ADDRESS, Homes, whyHomesUnavailable } from '../support/homes.ts';
-import { type Benchmark, type BenchmarkOptions, DETAILS_PAGE } from './benchmark.ts';
+import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { jsonLines, outputOf, readCachedOutput } from './commands.ts';
 import { ALLOCATOR_SETTINGS } from './finetune-script.ts';
@@ -34,7 +34,7 @@ interface Result {
 /** Runs `examples/lora.py` on two homes behind NATs, and on loopback. */
 export const homes: Benchmark = {
   name: 'homes',
-  page: DETAILS_PAGE,
+  page: null,
   minutes: 5,
   async run(options) {
     const fileOf = (setting: Setting) => join(options.out, `${setting}.jsonl`);

@@ -1,25 +1,27 @@
 import { join } from 'node:path';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
-import { cacheOutput, execCommand, onAllCores, readCachedOutput } from './commands.ts';
+import { cacheOutput, execCommand, readCachedOutput } from './commands.ts';
+import { oneMachineTo } from './one-machine.ts';
 
 const SCRIPT = 'python/benchmarks/slow_link/large.py';
-/** The steps are those of each peer. */
+/** The steps of each peer, and a learning rate that suits one process. */
 const WORKLOADS = {
-  gpt: { steps: 300, rates: [0.0005, 0.001, 0.002] },
-  diffusion: { steps: 400, rates: [0.0005, 0.001, 0.002] },
-  classes: { steps: 300, rates: [0.0005, 0.001, 0.002] },
+  gpt: { steps: 300, rate: 0.0005 },
+  diffusion: { steps: 400, rate: 0.0005 },
+  classes: { steps: 300, rate: 0.001 },
+  recommender: { steps: 400, rate: 0.03 },
 };
 
 /** The flags of one run of the script. */
 interface Run {
   readonly workload: keyof typeof WORKLOADS;
-  readonly system: 'swarm' | 'alone' | 'ddp';
+  readonly system: 'swarm' | 'alone' | 'ddp' | 'simulated';
   readonly steps: number;
-  readonly rate: number;
+  readonly stepMs?: number;
 }
 
-interface Result extends Run {
+interface Result {
   readonly seconds: number;
   readonly parameters: number;
   readonly loss: number;
@@ -32,44 +34,52 @@ export const largeModels: Benchmark = {
   minutes: 15,
   async run(options) {
     const rows = [await clockRow('gpt', 'GPT', options), await clockRow('diffusion', 'diffusion', options)];
-    const classes = await classTable(options);
-    if (classes === null || !rows.every((row) => row !== null)) return NOT_MEASURED;
-    const titles = ['model', 'parameters', 'loss', 'two peers', 'one process', 'speed-up in steps', 'by the clock'];
-    return `${markdownTable([titles, ...rows])}\n\n${classes}`;
+    const scores = [
+      await scoreRow('recommender', 'long-tailed table, explained variance', options),
+      await scoreRow('classes', 'classes split by peer, accuracy', options),
+    ];
+    if (!rows.every((row) => row !== null) || !scores.every((row) => row !== null)) return NOT_MEASURED;
+    const titles = [
+      'model',
+      'parameters',
+      'loss',
+      'two peers',
+      'one process',
+      'speed-up in steps',
+      'by the clock',
+      'simulated',
+    ];
+    return `${markdownTable([titles, ...rows])}\n\n${markdownTable([['equal steps', 'parameters', 'one process', 'DDP', 'two peers'], ...scores])}`;
   },
 };
 
 async function clockRow(workload: Run['workload'], title: string, options: BenchmarkOptions): Promise<string[] | null> {
   const { steps } = WORKLOADS[workload];
-  const long = await withBestRate({ workload, system: 'alone', steps: 2 * steps }, options);
-  const short = long && (await resultOf({ ...long, steps }, options));
-  const swarm = long && (await resultOf({ ...long, steps, system: 'swarm' }, options));
-  if (!long || !short || !swarm) return null;
-  // The loss is linear in the logarithm of the steps.
-  const speedUp = 2 ** ((short.loss - swarm.loss) / (short.loss - long.loss));
-  const seconds = speedUp * Math.min(short.seconds, long.seconds / 2);
+  const run = (flags: Partial<Run>) => resultOf({ workload, system: 'alone', steps, ...flags }, options);
+  // Two cores are busy during these runs, as they are during the swarm's.
+  const running = run({ steps: 2 * steps });
+  const short = await run({});
+  const simulated = short && (await run({ system: 'simulated', stepMs: (1000 * short.seconds) / steps }));
+  const [long, swarm] = [await running, await run({ system: 'swarm' })];
+  if (!long || !short || !simulated || !swarm) return null;
+  const { length, seconds } = oneMachineTo(swarm.loss, short, long);
+  const predicted = (oneMachineTo(simulated.loss, short, long).length * short.seconds) / simulated.seconds;
   const times = [swarm.seconds, seconds].map((each) => `${each.toFixed(0)} s`);
-  const ratios = [speedUp, seconds / swarm.seconds].map((each) => each.toFixed(2));
-  return [title, `${(swarm.parameters / 1e6).toFixed(1)} M`, swarm.loss.toFixed(3), ...times, ...ratios];
+  const ratios = [length, seconds / swarm.seconds, predicted].map((each) => each.toFixed(2));
+  return [title, sizeOf(swarm), swarm.loss.toFixed(3), ...times, ...ratios];
 }
 
-async function classTable(options: BenchmarkOptions): Promise<string | null> {
-  const ddp = await withBestRate({ workload: 'classes', system: 'ddp', steps: WORKLOADS.classes.steps }, options);
-  const swarm = ddp && (await resultOf({ ...ddp, system: 'swarm' }, options));
-  if (!ddp || !swarm) return null;
-  return markdownTable([
-    [`classes split by peer, ${(swarm.parameters / 1e6).toFixed(1)} M parameters`, 'DDP', 'two peers'],
-    ['accuracy', ...[ddp, swarm].map(({ accuracy }) => `${(100 * accuracy!).toFixed(1)}%`)],
-  ]);
+async function scoreRow(workload: Run['workload'], title: string, options: BenchmarkOptions): Promise<string[] | null> {
+  const run = (system: Run['system']) => resultOf({ workload, system, steps: WORKLOADS[workload].steps }, options);
+  const results = [...(await Promise.all([run('alone'), run('ddp')])), await run('swarm')];
+  if (!results.every((result) => result !== undefined)) return null;
+  // The ratings have a variance of 1.
+  const scores = results.map(({ loss, accuracy = 1 - loss }) => `${(100 * accuracy).toFixed(1)}%`);
+  return [title, sizeOf(results[0]!), ...scores];
 }
 
-async function withBestRate(run: Omit<Run, 'rate'>, options: BenchmarkOptions): Promise<Result | undefined> {
-  const results: Result[] = [];
-  await onAllCores(WORKLOADS[run.workload].rates, async (rate) => {
-    const result = await resultOf({ ...run, rate }, options);
-    if (result !== undefined) results.push(result);
-  });
-  return results.sort((a, b) => a.loss - b.loss)[0];
+function sizeOf({ parameters }: Result): string {
+  return `${(parameters / 1e6).toFixed(1)} M`;
 }
 
 /** Returns the result of the slowest process, or undefined if the run is not cached and cannot be made. */
@@ -77,13 +87,14 @@ async function resultOf(
   run: Run,
   { datasets, out, python, cachedOnly }: BenchmarkOptions,
 ): Promise<Result | undefined> {
-  const { workload, system, steps, rate } = run;
+  const { workload, system, steps, stepMs } = run;
+  const { rate } = WORKLOADS[workload];
   const file = join(out, `${workload}-${system}-${steps}-${rate}.jsonl`);
   const data = workload === 'gpt' ? datasets.text : datasets.mnist;
   if (!cachedOnly && data !== undefined) {
     const script = [python, SCRIPT, workload, data, system, `--steps=${steps}`, `--rate=${rate}`];
+    if (stepMs !== undefined) script.push(`--step-ms=${stepMs}`);
     await cacheOutput(file, system === 'swarm' ? [...execCommand(2, out), ...script] : script);
   }
-  const [slowest] = (await readCachedOutput<Result>(file)).sort((a, b) => b.seconds - a.seconds);
-  return slowest && { ...slowest, workload, system, steps, rate };
+  return (await readCachedOutput<Result>(file)).sort((a, b) => b.seconds - a.seconds)[0];
 }

@@ -21,7 +21,6 @@ const { values, positionals } = parseArgs({
     workloads: { type: 'string' },
     seeds: { type: 'string' },
     links: { type: 'string' },
-    budget: { type: 'string', default: '600000' },
     cached: { type: 'boolean', default: false },
   },
   allowPositionals: true,
@@ -40,7 +39,6 @@ const options = {
   datasets: { mnist: values.data, cifar: values.cifar, text: values.text },
   python: process.env['MURMUR_PYTHON'] || 'python3',
   selection,
-  budget: positiveNumber('--budget', values.budget),
   cachedOnly: values.cached,
 };
 for (const { name, page = MANUAL_PAGE, minutes, isOptional, run } of benchmarks) {
@@ -50,7 +48,7 @@ for (const { name, page = MANUAL_PAGE, minutes, isOptional, run } of benchmarks)
   await mkdir(out, { recursive: true });
   const markdown = await run({ ...options, out });
   console.log(`\n${markdown}`);
-  if (markdown !== NOT_MEASURED) await fillBlock(page, name, markdown);
+  if (page !== null && markdown !== NOT_MEASURED) await fillBlock(page, name, markdown);
 }
 
 function checkNames(noun: string, given: readonly string[], known: readonly { readonly name: string }[]): void {

@@ -1,85 +1,57 @@
 import { createHash } from 'node:crypto';
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { nodeDisk } from '../../src/support/disk.ts';
-import type { Benchmark } from './benchmark.ts';
+import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { NOT_MEASURED } from './blocks.ts';
-import { type Candidate, type RivalRun, rivalRun, type Workload } from './rival-run.ts';
-import { formatRivals, labelOf, OURS, type Trial } from './rival-table.ts';
+import { rivalPlot } from './rival-plot.ts';
+import { type Candidate, type Job, rivalRun } from './rival-run.ts';
+import { bestOf, endOf, formatRivals, labelOf, type Trial } from './rival-table.ts';
 
-/** Sized for two cores. Synchronous training reaches the target after about 150 of the steps. */
-const WORKLOAD = { peers: 4, mbits: 10, batch: 64, steps: 400, seconds: 60, target: 0.55 };
+/** Sized for two cores. */
+const WORKLOAD = { model: 'EleutherAI/pythia-31m', peers: 2, mbits: 20, batch: 4, steps: 100, seed: 1 };
 
-/** The configurations of each system, with the most promising first. Ours has only its defaults. */
-const CONFIGURATIONS: Readonly<Record<string, readonly Candidate['settings'][]>> = {
-  [OURS]: [{}],
-  powersgd: [{ rank: 2 }, { rank: 4 }, { rank: 1 }],
-  hivemind: [
-    { 'target batch': 4096, compression: 'float16' },
-    { 'target batch': 8192, compression: '8-bit' },
-    { 'target batch': 25_600, compression: 'float16' },
-  ],
-  ddp: [{ compression: 'float16' }, { compression: 'none' }],
-};
+/** DDP spends nearly all its time on the link, so it gets larger batches. */
+const RIVALS: readonly Candidate[] = [
+  { system: 'powersgd', settings: { rank: 1 } },
+  { system: 'hivemind', settings: { 'target batch': 160, compression: '8-bit' } },
+  { system: 'ddp', settings: { batch: 16 } },
+  { system: 'powersgd', settings: { rank: 4, batch: 8, 'learning rate': 1e-4 } },
+  { system: 'hivemind', settings: { 'target batch': 400, compression: 'float16' } },
+];
 
-export const candidates: readonly Candidate[] = Object.entries(CONFIGURATIONS).flatMap(([system, all]) =>
-  all.map((settings) => ({ system, settings })),
-);
-
+/** Fine-tunes a model of the Hub with the `Trainer`. Each rival gets the time that the swarm has taken. */
 export const rivals: Benchmark = {
   name: 'rivals',
-  minutes: 14,
+  minutes: 20,
   isOptional: true,
-  async run({ datasets: { cifar }, out, cachedOnly }) {
-    const runs = cachedOnly ? 'none' : 'missing';
-    return (await compareRivals({ candidates, seed: 1, cifar, out, runs })) ?? NOT_MEASURED;
+  async run(options) {
+    const run = (job: Partial<Job>) =>
+      trialOf({ ...WORKLOAD, system: 'alone', settings: {}, seconds: null, core: 0, ...job }, options);
+    const [short, long] = await Promise.all([run({}), run({ steps: 2 * WORKLOAD.steps, core: 1 })]);
+    const ours = await run({ system: 'murmuration' });
+    if (!short || !long || !ours) return NOT_MEASURED;
+    const trials = [ours];
+    for (const rival of RIVALS) {
+      const trial = await run({ ...rival, seconds: endOf(ours).seconds });
+      if (trial === null) return NOT_MEASURED;
+      trials.push(trial);
+    }
+    await writeFile('docs/fine-tuning.svg', rivalPlot([short, long, ...bestOf(trials)]));
+    return formatRivals(trials, short, long);
   },
 };
 
-export interface RivalsInit {
-  readonly candidates: readonly Candidate[];
-  readonly seed: number;
-  /** The folder with CIFAR-10's binary batches. */
-  readonly cifar: string | undefined;
-  /** The folder in which finished runs are cached. */
-  readonly out: string;
-  /** Whether to make all runs, those that are not cached, or none. */
-  readonly runs: 'all' | 'missing' | 'none';
-}
-
-/** Trains the same small ResNet with each candidate. Returns the results as Markdown, or null if there are none. */
-export async function compareRivals(init: RivalsInit): Promise<string | null> {
-  const workload = { ...WORKLOAD, seed: init.seed };
-  await mkdir(init.out, { recursive: true });
-  const trials: Trial[] = [];
-  const missing: string[] = [];
-  for (const candidate of init.candidates) {
-    const run = await cachedRun(workload, candidate, init);
-    if (run === null) missing.push(labelOf(candidate));
-    else trials.push({ candidate, run });
-  }
-  if (trials.length === 0) return null;
-  const table = formatRivals(workload, trials);
-  return missing.length === 0 ? table : `${table}\n\nNot measured: ${missing.join('; ')}.`;
-}
-
-async function cachedRun(
-  workload: Workload,
-  candidate: Candidate,
-  { cifar, out, runs }: RivalsInit,
-): Promise<RivalRun | null> {
-  const digest = createHash('sha256')
-    .update(JSON.stringify([workload, candidate]))
-    .digest('hex');
-  const stem = resolve(out, `${candidate.system}-${digest.slice(0, 8)}`);
-  const kept = runs === 'all' ? null : await readFile(`${stem}.json`, 'utf8').catch(() => null);
-  if (kept !== null) return JSON.parse(kept).run;
-  if (runs === 'none') return null;
-  if (cifar === undefined) throw new Error("pass the folder with CIFAR-10's binary batches as --cifar");
-  console.error(`running ${labelOf(candidate)}`);
+/** Returns null if the run is not cached and cannot be made. */
+async function trialOf(job: Job, { datasets, out, cachedOnly }: BenchmarkOptions): Promise<Trial | null> {
+  const digest = createHash('sha256').update(JSON.stringify(job)).digest('hex');
+  const stem = resolve(out, `${job.system}-${digest.slice(0, 8)}`);
+  if (existsSync(`${stem}.json`)) return JSON.parse(await readFile(`${stem}.json`, 'utf8'));
+  if (cachedOnly || datasets.text === undefined) return null;
+  console.log(`running ${labelOf(job)}`);
   const events = `${stem}.events.jsonl`;
   await rm(events, { force: true });
-  const run = await rivalRun(workload, candidate, { data: resolve(cifar), events });
-  await nodeDisk.replace(`${stem}.json`, Buffer.from(`${JSON.stringify({ workload, candidate, run }, null, 2)}\n`));
-  return run;
+  const trial = { ...job, scores: await rivalRun(job, { data: resolve(datasets.text), events }) };
+  await writeFile(`${stem}.json`, `${JSON.stringify(trial)}\n`);
+  return trial;
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type Benchmark, type BenchmarkOptions, DETAILS_PAGE } from './benchmark.ts';
+import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, onAllCores, readCachedOutput } from './commands.ts';
 import { mean } from './suite/mean.ts';
@@ -31,7 +31,7 @@ interface PeerResult {
 /** Measures PyTorch peers of unequal speed, with mixed shards and with classes split by peer. */
 export const unequal: Benchmark = {
   name: 'unequal',
-  page: DETAILS_PAGE,
+  page: null,
   minutes: 9,
   async run(options) {
     const tables = [await mixedTable(options), await classTable(options)];

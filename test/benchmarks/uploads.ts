@@ -12,7 +12,7 @@ const SWARM_LINK = { stepMs: 1_000, latencyMs: 10, uplinkMbits: 1 };
 /** Simulates eight homes without and with a relay. */
 export const forwarding: Benchmark = {
   name: 'forwarding',
-  page: DETAILS_PAGE,
+  page: null,
   minutes: 7,
   isOptional: true,
   async run({ cachedOnly }) {

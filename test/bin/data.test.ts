@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Overview } from '../../bin/data/overview.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { writePictures } from '../support/picture-folder.ts';
 import { murmur } from './murmur.ts';

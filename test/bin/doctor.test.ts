@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
-import { readManifest } from '../../runner/manifest-file.ts';
 import { readRunKey } from '../../runner/run-key.ts';
+import { readManifest } from '../../runner/trainer/manifest-file.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { testManifest } from '../support/manifest.ts';

@@ -15,7 +15,7 @@ test('GPT-2 on a home uplink is streamed', async () => {
 
 test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
   const { stdout, stderr } = await estimate('1B', '300ms', '10gbit');
-  expect(stdout).toMatch(/one of \d\d partitions.*busy for \d+%.*speed-up +below the measured range/s);
+  expect(stdout).toMatch(/one of \d\d partitions.*busy for \d+%.*speed-up +0\.7 to 2\.6/s);
   expect(stderr).toContain('syncs cannot keep up');
 });
 

@@ -1,3 +1,4 @@
+/** @module-tag long */
 import { execFile } from 'node:child_process';
 import { cp, lstat, mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +10,7 @@ import { expectApiToWork } from '../api/installed.ts';
 
 const run = promisify(execFile);
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-const SOURCE_FOLDERS = ['api', 'bin', 'peer', 'protocols', 'runner', 'scenarios', 'src', 'test'];
+const SOURCE_FOLDERS = ['api', 'bin', 'peer', 'protocols', 'runner', 'scenarios', 'src', 'test', 'trainer'];
 /** The test installs all dependencies and builds the package. */
 const TIMEOUT_MS = 1_200_000;
 
@@ -51,7 +52,6 @@ async function installGlobally(prefix: string): Promise<void> {
 }
 
 test('npm install --global git+URL installs a command and a library that work', {
-  tags: 'long',
   timeout: TIMEOUT_MS,
 }, async () => {
   const prefix = join(folder, 'prefix');
@@ -59,7 +59,7 @@ test('npm install --global git+URL installs a command and a library that work', 
   expect((await lstat(join(prefix, 'lib/node_modules/murmuration'))).isDirectory()).toBe(true);
   // The image decoders load WebAssembly from the installed dependencies.
   for (const name of ['a', 'b', 'c', 'd', 'e']) {
-    await cp(join(checkout, 'test/src/data/images/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
+    await cp(join(checkout, 'test/trainer/data/images/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
   }
   const { stdout } = await run(join(prefix, 'bin/murmur'), ['data', 'images', '--json'], { cwd: folder });
   expect(JSON.parse(stdout)).toMatchObject({ kind: 'pictures', shape: [8, 16, 3] });
@@ -67,7 +67,7 @@ test('npm install --global git+URL installs a command and a library that work', 
   await expectApiToWork(join(prefix, 'lib'));
 });
 
-test('a failed build prints the commands that install from a clone', { tags: 'long' }, async () => {
+test('a failed build prints the commands that install from a clone', async () => {
   await rm(join(repository, 'tsconfig.build.json'));
   await symlink(join(checkout, 'node_modules'), join(repository, 'node_modules'));
   // This is where npm clones a git URL.

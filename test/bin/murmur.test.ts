@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
-import { MAX_MANIFEST_BYTES } from '../../runner/manifest-file.ts';
+import { MAX_MANIFEST_BYTES } from '../../runner/trainer/manifest-file.ts';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { MurmurError } from '../../src/support/errors.ts';

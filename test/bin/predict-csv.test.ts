@@ -3,12 +3,12 @@ import { mkdir } from 'node:fs/promises';
 import { encode } from 'fast-png';
 import Papa from 'papaparse';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { imagePreparation } from '../../src/data/images/normalization.ts';
-import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
-import type { Usage } from '../../src/formats/mur/usage.ts';
-import { csvRecord } from '../../src/inference/csv.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { imagePreparation } from '../../trainer/data/images/normalization.ts';
+import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
+import type { Usage } from '../../trainer/formats/mur/usage.ts';
+import { csvRecord } from '../../trainer/inference/csv.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { writePictures } from '../support/picture-folder.ts';
 

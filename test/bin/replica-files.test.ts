@@ -3,10 +3,10 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { parametersOf } from '../../src/formats/mur/container.ts';
-import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { parametersOf } from '../../trainer/formats/mur/container.ts';
+import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { trainedContainer } from '../support/trained-container.ts';
 import { murmur } from './murmur.ts';

@@ -2,8 +2,8 @@ import { cp } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { openContainer } from '../../peer/machine/container-file.ts';
-import { parametersOf } from '../../src/formats/mur/container.ts';
+import { parametersOf } from '../../trainer/formats/mur/container.ts';
+import { openContainer } from '../../trainer/machine/container-file.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();

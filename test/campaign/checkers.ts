@@ -1,5 +1,5 @@
-import type { Manifest } from '../../src/manifest.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint } from '../../src/sum/fingerprint.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import type { Checker, Ending, SwarmState } from './checker.ts';
 
 /** Each shared sum equals, bit for bit, the initial weights plus every update in its version vector, exactly once. */

@@ -1,9 +1,9 @@
-import { chooseBackend } from '../../src/compute/backends.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import type { Workload } from './workload.ts';
 
 const SAMPLES = { train: 200, test: 20 };

@@ -1,7 +1,7 @@
-import type { Compute } from '../../src/compute/compute.ts';
-import { classificationFields, type Dataset, type Minibatch, type Split } from '../../src/data/dataset.ts';
-import type { EvaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
+import type { Compute } from '../../trainer/compute/compute.ts';
+import { classificationFields, type Dataset, type Minibatch, type Split } from '../../trainer/data/dataset.ts';
+import type { EvaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import type { Workload } from './workload.ts';
 
 /** Two tensors with 48 and 6 entries: just enough to exercise partitions, tensor boundaries and sparse positions. */

@@ -1,9 +1,9 @@
+import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
 import {
   runVirtualSwarm,
   type TrainerSwarmInit,
   type VirtualSwarmComponents,
-} from '../../runner/simulator/trainer/trainer-swarm.ts';
-import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
+} from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { Checker, Ending, SwarmState } from './checker.ts';
 import { Instrumentation } from './instrumentation.ts';

@@ -1,6 +1,6 @@
-import type { VirtualSwarmComponents } from '../../runner/simulator/trainer/trainer-swarm.ts';
-import type { Manifest } from '../../src/manifest.ts';
-import type { Topology } from '../../src/models/model-spec.ts';
+import type { VirtualSwarmComponents } from '../../runner/trainer/simulator/trainer-swarm.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
+import type { Topology } from '../../trainer/models/model-spec.ts';
 
 /** The model and data that a campaign's swarms train. */
 export interface Subject {

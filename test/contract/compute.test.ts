@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
-import { type BackendName, type Compute, isGpu } from '../../src/compute/compute.ts';
-import { GRADIENT_TOLERANCE, gradientError } from '../../src/compute/gradient-check.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import type { Minibatch } from '../../src/data/dataset.ts';
-import { initialParameters } from '../../src/models/initial-parameters.ts';
-import { activationNames } from '../../src/models/layers/activation.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { type BackendName, type Compute, isGpu } from '../../trainer/compute/compute.ts';
+import { GRADIENT_TOLERANCE, gradientError } from '../../trainer/compute/gradient-check.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import type { Minibatch } from '../../trainer/data/dataset.ts';
+import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
+import { initialParameters } from '../../trainer/models/initial-parameters.ts';
+import { activationNames } from '../../trainer/models/layers/activation.ts';
 import { presentBackends } from '../support/backends.ts';
 
 /** A model with two dense layers, and a batch for it. */
@@ -58,7 +58,7 @@ async function ask(compute: Compute, parameters: Float32Array, batch: Minibatch)
   return { losses: [loss, await compute.loss(parameters, batch), evaluation.loss, mean], ...evaluation, gradient };
 }
 
-// Backend-specific behavior is tested in test/src/compute/tensorflow-compute.test.ts.
+// Backend-specific behavior is tested in test/trainer/compute/tensorflow-compute.test.ts.
 describe.each(presentBackends)('compute on %s', (backend) => {
   it('computes the same gradient as the reference', async () => {
     expect(await gradientError(backend)).toBeLessThan(GRADIENT_TOLERANCE);

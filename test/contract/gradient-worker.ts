@@ -1,8 +1,8 @@
 import { parentPort, workerData } from 'node:worker_threads';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { initialParameters } from '../../src/models/initial-parameters.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { initialParameters } from '../../trainer/models/initial-parameters.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
 
 // The body of a worker thread in compute.test.ts: posts the backend and the gradient of one fixed minibatch.
 const compute = await createCompute({ topology: topologyOf('mlp-100').topology, ...workerData });

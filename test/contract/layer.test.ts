@@ -1,18 +1,18 @@
 /** @module-tag long */
 import { type Tensor, tensor } from '@tensorflow/tfjs-core';
 import { describe, expect, test } from 'vitest';
-import { onBackend } from '../../src/compute/backends.ts';
-import { type Compute, isGpu } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import type { Minibatch } from '../../src/data/dataset.ts';
-import { parametersOf } from '../../src/formats/mur/container.ts';
-import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
-import { readContainer } from '../../src/formats/mur/read-container.ts';
-import { initialParameters } from '../../src/models/initial-parameters.ts';
-import { elementCount } from '../../src/models/layers/layer.ts';
-import { layers } from '../../src/models/layers/layers.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { onBackend } from '../../trainer/compute/backends.ts';
+import { type Compute, isGpu } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import type { Minibatch } from '../../trainer/data/dataset.ts';
+import { parametersOf } from '../../trainer/formats/mur/container.ts';
+import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
+import { readContainer } from '../../trainer/formats/mur/read-container.ts';
+import { initialParameters } from '../../trainer/models/initial-parameters.ts';
+import { elementCount } from '../../trainer/models/layers/layer.ts';
+import { layers } from '../../trainer/models/layers/layers.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { presentBackends } from '../support/backends.ts';
 import { inPieces } from '../support/containers.ts';
 import { behind, chain, examples, graphs, layer, row } from '../support/layer-examples.ts';
@@ -124,9 +124,8 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
   (className, config, topologies) => {
     const last = topologies.at(-1)!;
 
-    test.skipIf(ours.includes(className) || config.includes('gelu_new'))(
-      'matches the output of TensorFlow.js',
-      async () => {
+    if (!ours.includes(className) && !config.includes('gelu_new'))
+      test('matches the output of TensorFlow.js', async () => {
         const compute = await createCompute({ topology: last, backend: 'cpu' });
         const parameters = randomParameters(last);
         const batch = randomBatch(last, 3);
@@ -137,8 +136,7 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
           const apart = expected.dataSync<'float32'>().map((value, i) => Math.abs(value - outputs[i]!));
           expect(Math.max(...apart)).toBeLessThan(1e-5);
         });
-      },
-    );
+      });
 
     test('round-trips through JSON and a .mur file', async () => {
       const { topology, layout } = modelSpecOf(last);

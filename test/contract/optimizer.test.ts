@@ -1,10 +1,10 @@
 import * as core from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MAX_STATE_PER_PARAMETER } from '../../peer/checkpoint/checkpoint.ts';
-import { chooseBackend } from '../../src/compute/backends.ts';
-import type { Optimizer } from '../../src/optimizers/optimizer.ts';
-import { optimizers } from '../../src/optimizers/optimizers.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import type { Optimizer } from '../../trainer/optimizers/optimizer.ts';
+import { optimizers } from '../../trainer/optimizers/optimizers.ts';
 import { layoutOf } from '../support/layouts.ts';
 import { stepInput } from '../support/step-input.ts';
 import { ToyOptimizer } from '../support/toy-optimizer.ts';
@@ -49,24 +49,25 @@ const every = (values: Iterable<number>, holds: (value: number, index: number) =
 describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDevice }) => {
   const fresh = () => create(layout, settings);
 
-  test.runIf(onDevice)('takes the same steps on a device, clipped and with decay', () => {
-    const decaying = { ...settings, decay: 0.1 };
-    const host = create(layout, decaying);
-    const device = onDevice!(layout, decaying);
-    const noise = gradients();
-    const weights = gradients(5).next().value;
-    const clip = 0.7;
-    let state: core.Tensor[] = host.state.map((vector) => core.tensor1d(vector.slice()));
-    for (let step = 0; step < 4; step++) {
-      const gradient = noise.next().value;
-      const input = { gradient: core.tensor1d(gradient), clip: core.scalar(clip), weights: core.tensor1d(weights) };
-      const [latest, ...next] = core.tidy(() => device.step(core, { ...input, rate: RATE, state }));
-      host.step({ gradient: gradient.slice(), clip, weights, rate: RATE }, new Float32Array(SIZE), null);
-      expectClose(latest.dataSync<'float32'>(), host.latest);
-      next.forEach((vector, i) => expectClose(vector.dataSync<'float32'>(), host.state[i]!));
-      state = next;
-    }
-  });
+  if (onDevice)
+    test('takes the same steps on a device, clipped and with decay', () => {
+      const decaying = { ...settings, decay: 0.1 };
+      const host = create(layout, decaying);
+      const device = onDevice!(layout, decaying);
+      const noise = gradients();
+      const weights = gradients(5).next().value;
+      const clip = 0.7;
+      let state: core.Tensor[] = host.state.map((vector) => core.tensor1d(vector.slice()));
+      for (let step = 0; step < 4; step++) {
+        const gradient = noise.next().value;
+        const input = { gradient: core.tensor1d(gradient), clip: core.scalar(clip), weights: core.tensor1d(weights) };
+        const [latest, ...next] = core.tidy(() => device.step(core, { ...input, rate: RATE, state }));
+        host.step({ gradient: gradient.slice(), clip, weights, rate: RATE }, new Float32Array(SIZE), null);
+        expectClose(latest.dataSync<'float32'>(), host.latest);
+        next.forEach((vector, i) => expectClose(vector.dataSync<'float32'>(), host.state[i]!));
+        state = next;
+      }
+    });
 
   test('steps go downhill, and stay finite', () => {
     const optimizer = fresh();

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { pruners } from '../../src/compression/pruners/pruners.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { pruners } from '../../trainer/compression/pruners/pruners.ts';
 
 const scales = fc.array(fc.constantFrom(1e-3, 0.1, 30), { minLength: 1, maxLength: 4 });
 const kernels = fc.record({ scales, seed: fc.nat() }).map(({ scales, seed }) =>

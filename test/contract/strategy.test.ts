@@ -4,14 +4,14 @@ import type { Publication, Publisher } from '../../peer/replica/publishing/publi
 import { HostEntries } from '../../peer/replica/publishing/residual-entries.ts';
 import { Replica } from '../../peer/replica/replica.ts';
 import { strategies, strategyOf } from '../../peer/strategies.ts';
-import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
 import { updateCodecById } from '../../src/codecs/update-codecs.ts';
-import type { Manifest } from '../../src/manifest.ts';
-import type { Optimizer } from '../../src/optimizers/optimizer.ts';
-import { optimizerOf } from '../../src/optimizers/optimizers.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
+import type { Optimizer } from '../../trainer/optimizers/optimizer.ts';
+import { optimizerOf } from '../../trainer/optimizers/optimizers.ts';
 import { layoutOf } from '../support/layouts.ts';
 import { testManifest } from '../support/manifest.ts';
 import { stepInput } from '../support/step-input.ts';

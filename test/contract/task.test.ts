@@ -3,14 +3,14 @@ import * as core from '@tensorflow/tfjs-core';
 import '@tensorflow/tfjs-layers';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { chooseBackend } from '../../src/compute/backends.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
+import { type MetricName, metrics, type Scores } from '../../src/metrics.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import { type MetricName, metrics, type Scores } from '../../src/tasks/metrics.ts';
-import { withSoftTargets } from '../../src/tasks/soft-targets.ts';
-import type { TaskName, TaskSettings } from '../../src/tasks/task.ts';
-import { taskOf, tasks } from '../../src/tasks/tasks.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
+import { withSoftTargets } from '../../trainer/tasks/soft-targets.ts';
+import type { TaskName, TaskSettings } from '../../trainer/tasks/task.ts';
+import { taskOf, tasks } from '../../trainer/tasks/tasks.ts';
 
 /** Test targets for a task. */
 interface Tried {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { MAX_LEVELS } from '../../src/compression/model/coded-tensor.ts';
+import { MAX_LEVELS } from '../../src/compression/coded-tensor.ts';
 import type { TensorCoder, TensorContext } from '../../src/compression/tensor-coders/tensor-coder.ts';
 import { tensorCoder, tensorCoders } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { isFailure } from '../../src/support/errors.ts';

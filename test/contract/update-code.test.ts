@@ -81,19 +81,20 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     );
   });
 
-  test.skipIf(code === trellis)('changes nothing but the positions it was given', () => {
-    fc.assert(
-      fc.property(cases, ({ residual, positions, context }) => {
-        const { delta } = code.encode(residual, positions, context);
-        const touched = new Set(positions ?? residual.keys());
-        delta.values.forEach((value, k) => {
-          const position = delta.positions === null ? delta.offset + k : delta.positions[k]!;
-          if (value !== 0) expect(touched.has(position)).toBe(true);
-          if (value !== 0) expect(Math.sign(value)).toBe(residual[position]! < 0 ? -1 : 1);
-        });
-      }),
-    );
-  });
+  if (code !== trellis)
+    test('changes nothing but the positions it was given', () => {
+      fc.assert(
+        fc.property(cases, ({ residual, positions, context }) => {
+          const { delta } = code.encode(residual, positions, context);
+          const touched = new Set(positions ?? residual.keys());
+          delta.values.forEach((value, k) => {
+            const position = delta.positions === null ? delta.offset + k : delta.positions[k]!;
+            if (value !== 0) expect(touched.has(position)).toBe(true);
+            if (value !== 0) expect(Math.sign(value)).toBe(residual[position]! < 0 ? -1 : 1);
+          });
+        }),
+      );
+    });
 
   test('does not retain the positions array, which the caller reuses', () => {
     const context = { layout: layoutOf([{ name: 't', shape: [4] }]), range: { low: 0, high: 4 }, unit };

@@ -5,7 +5,7 @@ import { join as joinPath } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { adaptive } from '../../peer/strategies/adaptive.ts';
-import type { Manifest } from '../../src/manifest.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, until } from './built-murmur.ts';
 import { freePort, SeverableWire } from './severable-wire.ts';

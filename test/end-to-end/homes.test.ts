@@ -1,3 +1,4 @@
+/** @module-tag integration */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -168,9 +169,7 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
   });
 
   // This test mostly waits, so the others run beside it.
-  test('warn when the only relay is gone for a minute, and end with equal models after its return', {
-    tags: 'long',
-  }, async (context) => {
+  test('warn when the only relay is gone for a minute, and end with equal models after its return', async (context) => {
     const lab = await Lab.start('random-port', context);
     const relay = await lab.relay(0);
     await lab.train('short', ['--relay', RELAYS[0]!]);
@@ -185,18 +184,14 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
   });
 
   describe.sequential('one after another', () => {
-    test.for<Nat>(['port-preserving', 'random-port'])(
-      'reach the target behind %s NATs',
-      { tags: 'long' },
-      async (nat, context) => {
-        const lab = await Lab.start(nat, context);
-        await lab.relay(0);
-        const invitation = await lab.train('quick', ['--relay', RELAYS[0]!]);
-        context.expect(await lab.outcome()).toEqual(equalModels(0));
-        for (const { stdout, stderr } of lab.peers)
-          context.expect(stdout + stderr).not.toContain(invitation.slice(8, 40));
-      },
-    );
+    test.for<Nat>(['port-preserving', 'random-port'])('reach the target behind %s NATs', async (nat, context) => {
+      const lab = await Lab.start(nat, context);
+      await lab.relay(0);
+      const invitation = await lab.train('quick', ['--relay', RELAYS[0]!]);
+      context.expect(await lab.outcome()).toEqual(equalModels(0));
+      for (const { stdout, stderr } of lab.peers)
+        context.expect(stdout + stderr).not.toContain(invitation.slice(8, 40));
+    });
 
     test('connect directly, contact only given addresses, survive a move, and outlive the relay', async (context) => {
       const { expect } = context;
@@ -227,9 +222,7 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       expect(await lab.outcome()).toEqual(equalModels(3));
     });
 
-    test('fail over to a second relay, and claim no shared result if that is lost too', {
-      tags: 'long',
-    }, async (context) => {
+    test('fail over to a second relay, and claim no shared result if that is lost too', async (context) => {
       const { expect } = context;
       const lab = await Lab.start('random-port', context);
       const relays = await Promise.all([lab.relay(0), lab.relay(1)]);
@@ -269,11 +262,10 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       context.expect(summaries).toEqual(Array(3).fill({ ...summaries[0], complete: true, hasLearned: true }));
     });
 
-    test('upload each update once, and end with one model after the forwarder is killed', {
-      tags: 'long',
-    }, async (context) => {
+    test('upload each update once, and end with one model after the forwarder is killed', async (context) => {
       const lab = await Lab.start('port-preserving', context);
-      lab.homes.limit(1, 20);
+      // The uplink has to be the limit, even on a machine that takes few steps per second.
+      lab.homes.limit(0.4, 20);
       const relay = await lab.relay(0);
       const loops = await Promise.all([0, 1, 2].map((home) => lab.ownLoop(home, 100_000)));
       const [relayName] = /12D3Koo\w+/.exec(relay.stdout)!;
@@ -290,7 +282,7 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       context.expect(summaries).toEqual(Array(3).fill({ ...summaries[0], complete: true, hasLearned: true }));
     });
 
-    test('use a public peer as their relay, and go on when it dies', { tags: 'long' }, async (context) => {
+    test('use a public peer as their relay, and go on when it dies', async (context) => {
       const lab = await Lab.start('port-preserving', context);
       await lab.train('endless', ['--join', RELAYS[0]!], 'public0');
       await lab.connected('direct');

@@ -1,3 +1,4 @@
+/** @module-tag integration */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -100,7 +101,7 @@ describe.skipIf(lack)(`an office whose only way out is an HTTP proxy ${lack ?? '
     expect(relay.stdout).not.toContain('connected');
   });
 
-  test('trains with a home through a relay behind nginx', { tags: 'long' }, async () => {
+  test('trains with a home through a relay behind nginx', async () => {
     await workplace.run('plan', 'small.mjs', '--peers', '2');
     const run = ['manifest.json', '--key', 'swarm.key', '--relay'];
     const common = ['--json', '--threads', '1', '--models', 'out'];

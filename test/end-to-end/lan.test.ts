@@ -1,3 +1,4 @@
+/** @module-tag integration */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -106,7 +107,6 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
 
   test.for(['012', '021', '102', '120', '201', '210'])(
     'end with one model if started in the order %s',
-    { tags: ['long'] },
     async (order) => {
       const run = new Run({});
       await run.expectOneModel(await run.startAll([...order].map((index) => HOSTS[Number(index)]!)));
@@ -136,6 +136,16 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
     await first!.ended;
     moveTo('desktop', '192.168.1.77');
     await run.expectOneModel([...others, ...(await run.startAll(['desktop'], optionsOf))]);
+  });
+
+  test.for(['192.168.1', '169.254.7'])('meet on %s.0 while their default routes lead elsewhere', async (network) => {
+    for (const [index, host] of HOSTS.entries()) {
+      shell(host, `ip address flush dev eth0; ip address add ${network}.${10 + index}/24 dev eth0`);
+      shell(host, `ip link add vpn type veth peer name nowhere; ip address add 10.8.${index}.2/24 dev vpn`);
+      shell(host, 'ip link set vpn up; ip link set nowhere up; ip route replace default dev vpn');
+    }
+    const run = new Run({});
+    await run.expectOneModel(await run.startAll(HOSTS));
   });
 
   test('name the likely causes while a firewall is in the way, and meet once it is open', async () => {

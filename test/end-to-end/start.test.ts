@@ -3,9 +3,9 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { trainedContainer } from '../support/trained-container.ts';
 import { Workplace } from './workplace.ts';
 

@@ -1,6 +1,7 @@
+/** @module-tag integration */
 import { describe, expect, test } from 'vitest';
 import { packTuple } from '../../protocols/flat-tuple.ts';
-import { differingSections } from '../../protocols/hello/messages.ts';
+import { decodeHello, differingSections } from '../../protocols/hello/messages.ts';
 import { decodeStatus } from '../../protocols/status/messages.ts';
 import { decodeReceiverMessage, decodeSourceMessage } from '../../protocols/updates/messages.ts';
 import { manifestDigests } from '../../src/run-identity.ts';
@@ -71,7 +72,7 @@ test('messages as long as they may be, made of what is dearest to read, take no 
     (bytes) => decodeReceiverMessage(bytes, 2 ** 21),
     (bytes) => decodeSourceMessage(bytes, 2 ** 20),
     (bytes) => decodeStatus(bytes, 'a'),
-    (bytes) => differingSections(bytes, digests),
+    (bytes) => differingSections(decodeHello(bytes), digests),
   ];
   const dear = [
     packTuple([0, Array.from({ length: 65_535 }, () => 1), Array.from({ length: 65_535 }, () => [1, 2, 3]), 1]),

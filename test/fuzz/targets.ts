@@ -10,6 +10,7 @@ import { inboxes } from './targets/inboxes.ts';
 import { manifests } from './targets/manifests.ts';
 import { overrides, scenarioObjects } from './targets/scenarios.ts';
 import { blockSnapshots, tensorsMessages } from './targets/sidecars.ts';
+import { evaluations, variates } from './targets/sites.ts';
 import { replicaMessages, snapshots } from './targets/snapshots.ts';
 import { statuses } from './targets/statuses.ts';
 import { tensorCodes } from './targets/tensor-codes.ts';
@@ -30,6 +31,8 @@ export const targets: readonly FuzzTarget[] = [
   snapshots,
   blockSnapshots,
   tensorsMessages,
+  variates,
+  evaluations,
   tensorCodes,
   checkpoints,
   containers,

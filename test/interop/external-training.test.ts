@@ -5,20 +5,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { peerShard, sampleRandom } from '../../peer/trainer/peer-shard.ts';
-import { externalRun } from '../../runner/compare/external/external-run.ts';
-import { writeJob } from '../../runner/compare/external/job.ts';
+import { externalRun } from '../../runner/trainer/compare/external/external-run.ts';
+import { writeJob } from '../../runner/trainer/compare/external/job.ts';
 import { openData } from '../../scenarios/data.ts';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { Minibatches } from '../../src/data/sampling/minibatches.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { Minibatches } from '../../trainer/data/sampling/minibatches.ts';
+import { peerShard, sampleRandom } from '../../trainer/learner/peer-shard.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
 const python = process.env['MURMUR_PYTHON'] ?? 'python3';
 const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
-const external = fileURLToPath(new URL('../../runner/compare/external', import.meta.url));
+const external = fileURLToPath(new URL('../../runner/trainer/compare/external', import.meta.url));
 
 /** A script that prints the initial loss of a process's first minibatches, using the model and data of `train.py`. */
 const losses = `

@@ -4,9 +4,10 @@
  *
  * Usage: npx tsx test/microbenchmarks/backends.ts [BACKEND] [THREADS]
  */
-import { setTensorFlowEnvironment } from '../../peer/machine/tensorflow-home.ts';
-import type { BackendName } from '../../src/compute/compute.ts';
-import { useKernelThreads } from '../../src/compute/kernel-set.ts';
+
+import type { BackendName } from '../../trainer/compute/compute.ts';
+import { useKernelThreads } from '../../trainer/compute/kernel-set.ts';
+import { setTensorFlowEnvironment } from '../../trainer/machine/tensorflow-home.ts';
 import { median } from './report.ts';
 import { zooStep } from './steps.ts';
 

@@ -9,11 +9,11 @@ import { denseFp32Codec } from '../../src/codecs/dense.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import { TopKSelector } from '../../src/codecs/top-k.ts';
 import type { EncodedDelta } from '../../src/codecs/update-codec.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
 import { layoutOf } from '../support/layouts.ts';
 import { interleaved, median, type Row } from './report.ts';
 

@@ -5,7 +5,7 @@
  * Usage: npm run bench [-- --json]
  */
 import '../../src/support/polyfill.ts';
-import { useKernelThreads } from '../../src/compute/kernel-set.ts';
+import { useKernelThreads } from '../../trainer/compute/kernel-set.ts';
 import { codecRows, entropyRows } from './codec.ts';
 import { goodputRows } from './goodput.ts';
 import { nativeRows } from './native.ts';

@@ -3,11 +3,12 @@
  * alternate, and the median ratio is reported. The ratio is null if TensorFlow is not installed or the zoo lacks the
  * model.
  */
-import { setTensorFlowEnvironment, tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
-import type { BackendName, Compute } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { topologyOf, zooNames } from '../../src/models/zoo.ts';
+
 import { isFailure } from '../../src/support/errors.ts';
+import type { BackendName, Compute } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
+import { topologyOf, zooNames } from '../../trainer/models/zoo.ts';
 import type { Row } from './report.ts';
 import { compareSteps } from './steps.ts';
 

@@ -1,12 +1,12 @@
-import { tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
-import type { BackendName } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import type { Minibatch } from '../../src/data/dataset.ts';
-import { initialParameters } from '../../src/models/initial-parameters.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { taskOf } from '../../src/tasks/tasks.ts';
+import type { BackendName } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import type { Minibatch } from '../../trainer/data/dataset.ts';
+import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
+import { initialParameters } from '../../trainer/models/initial-parameters.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
+import { taskOf } from '../../trainer/tasks/tasks.ts';
 import { median } from './report.ts';
 
 const WARM_UP_STEPS = 10;

@@ -22,10 +22,10 @@ import {
   type Variable,
   variableGrads,
 } from '@tensorflow/tfjs-core';
-import type { Compute } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
+import type { Compute } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
 import { layersModel } from '../support/layers-model.ts';
 import type { Row } from './report.ts';
 import { compareSteps, type Step } from './steps.ts';

@@ -5,8 +5,8 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { BackendName } from '../../src/compute/compute.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import type { BackendName } from '../../trainer/compute/compute.ts';
 import type { Row } from './report.ts';
 import { median } from './report.ts';
 import { zooStep } from './steps.ts';

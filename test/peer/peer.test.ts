@@ -3,16 +3,16 @@ import type { RoundInput, RoundOutput } from '../../peer/learner/learner-host.ts
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies.ts';
-import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
-import { createTrainerRunner } from '../../peer/trainer/trainer.ts';
 import { VirtualReplica } from '../../runner/simulator/virtual-replica.ts';
-import type { Compute } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { Compute } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
+import { createTrainerRunner } from '../../trainer/learner/trainer.ts';
 import { testManifest } from '../support/manifest.ts';
 import { SimulatedWorld } from '../support/simulated-world.ts';
 

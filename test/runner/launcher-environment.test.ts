@@ -123,17 +123,18 @@ test.each([
   expect(localPlace(env)).toEqual({ localRank: 1, localSize: 2 });
 });
 
-test.runIf(process.platform === 'linux')('variables that a Slurm task inherited do not override its rank', async () => {
-  const env = { ...step, ...openMpi(0, 4, 0, 4) };
-  const script = `SLURM_TASK_PID=$$ exec sh -c 'echo started; read line'`;
-  const task = spawn('sh', ['-c', script], { env: { ...env, PATH: process.env['PATH'] } });
-  await once(task.stdout, 'data');
-  const inherited = launchedPlace({ ...env, SLURM_TASK_PID: `${task.pid}` });
-  const setLater = launchedPlace({ ...env, ...openMpi(2, 4, 2, 4), SLURM_TASK_PID: `${task.pid}` });
-  task.stdin.end();
-  expect(inherited.rank).toBe(3);
-  expect(setLater.rank).toBe(2);
-});
+if (process.platform === 'linux')
+  test('variables that a Slurm task inherited do not override its rank', async () => {
+    const env = { ...step, ...openMpi(0, 4, 0, 4) };
+    const script = `SLURM_TASK_PID=$$ exec sh -c 'echo started; read line'`;
+    const task = spawn('sh', ['-c', script], { env: { ...env, PATH: process.env['PATH'] } });
+    await once(task.stdout, 'data');
+    const inherited = launchedPlace({ ...env, SLURM_TASK_PID: `${task.pid}` });
+    const setLater = launchedPlace({ ...env, ...openMpi(2, 4, 2, 4), SLURM_TASK_PID: `${task.pid}` });
+    task.stdin.end();
+    expect(inherited.rank).toBe(3);
+    expect(setLater.rank).toBe(2);
+  });
 
 test.each([
   [{}, { localRank: 0, localSize: null }],

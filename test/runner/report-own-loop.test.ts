@@ -56,6 +56,18 @@ test('the target is reached when most peers meet it at once, counted from the st
   expect(again.summary).toEqual(summary);
 });
 
+test('pooled scores decide the target, and share a plot with those of the sites', async () => {
+  const logged = (offset: number) =>
+    [3, 2, 1].map((mean) => ({ loss: 0, 'pooled/loss': mean, 'site/loss': mean + offset }));
+  const { summary, reportFile } = await report(
+    ownLoopEvents([{ logged: logged(1) }, { logged: logged(-1) }]),
+    'loss=2',
+  );
+  expect(summary).toMatchObject({ target: { metric: 'pooled/loss' }, timeToTargetSeconds: 2 });
+  const page = await readFile(reportFile, 'utf8');
+  expect([page.includes('pooled/loss vs. time'), page.includes('site/loss vs.')]).toEqual([true, false]);
+});
+
 test('peers that never log the name, or that were lost, do not count toward the target', async () => {
   const peers = [{ logged: losses(3, 1) }, { logged: [{}, {}] }, { logged: losses(3), fingerprint: null }];
   const { summary } = await report(ownLoopEvents(peers), 'loss=1');

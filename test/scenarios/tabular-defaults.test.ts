@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf, requireData } from '../../scenarios/manifest.ts';
 import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
-import { encodeContainer } from '../../src/formats/mur/encode-container.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
 
 let folder: string;
 beforeAll(async () => {

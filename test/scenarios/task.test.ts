@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { dataSources } from '../../src/data/data-sources.ts';
 import { manifestDigests } from '../../src/run-identity.ts';
+import { dataSources } from '../../trainer/data/data-sources.ts';
 import { stripes } from '../support/stripes.ts';
 
 const manifest = (more: Partial<ScenarioDefinition> = {}) =>

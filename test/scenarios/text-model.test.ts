@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { requireLogitsFit, textTopologyOf } from '../../scenarios/text-model.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
 const shapes = (context: number, vocabulary: number) => ({
   sampleShape: [context],

@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
-import { zooTraining } from '../../src/models/zoo.ts';
+import { zooTraining } from '../../trainer/models/zoo.ts';
 
 const trainingOf = (training?: unknown, model = 'mlp-100') =>
   resolveScenario({ name: 'a', model, training, target: { value: 0.9 }, limits: { samples: 1000 } }).training;

@@ -1,7 +1,7 @@
 /** @module-tag long */
 import { expect, test } from 'vitest';
 import type { PeerReport } from '../../peer/events/events.ts';
-import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
+import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';

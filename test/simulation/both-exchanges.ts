@@ -1,5 +1,5 @@
 import { describe } from 'vitest';
-import type { Manifest } from '../../src/manifest.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { withBothExchanges } from './small-swarm.ts';
 
 /** Runs a suite with the default exchange, and among the long tests also with the manifest's pinned plan. */

@@ -7,12 +7,17 @@ import { FaultyRun } from '../campaign/own-loops/faulty-run.ts';
 import type { FinishedLoop } from '../campaign/own-loops/loop-checkers.ts';
 import { LoopModel } from '../campaign/own-loops/loop-model.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
-import { LoopWorld } from '../support/simulated-loops.ts';
+import { LoopWorld } from '../support/loop-world.ts';
 
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 40;
 const REAL_SEEDS = 2;
 const OWN_LOOP_SEEDS = [1, 2, 3, 4, 5, 6];
+/**
+ * In these, a bad batch stalls the Adam of a fast peer or enters a first control variate, a partition puts
+ * evaluations out of phase, an early pause makes a link seem dead, and a bad batch changes few entries.
+ */
+const HARD_SEEDS = [10048, 185100, 186028, 187091, 188044, 189050];
 
 test('the invariants hold under random faults with synthetic gradients', async () => {
   const failures: Failure[] = [];
@@ -33,12 +38,16 @@ test('the invariants hold under random faults with real training', async () => {
   expect(failures).toEqual([]);
 });
 
-test.each(OWN_LOOP_SEEDS)('the invariants of own loops hold under the faults of seed %i', async (first) => {
+async function expectLoopInvariants(first: number) {
   const failures: Failure[] = [];
   const onFailure = (failure: Failure) => failures.push(failure);
   const passed = await runLoopCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
   expect([passed, failures]).toEqual([1, []]);
-});
+}
+
+const TITLE = 'the invariants of own loops hold under the faults of seed %i';
+test.each(OWN_LOOP_SEEDS)(TITLE, expectLoopInvariants);
+test.each(HARD_SEEDS)(TITLE, { tags: 'integration' }, expectLoopInvariants);
 
 test('most swarms of own loops stream, with every kind of model and with pauses', () => {
   const drawn = Array.from({ length: 200 }, (_, seed) => drawLoops(seed));

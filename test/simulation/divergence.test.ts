@@ -1,9 +1,9 @@
 /** @module-tag long */
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { parametersOf } from '../../src/formats/mur/container.ts';
-import { readContainer } from '../../src/formats/mur/read-container.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { parametersOf } from '../../trainer/formats/mur/container.ts';
+import { readContainer } from '../../trainer/formats/mur/read-container.ts';
 import { accuracyOf, faultKinds, runWithFault } from './faulty-peer.ts';
 
 /** `MURMUR_DIVERGENCE_SEEDS=100` runs a longer campaign. */

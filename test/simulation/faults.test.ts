@@ -1,13 +1,13 @@
 /** @module-tag long */
 import { beforeAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import type { TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
-import { chooseBackend } from '../../src/compute/backends.ts';
-import type { Compute } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
+import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import type { Compute } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { testManifest } from '../support/manifest.ts';
 import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';

@@ -1,12 +1,12 @@
-import { swarmConfigOf } from '../../peer/trainer/swarm-config-of.ts';
-import { createTrainerRunner } from '../../peer/trainer/trainer.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import type { Dataset } from '../../src/data/dataset.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import type { Dataset } from '../../trainer/data/dataset.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
+import { createTrainerRunner } from '../../trainer/learner/trainer.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { perceptron, prepared } from './small-swarm.ts';
 
 const base = {

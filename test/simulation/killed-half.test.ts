@@ -53,13 +53,15 @@ test('with four of eight peers killed every minute, the others keep training and
   expect(finishing.at(-1)!.atMs - START_MS).toBeGreaterThan(MINUTES.length * MINUTE_MS);
   for (const { accuracy } of reports) expect(accuracy).toBeGreaterThanOrEqual(TARGET);
 
-  // Measure the share of time that the survivors of each kill spent on training steps until the next kill.
+  // Measure the share of time that the survivors of each kill spent on training steps until the next kill, or until
+  // the swarm stops on purpose to evaluate its final model.
+  const targetMs = finishing[0]!.atMs - START_MS;
   for (const [turn, minute] of MINUTES.entries()) {
     for (let peer = 0; peer < PEERS; peer++) {
       if (victims[turn]!.includes(peer)) continue;
       const reports = events.flatMap((event) => {
         const atMs = event.atMs - START_MS;
-        const isWithin = atMs >= minute * MINUTE_MS && atMs < (minute + 1) * MINUTE_MS;
+        const isWithin = atMs >= minute * MINUTE_MS && atMs < Math.min(targetMs, (minute + 1) * MINUTE_MS);
         return event.type === 'progress' && event.peer === `peer-${peer}` && isWithin
           ? [{ atMs, ...event.progress }]
           : [];

@@ -1,13 +1,13 @@
 import { expect } from 'vitest';
+import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
+import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import {
   runVirtualSwarm,
   type TrainerSwarmInit,
   type VirtualSwarmComponents,
-} from '../../runner/simulator/trainer/trainer-swarm.ts';
-import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
-import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
-import type { Manifest } from '../../src/manifest.ts';
+} from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import type { SwarmState } from '../campaign/checker.ts';
 import { applicableTo, fingerprints, law, ledger, once } from '../campaign/checkers.ts';
 import { Instrumentation } from '../campaign/instrumentation.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type StrategyName, strategies, strategyOf } from '../../peer/strategies.ts';
-import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/simulator/trainer/trainer-swarm.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 

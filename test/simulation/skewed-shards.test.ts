@@ -1,10 +1,10 @@
 /** @module-tag long */
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { shareEvaluations } from '../../runner/simulator/trainer/shared-evaluation.ts';
-import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
-import type { Compute } from '../../src/compute/compute.ts';
+import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';
+import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { peerOf } from '../../src/sum/origin.ts';
+import type { Compute } from '../../trainer/compute/compute.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 
 const PEERS = 5;

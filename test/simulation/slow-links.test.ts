@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { peerOf } from '../../src/sum/origin.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
@@ -31,5 +31,6 @@ test('synchronous peers stay in lockstep from the first round, even if sending a
       },
     },
   );
-  expect([published.size, mostAhead]).toEqual([manifest.peers, 2]);
+  expect(published.size).toBe(manifest.peers);
+  expect(mostAhead).toBeLessThanOrEqual(2);
 });

@@ -2,13 +2,13 @@ import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { strategyOf } from '../../peer/strategies.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { chooseBackend } from '../../src/compute/backends.ts';
-import type { Compute } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import type { Compute } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 
 /** A 784-`units`-10 model. */
 export const perceptron = (units: number) =>

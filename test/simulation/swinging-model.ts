@@ -1,4 +1,4 @@
-import type { VirtualSwarmComponents } from '../../runner/simulator/trainer/trainer-swarm.ts';
+import type { VirtualSwarmComponents } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 
 /**

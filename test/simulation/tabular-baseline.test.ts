@@ -3,15 +3,15 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { openData } from '../../scenarios/data.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { type Dataset, readTargets, type Split, sampleSize } from '../../src/data/dataset.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
-import { taskForData } from '../../src/data/task-for-data.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { type Dataset, readTargets, type Split, sampleSize } from '../../trainer/data/dataset.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { taskForData } from '../../trainer/data/task-for-data.ts';
 
 let folder: string;
 beforeAll(async () => {

@@ -1,6 +1,6 @@
 /** @module-tag long */
 import { expect, test } from 'vitest';
-import type { Manifest } from '../../src/manifest.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { drawSwarm } from '../campaign/draw-swarm.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
 import { expectExactlyOnce, type Outcome, runAudited } from './law.ts';

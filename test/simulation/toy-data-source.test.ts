@@ -1,11 +1,11 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
-import { type DataSourceName, dataSources } from '../../src/data/data-sources.ts';
-import { loadDataset } from '../../src/data/load.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
+import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { type DataSourceName, dataSources } from '../../trainer/data/data-sources.ts';
+import { loadDataset } from '../../trainer/data/load.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { stripes } from '../support/stripes.ts';
 import { prepared } from './small-swarm.ts';
 

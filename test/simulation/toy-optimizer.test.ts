@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
-import type { Layout } from '../../src/models/layout.ts';
-import { optimizers } from '../../src/optimizers/optimizers.ts';
+import type { Layout } from '../../src/variable-layout.ts';
+import { optimizers } from '../../trainer/optimizers/optimizers.ts';
 import { ToyOptimizer } from '../support/toy-optimizer.ts';
 import { expectOneModel, runAudited } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';

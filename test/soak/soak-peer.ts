@@ -67,7 +67,7 @@ export class SoakPeer {
   #start(): ChildProcess {
     const script = fileURLToPath(new URL('soak-loop.js', import.meta.url));
     const env = { ...process.env, MURMUR_KEY: this.#key, MURMUR_LOG_LEVEL: 'warning' };
-    const child = fork(script, [JSON.stringify(this.#init)], { env, detached: true });
+    const child = fork(script, [JSON.stringify(this.#init)], { env, detached: true, execArgv: ['--expose-gc'] });
     return child.on('message', (result) => (this.#result = result as SoakLoopResult));
   }
 }

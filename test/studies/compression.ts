@@ -1,18 +1,18 @@
 import '../../src/support/polyfill.ts';
 import { parseArgs } from 'node:util';
-import { openContainer } from '../../peer/machine/container-file.ts';
 import { layerAdaptivePruner } from '../../src/compression/pruners/magnitude.ts';
-import type { Pruner } from '../../src/compression/pruners/pruner.ts';
-import { pruners } from '../../src/compression/pruners/pruners.ts';
 import { nearest, type Quantizer } from '../../src/compression/quantizers/quantizer.ts';
 import { quantizers } from '../../src/compression/quantizers/quantizers.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { loadTestSet } from '../../src/data/load.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
-import { parametersOf } from '../../src/formats/mur/container.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { Pruner } from '../../trainer/compression/pruners/pruner.ts';
+import { pruners } from '../../trainer/compression/pruners/pruners.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { loadTestSet } from '../../trainer/data/load.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { parametersOf } from '../../trainer/formats/mur/container.ts';
+import { openContainer } from '../../trainer/machine/container-file.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
 /**
  * Measures the test accuracy of one-shot pruning and quantization, without fine-tuning. Quantizers are applied after

@@ -1,12 +1,12 @@
 import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
-import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { loadDataset } from '../../src/data/load.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { loadDataset } from '../../trainer/data/load.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 
 /**
  * One run of the lookahead study: a 784-100-10 model on MNIST, batch size 32, density 1%, and the learning rate divided

@@ -2,16 +2,16 @@ import { PartitionPublisher } from '../../peer/replica/publishing/partition-publ
 import type { PublisherComponents } from '../../peer/replica/publishing/publisher.ts';
 import { partial, topKEntries } from '../../peer/strategies/partial.ts';
 import { strategies } from '../../peer/strategies.ts';
-import { runVirtualSwarm } from '../../runner/simulator/trainer/trainer-swarm.ts';
+import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
-import type { BackendName } from '../../src/compute/compute.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { loadDataset } from '../../src/data/load.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
+import type { BackendName } from '../../trainer/compute/compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { loadDataset } from '../../trainer/data/load.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 
 /** How a malicious peer transforms each value of its honest update. */
 export const attacks = {

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { chooseBackend } from '../../src/compute/backends.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import { evaluationSamples } from '../../src/data/sampling/evaluation-samples.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { synchronousAccuracy } from './synchronous.ts';
 
 test('synchronous training learns, from the shards of all peers, and ends at the limit of samples', async () => {

@@ -1,11 +1,11 @@
-import { Schedule } from '../../peer/trainer/learning-rate.ts';
-import type { VirtualSwarmComponents } from '../../runner/simulator/trainer/trainer-swarm.ts';
-import { type Minibatch, sampleSize } from '../../src/data/dataset.ts';
-import { Minibatches } from '../../src/data/sampling/minibatches.ts';
-import { shardIndices } from '../../src/data/sampling/split-shards.ts';
-import type { Manifest } from '../../src/manifest.ts';
-import { initialParameters } from '../../src/models/initial-parameters.ts';
+import type { VirtualSwarmComponents } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { type Minibatch, sampleSize } from '../../trainer/data/dataset.ts';
+import { Minibatches } from '../../trainer/data/sampling/minibatches.ts';
+import { shardIndices } from '../../trainer/data/sampling/split-shards.ts';
+import { Schedule } from '../../trainer/learner/learning-rate.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
+import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 
 /**
  * The baseline for a swarm: synchronous training that averages one uncompressed gradient per peer at every step, with

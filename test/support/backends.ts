@@ -1,7 +1,7 @@
-import { setTensorFlowEnvironment, tensorflowFolder } from '../../peer/machine/tensorflow-home.ts';
-import { chooseBackend } from '../../src/compute/backends.ts';
-import { type BackendName, backendNames } from '../../src/compute/compute.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import { type BackendName, backendNames } from '../../trainer/compute/compute.ts';
+import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 
 setTensorFlowEnvironment();
 

@@ -1,9 +1,9 @@
-import type { CodedTensor } from '../../src/compression/model/coded-tensor.ts';
+import type { CodedTensor } from '../../src/compression/coded-tensor.ts';
 import { toHalf } from '../../src/entropy-coding/half.ts';
-import type { Container } from '../../src/formats/mur/container.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
-import { topologyOf } from '../../src/models/zoo.ts';
 import type { Random } from '../../src/support/random.ts';
+import type { Container } from '../../trainer/formats/mur/container.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
 
 /** A replica of a model of the zoo as compression leaves them: one entry in `1 / density` is kept, biases are whole. */
 export function randomContainer(

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Dataset, Split } from '../../src/data/dataset.ts';
-import { idxBytes } from '../src/data/idx-bytes.ts';
+import type { Dataset, Split } from '../../trainer/data/dataset.ts';
+import { idxBytes } from '../trainer/data/idx-bytes.ts';
 
 /** Writes generated digits as the four files that MNIST comes as. */
 export async function writeDigits(folder: string, { train, test }: Dataset): Promise<void> {

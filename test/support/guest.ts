@@ -2,9 +2,9 @@ import { Connector } from '../../peer/membership/connector.ts';
 import { Members } from '../../peer/membership/members.ts';
 import { Hello } from '../../protocols/hello/hello.ts';
 import type { Network } from '../../protocols/network.ts';
-import type { Manifest } from '../../src/manifest.ts';
 import { manifestDigests } from '../../src/run-identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { testManifest } from './manifest.ts';
 import type { SimulatedWorld } from './simulated-world.ts';
 

@@ -1,18 +1,17 @@
 import { isIPv6 } from 'node:net';
-import { describe, it } from 'vitest';
+import { describe } from 'vitest';
 import { type Hosts, whyHostsUnavailable } from '../../runner/local/hosts.ts';
 
-/** Of no host: what is sent there is lost. */
+/** A MAC address that no host has. */
 const NOBODY = '02:00:00:00:ff:ff';
 
-/** Tests that need hosts; where the machine allows none, one skipped test tells why. */
+/** Declares tests that need network namespaces. */
 export function describeOnHosts(title: string, tests: () => void): void {
   const lack = whyHostsUnavailable();
-  if (lack === null) describe(title, tests);
-  else it.skip(`${title}: no hosts here (${lack})`, () => {});
+  describe.skipIf(lack !== null)(lack === null ? title : `${title} (${lack})`, { tags: 'integration' }, tests);
 }
 
-/** Addresses from which nothing ever comes back, not even that nobody is there. */
+/** Silently drops all packets to these addresses. */
 export function swallow(hosts: Hosts, addresses: readonly string[]): void {
   for (const host of hosts.names) {
     for (const address of addresses) {
@@ -23,7 +22,7 @@ export function swallow(hosts: Hosts, addresses: readonly string[]): void {
   }
 }
 
-/** From now on what a host sends is lost, and what is sent to it: without a word, as where a cable is pulled far away. */
+/** Silently drops all packets from and to a host. */
 export function cutOff(hosts: Hosts, host: string): void {
   hosts.onBridge('ip', 'link', 'set', 'dev', host, 'nomaster');
 }

@@ -1,4 +1,4 @@
-import { activationNames } from '../../src/models/layers/activation.ts';
+import { activationNames } from '../../trainer/models/layers/activation.ts';
 
 type Example = readonly [inputShape: readonly number[], config: object];
 export const row = [4];

@@ -1,9 +1,9 @@
 import { io } from '@tensorflow/tfjs-core';
 import { type LayersModel, loadLayersModel } from '@tensorflow/tfjs-layers';
-import { mergeLoraAdapters } from '../../src/formats/interchange/merge-lora-adapters.ts';
-import { withPlainWeights } from '../../src/formats/interchange/plain-weights.ts';
-import { layersModelJson } from '../../src/formats/interchange/write-layers-model.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { mergeLoraAdapters } from '../../trainer/formats/interchange/merge-lora-adapters.ts';
+import { withPlainWeights } from '../../trainer/formats/interchange/plain-weights.ts';
+import { layersModelJson } from '../../trainer/formats/interchange/write-layers-model.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
 /** A model as TensorFlow.js itself builds it from what we export, on the current backend. */
 export function layersModel(

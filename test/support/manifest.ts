@@ -1,5 +1,5 @@
-import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../src/manifest.ts';
-import { modelSpecOf } from '../../src/models/model-spec.ts';
+import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../trainer/manifest.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
 /** A network of 784-16-10: large enough to learn the digits, small enough to train in milliseconds. */
 const { topology } = modelSpecOf({

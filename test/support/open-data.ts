@@ -1,7 +1,7 @@
-import type { SampleCounts } from '../../src/data/data-source.ts';
-import type { Dataset } from '../../src/data/dataset.ts';
-import { loadDataset } from '../../src/data/load.ts';
 import { type Disk, nodeDisk } from '../../src/support/disk.ts';
+import type { SampleCounts } from '../../trainer/data/data-source.ts';
+import type { Dataset } from '../../trainer/data/dataset.ts';
+import { loadDataset } from '../../trainer/data/load.ts';
 
 /** The data set of one kind that lies in a folder. */
 export function openData(

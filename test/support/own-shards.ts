@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { digitsDataset } from '../../src/data/builtin/digits.ts';
-import type { Dataset, Split } from '../../src/data/dataset.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import type { Dataset, Split } from '../../trainer/data/dataset.ts';
 import { writeDigits } from './digits-folder.ts';
 
 export const PEERS = 4;

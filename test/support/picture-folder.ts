@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { encode } from 'fast-png';
-import type { Dataset } from '../../src/data/dataset.ts';
+import type { Dataset } from '../../trainer/data/dataset.ts';
 import { pixelsOf } from './digits-folder.ts';
 
 /** Writes a data set of generated digits as people have pictures: a PNG file each, in a folder for each class. */

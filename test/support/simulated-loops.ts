@@ -1,32 +1,28 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { RelayForwarder } from '../../peer/forwarding/relay-forwarder.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { type Streaming, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
-import { relativeStep, sampleEntries } from '../../peer/replica/guards/step-size.ts';
-import type { SidecarResult } from '../../peer/sidecar/loop-ending.ts';
-import type { SyncPlan } from '../../peer/sidecar/loop-sync.ts';
-import { CHUNK_VALUES, entriesIn, type SparsePiece } from '../../peer/sidecar/loop-weights.ts';
+import { relativeStep, sampleIndex } from '../../peer/replica/guards/step-size.ts';
+import type { SidecarResult } from '../../peer/sidecar/finishing/loop-ending.ts';
 import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { bytesOf, RegionWriter } from '../../peer/sidecar/region.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
+import { bytesOf, RegionWriter } from '../../peer/sidecar/storage/region.ts';
+import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
+import { CHUNK_VALUES, entriesIn, type SparsePiece } from '../../peer/sidecar/syncing/loop-weights.ts';
+import type { VariateOrders } from '../../peer/sidecar/variates/control-variates.ts';
+import type { Result, Scores } from '../../protocols/evaluation/messages.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
-import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
-import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { MemorySpool } from '../../runner/simulator/memory-spool.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
-import type { Disk } from '../../src/support/disk.ts';
-import { seededRandom } from '../../src/support/random.ts';
-import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import type { Spool } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
-import { memoryDisk } from './memory-disk.ts';
+import type { LoopWorld } from './loop-world.ts';
 
 export const STEP_MS = 500;
-const LIMIT_MS = 3_600_000;
 const collected = new Float32Array(CHUNK_VALUES);
 
 export interface LoopInit {
@@ -64,6 +60,8 @@ export interface LoopInit {
   readonly pauseMs?: number;
   /** Charges the sidecar's work to the loop, as on a shared core. By default, it takes no time. */
   readonly costs?: StreamCosts;
+  /** Whether the loop ends with the model of the lowest `loss`. */
+  readonly keepsBest?: boolean;
   readonly logBytes?: number;
   readonly streaming?: Streaming;
   /** A folder under `/data` on the world's disk. */
@@ -76,61 +74,6 @@ interface PendingChange {
   readonly due: number;
   readonly correction: { readonly offset: number; readonly change: Float32Array } | null;
   readonly entries: readonly { readonly chunk: Float32Array; readonly pieces: readonly SparsePiece[] }[];
-}
-
-/** A simulated network, clock and disk for training loops and their sidecars. */
-export class LoopWorld {
-  readonly clock = new VirtualClock();
-  readonly hub: SimulatedHub;
-  /** The files by their path under `/data`. */
-  readonly files: Record<string, Uint8Array> = {};
-  readonly disk: Disk = {
-    ...memoryDisk(this.files),
-    replace: async (path, content) => {
-      const pieces: Uint8Array[] = [];
-      for await (const piece of content instanceof Uint8Array ? [content] : content) pieces.push(piece);
-      this.files[path.replace('/data/', '')] = new Uint8Array(Buffer.concat(pieces));
-    },
-  };
-  readonly loops: SimulatedLoop[] = [];
-
-  readonly #defaults: Partial<LoopInit>;
-
-  /** @param defaults The settings of all loops. */
-  constructor(link: LinkSettings | Links = { latencyMs: 10 }, defaults: Partial<LoopInit> = {}) {
-    this.#defaults = defaults;
-    this.hub = new SimulatedHub({ clock: this.clock, random: seededRandom('loops') }, link);
-  }
-
-  /** Starts a loop, and waits until it has joined. */
-  async join(name: string, init: LoopInit): Promise<SimulatedLoop> {
-    const loop = new SimulatedLoop(this, name, { ...this.#defaults, ...init });
-    this.loops.push(loop);
-    await loop.join();
-    return loop;
-  }
-
-  /** Starts the loops `p0`, `p1` and so on, which all join the first. */
-  joinAll(peers: number, initOf: (shard: number) => Partial<LoopInit> = () => ({})): Promise<SimulatedLoop[]> {
-    const join = (shard: number) => this.join(`p${shard}`, { peers, shard, join: 'p0', ...initOf(shard) });
-    return Promise.all(Array.from({ length: peers }, (_, shard) => join(shard)));
-  }
-
-  /** Starts a dedicated relay with this name, which `hub.cut` kills. */
-  async relay(name: string, budget: number): Promise<void> {
-    const network = this.hub.relay(name);
-    new RelayForwarder({ network, clock: this.clock }, budget, () => {});
-    await network.start();
-  }
-
-  pass(ms: number): Promise<void> {
-    return sleep(this.clock, ms);
-  }
-
-  run(body: () => Promise<void>): Promise<void> {
-    const stopAll = () => Promise.all(this.loops.map(({ sidecar }) => sidecar.stop()));
-    return this.clock.run(body().finally(stopAll), LIMIT_MS);
-  }
 }
 
 /** A training loop that pulls its weights toward `targetAt`, and drives its sidecar as a client does. */
@@ -162,6 +105,8 @@ export class SimulatedLoop {
   readonly modes: boolean[] = [];
   /** Called after a sync whose steps were discarded. */
   onDiscarded = () => {};
+  /** Those of the last sync, until the next step has been taken. */
+  orders: VariateOrders = {};
   #largestStep = 0;
   #unsyncedSteps = 0;
   #next: SyncPlan = { steps: 1, partition: null, collectSteps: 1, later: [], patience: 1 };
@@ -220,6 +165,7 @@ export class SimulatedLoop {
         maxSteps: init.maxSteps ?? null,
         batchSize: init.batchSize ?? null,
         compression: null,
+        keepBest: init.keepsBest ? { name: 'loss', isGreaterBetter: false } : null,
         logBytes: init.logBytes ?? sidecarLimits(size).logBytes,
         streaming: init.streaming ?? sidecarLimits(size).streaming,
         state: init.state === undefined ? null : `/data/${init.state}`,
@@ -273,9 +219,10 @@ export class SimulatedLoop {
   async train(steps: number, update = () => this.#descend()): Promise<void> {
     for (let step = 0; step < steps; step++) {
       await this.#world.pass(this.#stepMs);
-      const before = sampleEntries(this.#measured);
+      const before = measuredEntries(this.#measured);
       update();
-      const size = relativeStep(before, sampleEntries(this.#measured));
+      this.orders = {};
+      const size = relativeStep(before, measuredEntries(this.#measured));
       if (Number.isFinite(size)) this.#largestStep = Math.max(this.#largestStep, size);
       this.buffer[0]!++;
       this.#takenSteps++;
@@ -292,22 +239,42 @@ export class SimulatedLoop {
   async finish(steps = 0, timeoutMs: number | null = null): Promise<SidecarResult> {
     await this.train(steps);
     this.sidecar.end(this.#unsyncedSteps, this.#tensors.slice(-2), new Set(['count']));
-    this.#store('buffers', this.buffer);
     for (const { correction, entries } of this.#pending) {
       if (correction !== null) this.sidecar.weights.takeBack(correction.change, correction.offset);
       for (const { chunk, pieces } of entries) this.sidecar.weights.takeBackEntries(chunk, pieces);
     }
     this.#upload();
+    const { evaluation, tensors } = this.sidecar;
+    const hasBest = evaluation.namesOfBest(this.#tensors.slice(-2)).length > 0;
+    if (hasBest) this.#readModel(evaluation.region('best'));
+    this.#store('buffers', hasBest ? Float32Array.from([...this.buffer, ...this.weights]) : this.buffer);
     const result = await this.sidecar.finish(timeoutMs);
     if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
     this.buffer[0] = this.#load('buffers');
+    if (tensors.layouts.buffers.size > 1) tensors.regions.buffers!.content.readInto(bytesOf(this.weights), 4);
     await this.sidecar.stop();
     return result;
+  }
+
+  async evaluate(score: () => Scores | Promise<Scores>, weight = 1, timeoutMs: number | null = null): Promise<Result> {
+    const { evaluation } = this.sidecar;
+    evaluation.prepare(this.#tensors.slice(-2));
+    evaluation.region('replica').set(Buffer.concat([this.weights, this.buffer].map(bytesOf)), 0);
+    await this.sidecar.beginEvaluation(timeoutMs);
+    this.#readModel(evaluation.region('evaluated'));
+    const scores = await score();
+    this.#readModel(evaluation.region('replica'));
+    return this.sidecar.pool(scores, weight, { steps: this.#unsyncedSteps, progress: Math.floor(this.progress) });
   }
 
   async crash(): Promise<void> {
     this.#world.hub.cut(this.name);
     await this.sidecar.stop();
+  }
+
+  #readModel(region: Spool): void {
+    region.readInto(bytesOf(this.weights), 0);
+    region.readInto(bytesOf(this.buffer), this.weights.byteLength);
   }
 
   #descend(): void {
@@ -417,6 +384,7 @@ export class SimulatedLoop {
     this.sidecar.check();
     this.#unsyncedSteps = 0;
     if (await this.sidecar.commit(synced)) this.onDiscarded();
+    this.orders = this.sidecar.variates?.takeOrders() ?? {};
   }
 
   #download(read: (offset: number, count: number) => Float32Array, range: Range | null = null): void {
@@ -435,4 +403,14 @@ export class SimulatedLoop {
     this.sidecar.tensors.regions[region]!.content.readInto(bytesOf(value), 0);
     return value[0]!;
   }
+}
+
+/** Samples the weights as `measured_positions` of the Python clients does: in up to 128 runs of 16. */
+function measuredEntries(weights: Float32Array): number[] {
+  const entries: number[] = [];
+  for (let run = 0; run < Math.min(128, weights.length / 4); run++) {
+    const first = sampleIndex(run, weights.length);
+    for (let k = 0; k < 16; k++) entries.push(weights[(first + k) % weights.length]!);
+  }
+  return entries;
 }

@@ -1,6 +1,6 @@
-import type { DataSource } from '../../src/data/data-source.ts';
-import { classificationFields, type Split } from '../../src/data/dataset.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { DataSource } from '../../trainer/data/data-source.ts';
+import { classificationFields, type Split } from '../../trainer/data/dataset.ts';
 
 const SIDE = 8;
 const CLASSES = 4;

@@ -1,4 +1,4 @@
-import type { Layer } from '../../src/models/layers/layer.ts';
+import type { Layer } from '../../trainer/models/layers/layer.ts';
 
 /** Multiplies each entry of the last dimension by a factor that it learns. */
 export const scale: Layer = {

@@ -1,7 +1,7 @@
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
-import type { Layout } from '../../src/models/layout.ts';
-import type { Optimizer, StepInput } from '../../src/optimizers/optimizer.ts';
 import type { Delta } from '../../src/sum/delta.ts';
+import type { Layout } from '../../src/variable-layout.ts';
+import type { Optimizer, StepInput } from '../../trainer/optimizers/optimizer.ts';
 
 /** Adagrad (Duchi, Hazan, Singer, JMLR 2011), with a counter beside it: state of another shape than SGD's. */
 export class ToyOptimizer implements Optimizer {

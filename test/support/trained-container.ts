@@ -1,12 +1,12 @@
-import type { CodedTensor } from '../../src/compression/model/coded-tensor.ts';
-import { createCompute } from '../../src/compute/tensorflow-compute.ts';
-import type { Dataset } from '../../src/data/dataset.ts';
-import { Minibatches } from '../../src/data/sampling/minibatches.ts';
+import type { CodedTensor } from '../../src/compression/coded-tensor.ts';
 import { toHalf } from '../../src/entropy-coding/half.ts';
-import type { Container } from '../../src/formats/mur/container.ts';
-import { initialParameters } from '../../src/models/initial-parameters.ts';
-import { modelSpecOf, type Topology } from '../../src/models/model-spec.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import type { Dataset } from '../../trainer/data/dataset.ts';
+import { Minibatches } from '../../trainer/data/sampling/minibatches.ts';
+import type { Container } from '../../trainer/formats/mur/container.ts';
+import { initialParameters } from '../../trainer/models/initial-parameters.ts';
+import { modelSpecOf, type Topology } from '../../trainer/models/model-spec.ts';
 
 const BATCH = 32;
 const LEVELS = 31;

@@ -1,6 +1,6 @@
 import { type Difference, subtractRows, sumOf } from '../../../src/compute/simd/matrices.ts';
 import { adviseHugePages, resident } from '../../../src/compute/simd/workspace.ts';
-import { isSame, type LoopWeights } from '../loop-weights.ts';
+import { isSame, type LoopWeights } from '../syncing/loop-weights.ts';
 import { BLOCK_ENTRIES, type Block, MAX_SIDE } from './blocks.ts';
 
 /** Measures what a loop has done to a block of its weights, as the pieces of that block arrive. */

@@ -3,8 +3,8 @@ import { sumOf } from '../../../src/compute/simd/matrices.ts';
 import { withWorkspace } from '../../../src/compute/simd/workspace.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
-import type { LoopWeights } from '../loop-weights.ts';
 import type { ModelTensor } from '../model-layout.ts';
+import type { LoopWeights } from '../syncing/loop-weights.ts';
 import { BlockChange } from './block-change.ts';
 import { type Block, blocksOf } from './blocks.ts';
 import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
@@ -32,6 +32,7 @@ export class LearningRule {
   readonly #finalShares = new Map<number, number>();
   /** The setbacks in the range of the sync, or null if there are none. See `DampedSum.accumulate`. */
   #setback: Float32Array | null = null;
+  #energy = { tables: 0, total: 0 };
   #sync: Sync | null = null;
   /** The blocks of the sync that have not arrived in full, with the next one last. */
   #blocks: Block[] = [];
@@ -113,6 +114,18 @@ export class LearningRule {
     return !isTable && sharing.overlap === 1;
   }
 
+  /** Whether most of the energy since the last call of `takeEnergy` was in sparse tables. */
+  get trainsTables(): boolean {
+    return this.#energy.tables > this.#energy.total / 2;
+  }
+
+  /** Returns the energy of the changes since the last call. */
+  takeEnergy(): number {
+    const { total } = this.#energy;
+    this.#energy = { tables: 0, total: 0 };
+    return total;
+  }
+
   /** After the last sync, returns the fraction of the replica's unpublished change to a tensor that the residual holds. */
   finalShareOf(tensor: number): number {
     return this.#finalShares.get(tensor) ?? 1;
@@ -128,11 +141,17 @@ export class LearningRule {
     const isEdit = isJump || (isFirst && this.overlapOf(tensor) > 0);
     const synced = { ...block, ...history, ...change, isEdit, residual: this.#weights.residual(block) };
     if (sync.finalOthers === null) {
-      const setback = this.#tensors[tensor]!.accumulate(synced, sync);
+      const rule = this.#tensors[tensor]!;
+      const setback = rule.accumulate(synced, sync);
+      const energy = sumOf(change.energies);
+      this.#energy.total += energy;
+      if (rule.isTable && !rule.view.isVector) this.#energy.tables += energy;
       if (setback !== null) this.#setback!.set(setback.values, low - sync.range.low);
       return;
     }
-    const shares = this.#tensors[tensor]!.conclude(synced, sync);
+    // The shares of an edit must add up to 1, even if the other peers have long stopped taking steps.
+    const ending = isJump ? { ...sync, finalOthers: sync.members - 1 } : sync;
+    const shares = this.#tensors[tensor]!.conclude(synced, ending);
     this.#finalShares.set(tensor, Math.max(this.#finalShares.get(tensor) ?? 0, sumOf(shares) / shares.length));
     if (!synced.holdsEdit) this.#weights.limitByQueued(block, (at) => shares[Math.floor((at - low) / columns)]!);
   }

@@ -1,6 +1,6 @@
 import { entriesBefore } from '../../../src/codecs/gaps.ts';
 import { sumOf } from '../../../src/compute/simd/matrices.ts';
-import { addRowMagnitudes } from '../../../src/compute/simd/vectors.ts';
+import { addDenseRowMagnitudes, addRowMagnitudes } from '../../../src/compute/simd/vectors.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
 
 /** The fraction of its past that a row's record keeps with each sync. */
@@ -98,16 +98,4 @@ export class RowSharing {
     }
     this.#receivedBefore.set(received, firstRow);
   }
-}
-
-/** Like `addRowMagnitudes`, for consecutive entries from the index `first` on. */
-function addDenseRowMagnitudes(sums: Float32Array, columns: number, values: Int32Array, first: number): number {
-  let total = 0;
-  for (let k = 0, row = Math.floor(first / columns); k < values.length; row++) {
-    let sum = 0;
-    for (const end = Math.min(values.length, (row + 1) * columns - first); k < end; k++) sum += Math.abs(values[k]!);
-    sums[row]! += sum;
-    total += sum;
-  }
-  return total;
 }

@@ -9,6 +9,7 @@ import { STATUS_MAX_ADDRESSES } from '../../status/constants.ts';
 import { isTcp } from './addresses.ts';
 import { causeOf } from './dialer.ts';
 import { LAN } from './host-port.ts';
+import { type MdnsSocket, MulticastSenders } from './multicast-senders.ts';
 import { isExternallyReachable } from './own-addresses.ts';
 
 /** Every peer answers every query, so a new peer finds the others at once. The repetition only makes up for losses. */
@@ -40,7 +41,9 @@ export function serviceTagOf(key: Uint8Array, run: string): string {
 /** Announces this peer by multicast DNS, and dials the peers that announce the same service. */
 export class LanDiscovery {
   readonly #components: LanComponents;
-  readonly #mdns: Startable;
+  readonly #mdns: Startable & { readonly mdns?: MdnsSocket };
+  readonly #senders = new MulticastSenders();
+  readonly #serviceTag: string;
   readonly #stopping = new AbortController();
   readonly #dialing = new Set<PeerName>();
   /** The announcements of peers that have been connected. The swarm's topology decides whether they stay so. */
@@ -53,17 +56,25 @@ export class LanDiscovery {
     const discovery = mdns({ serviceTag, interval: QUERY_INTERVAL_MS })({ addressManager, logger: components.logger });
     discovery.addEventListener('peer', ({ detail }) => void this.#onFound(detail));
     this.#components = components;
+    this.#serviceTag = serviceTag;
     // The library's return type omits these methods, because a node usually calls them.
     this.#mdns = discovery as typeof discovery & Startable;
   }
 
   async start(): Promise<void> {
     await this.#mdns.start();
+    // The library listens on all interfaces, but has no option for those on which it sends.
+    const socket = this.#mdns.mdns!;
+    socket.send = (packet) => {
+      for (const sender of this.#senders.current()) sender.send(packet);
+    };
+    socket.query(this.#serviceTag, 'PTR');
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#mdns.stop();
+    this.#senders.close();
   }
 
   /** Returns any connected peer. Throws JOIN_FAILED, with the likely causes, if a round of queries brings none. */

@@ -254,7 +254,8 @@ class Libp2pNetwork implements ProbingNetwork {
 
   #discoverOnLan(serviceTag: string): LanDiscovery {
     const { peerId, logger, services } = this.#node;
-    const addresses = () => services.addresses.all().map((address) => multiaddr(address));
+    const addresses = () =>
+      [...services.addresses.all(), ...services.addresses.linkLocal()].map((address) => multiaddr(address));
     const dial = (targets: readonly Multiaddr[]) => services.dialer.dial(targets);
     const components = { clock: systemClock, peerId, logger, addresses, connected: this.connected, dial };
     return new LanDiscovery(components, serviceTag);

@@ -1,4 +1,5 @@
 import { BlockList } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import type { PeerId } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { hostAndPortOf, isTcp, withoutName } from './addresses.ts';
@@ -8,6 +9,7 @@ export interface OwnAddressesComponents {
   readonly peerId: PeerId;
   readonly addressManager: {
     getAnnounceAddrs(): Multiaddr[];
+    getListenAddrs(): Multiaddr[];
     confirmObservedAddr(address: Multiaddr, options: { type: 'transport' }): void;
   };
   readonly transportManager: { getAddrs(): Multiaddr[] };
@@ -41,6 +43,19 @@ export class OwnAddresses {
     const announced = addressManager.getAnnounceAddrs();
     const addresses = announced.length > 0 ? announced : byReach(transportManager.getAddrs());
     return [...new Set(addresses.map((address) => `${withoutName(address)}/p2p/${peerId}`))];
+  }
+
+  /** Returns the self-assigned addresses of a link without DHCP, which libp2p omits when it expands 0.0.0.0. */
+  linkLocal(): string[] {
+    const { peerId, addressManager } = this.#components;
+    const isWildcard = (address: Multiaddr) => isTcp(address) && hostAndPortOf(address).host === '0.0.0.0';
+    if (addressManager.getAnnounceAddrs().length > 0 || !addressManager.getListenAddrs().some(isWildcard)) return [];
+    return Object.values(networkInterfaces())
+      .flatMap((each) => each ?? [])
+      .filter(({ family, address }) => family === 'IPv4' && linkLocalSubnets.check(address))
+      .flatMap(({ address }) =>
+        Array.from(new Set(this.ports()), (port) => `/ip4/${address}/tcp/${port}/p2p/${peerId}`),
+      );
   }
 
   /** Returns the ports of the TCP listeners. */

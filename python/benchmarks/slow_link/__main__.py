@@ -19,7 +19,7 @@ from workloads import Worker, Workload, load
 import murmuration
 
 
-def train_in_swarm(worker: Worker, workload: Workload, options: argparse.Namespace) -> dict[str, float]:
+def train_in_swarm(worker: Worker, workload: Workload, options: argparse.Namespace) -> dict[str, object]:
     parameters = len(worker.weights)
     budget = options.bits and options.bits * parameters / 8 / options.step_seconds
     with murmuration.join(worker.model, worker.optimizers, budget=budget) as swarm:
@@ -31,7 +31,8 @@ def train_in_swarm(worker: Worker, workload: Workload, options: argparse.Namespa
             time.sleep(max(0.0, due - time.monotonic()))
             worker.step()
     summary = swarm.finish()
-    return {"bits": 8 * summary["bytes_sent"] / parameters / options.steps, "complete": summary["complete"]}
+    bits = 8 * summary["bytes_sent"] / parameters / options.steps
+    return {"bits": bits, "complete": summary["complete"], "warnings": summary["warnings"]}
 
 
 def main(options: argparse.Namespace) -> None:

@@ -16,6 +16,7 @@ import torch
 from torch import Tensor, nn
 from workloads import Worker, trainable
 
+from murmuration._torch.control_variates import ControlVariates
 from murmuration._torch.gradient_rows import sample_gradients
 
 HOST = Path(__file__).parents[3] / "dist/test/benchmarks/speed-up/simulated-swarm.js"
@@ -32,14 +33,15 @@ def train(
 
     With the measured `step_ms`, the sidecars' work is charged to the loops, at the speed that it has on this machine.
     """
-    first = workers[0]
+    first, variates = workers[0], [ControlVariates(trainable(each.model)) for each in workers]
     with tempfile.TemporaryDirectory() as folder:
-        file = str(Path(folder, "weights"))
+        file, factors = str(Path(folder, "weights")), Path(folder, "factors")
         shared, gradients = torch.from_file(file, shared=True, size=2 * len(first.weights)).chunk(2)
         shared.copy_(first.weights)
         layers = {each.weight for each in first.model.modules() if isinstance(each, (nn.Linear, nn.Conv2d))}
         run = {
             "file": file,
+            "factors": str(factors),
             "shapes": [list(each.shape) for each in trainable(first.model)],
             "outputAxes": ["first" if each in layers else None for each in trainable(first.model)],
             "optimizer": "linear" if isinstance(first.optimizers[-1], torch.optim.SGD) else "adaptive",
@@ -55,10 +57,16 @@ def train(
                 if line.startswith("{"):
                     first.weights.copy_(shared)
                     return dict(json.loads(line))
-                worker = workers[int(line)]
+                shard, orders = json.loads(line)
+                worker = workers[shard]
                 worker.weights.copy_(shared)
-                worker.backward(next(sources[int(line)]))
+                worker.backward(next(sources[shard]))
+                variates[shard].correct(trainable(worker.model))
                 worker.step()
+                if "correction" in orders:
+                    variates[shard].set_correction(orders["correction"], bytearray(factors.read_bytes()))
+                if "announce" in orders:
+                    factors.write_bytes(variates[shard].factorize(orders["announce"]))
                 shared.copy_(worker.weights)
                 samples = dict(sample_gradients(worker.optimizers, dict(enumerate(trainable(worker.model)))))
                 if samples:

@@ -35,6 +35,8 @@ WORKLOADS = {
     "diffusion": (800, 0.004),
     "recommender": (800, 0.04),
     "classes": (600, 0.004),
+    "dirichlet": (600, 0.004),
+    "texts": (400, 0.004),
 }
 # The swarm's learning rate at every budget. Each is one machine's best for 1, 2 or 4 times the steps.
 SWARM_RATES = {
@@ -46,6 +48,8 @@ SWARM_RATES = {
     "diffusion": 0.004,
     "recommender": 0.04,
     "classes": 0.004,
+    "dirichlet": 0.004,
+    "texts": 0.004,
 }
 BUDGETS = (0.05, 0.015)
 SWARM_BUDGETS = (None, 0.35, *BUDGETS)
@@ -89,6 +93,8 @@ class Benchmark:
 
     def result(self, run: Run) -> dict[str, Any]:
         """Trains, unless the result is cached."""
+        if (run.workload, run.peers) == ("dirichlet", 1):
+            run = replace(run, workload="classes")
         file = self.cache if run.system in ("swarm", "real") else REFERENCES
         for line in map(json.loads, file.read_text().splitlines() if file.exists() else []):
             if Run(**line["run"]) == run:
@@ -163,7 +169,8 @@ class Benchmark:
 
     def _train(self, run: Run) -> dict[str, Any]:
         name = run.workload.removeprefix("large-")
-        data = {"resnet": self.cifar, "diffusion": self.mnist, "classes": self.mnist}.get(name, self.text)
+        data = self.mnist if name in ("diffusion", "classes", "dirichlet") else self.text
+        data = self.cifar if name == "resnet" else data
         if run.system == "real":
             return _train_real_peers(run, data)
         workload = _load(run.workload, data, run.peers)
@@ -196,7 +203,7 @@ def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:
     script = [sys.executable, str(Path(__file__).parent), run.workload, str(data), "swarm"]
     with tempfile.TemporaryDirectory() as out:
         launcher = [sys.executable, "-m", "murmuration", "exec", f"--peers={run.peers}", f"--out={out}", "--"]
-        command = [*launcher, *script, *(f"--{name}={value}" for name, value in flags.items())]
+        command = [*launcher, *script, *(f"--{name}={value}" for name, value in flags.items() if value is not None)]
         output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
     return next(dict(json.loads(line[len("[0] ") :])) for line in output.splitlines() if line.startswith("[0] {"))
 

@@ -2,12 +2,14 @@
 
 import gzip
 import math
+import subprocess
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
 
 import models
+import numpy as np
 import torch
 from torch import Tensor, nn
 from torch.nn import functional
@@ -102,7 +104,7 @@ def read_bytes(*files: Path) -> Tensor:
 
 
 def load(name: str, data: Path, peers: int) -> Workload:
-    """`data` is CIFAR-10's folder for `resnet`, MNIST's for `diffusion` and `classes`, and otherwise a text file.
+    """`data` is CIFAR-10's folder for `resnet`, MNIST's for `diffusion`, `classes` and `dirichlet`, or else a text.
 
     The recommender generates its own data. The prefix `large-` enlarges it, `gpt`, `diffusion` or `classes` beyond
     2^23 parameters.
@@ -124,6 +126,10 @@ def load(name: str, data: Path, peers: int) -> Workload:
         return _noisy_digits(data, peers)
     if name == "classes":
         return _digits_by_class(data, peers)
+    if name == "dirichlet":
+        return _digits_by_dirichlet(data, peers)
+    if name == "texts":
+        return _kinds_of_text(data, peers)
     return _characters(data, peers, muon if name == "muon" else adamw)
 
 
@@ -211,3 +217,26 @@ def _digits_by_class(folder: Path, peers: int) -> Workload:
         return torch.cat([labels[:, None], images], 1)[labels.argsort(stable=True)]
 
     return Workload(list(rows_of("train").chunk(peers)), rows_of("t10k"), models.Classifier, adamw, batch=8)
+
+
+def _digits_by_dirichlet(folder: Path, peers: int, concentration: float = 0.3) -> Workload:
+    """Deals the images of each class in proportions that are drawn from a Dirichlet distribution."""
+    whole, random = _digits_by_class(folder, 1), np.random.default_rng(0)
+    (rows,) = whole.shards
+    proportions = random.dirichlet([concentration] * peers, 10)[rows[:, 0].long()]
+    owners = torch.tensor((proportions.cumsum(1) < random.random((len(rows), 1))).sum(1))
+    return replace(whole, shards=[rows[owners == shard] for shard in range(peers)])
+
+
+def _kinds_of_text(file: Path, peers: int, length: int = 200_000) -> Workload:
+    """Four peers have the text, and the manual, the TypeScript and the Python of a release of this project."""
+
+    def released(pattern: str) -> bytes:
+        command = ["git", "grep", "-h", "", "767f6c9", "--", pattern]
+        return subprocess.run(command, cwd=Path(__file__).parents[3], check=True, capture_output=True).stdout
+
+    kinds = [file.read_bytes(), *map(released, ("docs/*.md", "peer/*.ts", "python/*.py"))]
+    text = torch.tensor([list(each[:length]) for each in kinds]).clamp_max(127).view(len(kinds), -1, 20, 1000)
+    validation = text[:, :, 0].flatten().unfold(0, models.CONTEXT + 1, models.CONTEXT)
+    shards = [each.unfold(0, models.CONTEXT + 1, 1) for each in text[:, :, 1:].flatten().chunk(peers)]
+    return Workload(shards, validation, lambda: models.Gpt(128), adamw, batch=8)

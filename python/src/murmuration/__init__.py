@@ -4,8 +4,8 @@
     ...  # your training loop
     swarm.finish()
 
-That is for PyTorch. The modules `jax`, `mlx`, `keras`, `transformers`, `lightning` and `ultralytics` serve those
-frameworks.
+That is for PyTorch. The modules `jax`, `mlx`, `mlx_lm`, `keras`, `transformers`, `lightning` and `ultralytics` serve
+those frameworks.
 """
 
 import importlib
@@ -13,21 +13,30 @@ import importlib.util
 from typing import TYPE_CHECKING
 
 from ._core.errors import MurmurationError
+from ._core.evaluation import Scores
 from ._core.membership import Summary
 
-__all__ = ["MurmurationError", "Summary", "Swarm", "join", "load"]
+__all__ = ["MurmurationError", "Scores", "Summary", "Swarm", "join", "load"]
 
 if TYPE_CHECKING:
     from ._torch.join import join
     from ._torch.model_file import load
     from ._torch.swarm import Swarm
+
+    __version__: str
 else:
     _MODULES = {"join": "._torch.join", "load": "._torch.model_file", "Swarm": "._torch.swarm"}
 
-    _FRAMEWORKS = ("jax", "keras", "lightning", "mlx", "transformers", "ultralytics")
+    _FRAMEWORKS = ("jax", "keras", "lightning", "mlx", "mlx_lm", "transformers", "ultralytics")
+
+    def _installed_version() -> str:
+        metadata = importlib.import_module("importlib.metadata")
+        return next((each.version for each in metadata.distributions(name="murmuration-swarm")), "unknown")
 
     def __getattr__(name: str) -> object:
         """Imports a framework on first use, because the `murmur` command runs without any."""
+        if name == "__version__":
+            return _installed_version()
         if name in _FRAMEWORKS:
             return importlib.import_module(f".{name}", __name__)
         if name not in _MODULES:

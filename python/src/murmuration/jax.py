@@ -14,6 +14,7 @@ from __future__ import annotations
 import contextlib
 import fnmatch
 import functools
+import os
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
@@ -21,6 +22,7 @@ import jax
 import jax.numpy as jnp
 import numpy as np
 
+from ._arrays import model_file
 from ._arrays.backend import Naming, Role, Shape
 from ._arrays.jax_backend import JaxBackend, require_supported
 from ._arrays.layout import Layout
@@ -31,7 +33,7 @@ from ._core.errors import MurmurationError
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-__all__ = ["Swarm", "flax_to_pytorch", "join"]
+__all__ = ["Swarm", "flax_to_pytorch", "join", "load"]
 
 Params = TypeVar("Params")
 
@@ -55,8 +57,8 @@ def join(
         optimizer: "linear" if the steps are proportional to the gradient, as with SGD, and "adaptive" for Adam and the
             like.
         frozen: The names of arrays that do not train, and so are only compared. `*` matches any text.
-        buffers: The names of arrays that change without a gradient, and are copied from one peer at the end. Flax's
-            `batch_stats` always are.
+        buffers: The names of arrays that change without a gradient, and are copied from one peer at the end. They may
+            hold integers. Flax's `batch_stats` and `nnx.BatchStat` always are buffers.
         layout: Renames and transposes arrays to match the peers of another framework, as `flax_to_pytorch` does.
         **options: The options of `murmuration.join`. The loss function of `untrusted` takes the params and a batch.
     """
@@ -64,6 +66,16 @@ def join(
         raise TypeError(f"optimizer must be 'adaptive' or 'linear', but got {type(optimizer).__name__}")
     tree = _Tree(params, optimizer == "linear", checked("frozen", frozen), checked("buffers", buffers))
     return Swarm(tree, layout, options)
+
+
+def load(
+    params: Params, path: str | os.PathLike[str], *, buffers: str | Sequence[str] = (), layout: Layout | None = None
+) -> Params:
+    """Returns a pytree like `params` with the values that `Swarm.save` has written. The options are those of `join`."""
+    tree = _Tree(params, False, (), checked("buffers", buffers))
+    model_file.load(JaxBackend(), tree, layout, path)
+    loaded: Params = tree.trees[""]
+    return loaded
 
 
 def flax_to_pytorch(name: str, shape: Shape) -> str | tuple[str, Shape]:
@@ -105,7 +117,19 @@ class Swarm(ArraySwarm, Generic[Params]):
         """Takes the weights after an optimizer step, and returns those to go on with. Call it outside of `jax.jit`."""
         self.params = params
         self._step()
+        self._warn_if_uncorrected()
         return self.params
+
+    def correct(self, gradients: Any) -> Any:
+        """Adds the control variates, if the peers' data differs. Call it before the optimizer, outside of `jax.jit`."""
+        leaves, structure = jax.tree.flatten(gradients)
+        known = {each.key for each in self._weights.trainable}
+        # Linen's gradients cover only one collection of its variables.
+        keys = [key if key in known else f"params.{key}" for key in _keys_of(structure, "")]
+        if known.isdisjoint(keys) or any(isinstance(each, jax.core.Tracer) for each in leaves):
+            raise TypeError("gradients must have the structure of the params, and be passed outside of jax.jit")
+        corrected = self._weights.variates.correct(dict(zip(keys, leaves)))
+        return structure.unflatten(map(corrected.get, keys, leaves))
 
 
 class _Tree:
@@ -118,6 +142,7 @@ class _Tree:
         self.trees: dict[str, Any] = {"": jax.tree.map(_on_device, params), _EMA: None}
         """By the prefix of their keys."""
         self._patterns: dict[Role, Sequence[str]] = {"frozen": frozen, "buffer": [*buffers, "batch_stats.*"]}
+        self._statistics = _statistics_in(params)
         self._role_of = functools.cache(self._find_role)
         keys = self.arrays().keys()
         for option, patterns in {"frozen": frozen, "buffers": buffers}.items():
@@ -130,7 +155,7 @@ class _Tree:
         for prefix, tree in self.trees.items():
             leaves, structure = jax.tree.flatten(tree)
             for key, leaf in zip(_keys_of(structure, prefix), map(_on_device, leaves)):
-                if _is_shared(key, leaf):
+                if _is_shared(key, leaf, self._role_of(key)):
                     require_supported(key, leaf)
                     found[key] = leaf, self._role_of(key)
         return found
@@ -163,7 +188,7 @@ class _Tree:
             for role, patterns in self._patterns.items()
             if any(fnmatch.fnmatchcase(key, each) for each in patterns)
         )
-        return next(matches, "trainable")
+        return next(matches, "buffer" if key in self._statistics else "trainable")
 
 
 def _on_device(leaf: Any) -> Any:
@@ -171,10 +196,21 @@ def _on_device(leaf: Any) -> Any:
     return jnp.asarray(leaf) if isinstance(leaf, np.ndarray) and jnp.issubdtype(leaf.dtype, jnp.inexact) else leaf
 
 
-def _is_shared(key: str, leaf: Any) -> bool:
+def _is_shared(key: str, leaf: Any, role: Role) -> bool:
     if isinstance(leaf, jax.Array) and jnp.issubdtype(leaf.dtype, jnp.complexfloating):
         raise MurmurationError("CONFIG_INVALID", f"model: {key} is complex; keep its two parts as real arrays")
-    return isinstance(leaf, jax.Array) and bool(jnp.issubdtype(leaf.dtype, jnp.floating))
+    kinds = (jnp.floating, jnp.integer, jnp.bool_) if role == "buffer" else (jnp.floating,)
+    return isinstance(leaf, jax.Array) and any(jnp.issubdtype(leaf.dtype, each) for each in kinds)
+
+
+def _statistics_in(params: Any) -> set[str]:
+    """Returns the keys of the `BatchStat` variables of NNX."""
+
+    def is_statistic(node: Any) -> bool:
+        return any(each.__name__ == "BatchStat" for each in type(node).__mro__)
+
+    nodes = jax.tree_util.tree_leaves_with_path(params, is_statistic)
+    return {".".join(map(_name_of, path)) for path, node in nodes if is_statistic(node)}
 
 
 @functools.lru_cache(maxsize=8)

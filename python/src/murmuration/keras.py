@@ -3,31 +3,42 @@
 from __future__ import annotations
 
 import math
+import os
 import warnings
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 import keras
 
+from ._arrays import model_file
 from ._arrays.layout import Layout
 from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions, require_known
 from ._core.logging import warn
 from ._core.membership import Summary
 from ._keras import batches
-from ._keras.variables import Variables, backend_of_keras
+from ._keras.gradient_hook import GradientHook
+from ._keras.pooled_validation import PooledValidation
+from ._keras.running_fit import RunningFit
+from ._keras.variables import Variables, backend_of_keras, require_single_process
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-__all__ = ["SwarmCallback"]
+__all__ = ["SwarmCallback", "load"]
+
+
+def load(model: Any, path: str | os.PathLike[str], *, layout: Layout | None = None) -> None:
+    """Overwrites a built model with a file that `callback.swarm.save` has written. `layout` is that of the callback."""
+    model_file.load(backend_of_keras(), Variables(model), layout, path)
 
 
 class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
     """Makes a model a peer of a swarm: `model.fit(..., callbacks=[SwarmCallback()])`.
 
     The peer joins when training begins. After its last step, all peers hold the same weights, so the last validation
-    and checkpoint are those of the shared model. Early stopping on one peer stops all of them.
+    and checkpoint are those of the shared model. Early stopping on one peer stops all of them. With
+    `keep_best="val_loss"`, validation scores the shared weights on all peers' data.
 
     Each peer takes as many steps as it would alone, so the swarm passes over the data `peers` times per epoch. A peer
     that joins late or restarts takes only the remaining steps.
@@ -58,19 +69,22 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         require_known(options)
         self._backend = backend_of_keras()
         self._split, self._scheduler, self._layout, self._options = split, scheduler, layout, options
-        self._first_batch = self._accumulated = 0
+        self._first_batch = self._accumulated = self._epoch = self._finished_fits = 0
         self._remaining_batches = math.inf
 
     def on_train_begin(self, logs: Any = None) -> None:
         if self.swarm is not None:
             self.swarm._leave("the model is being fitted again")
+        self._finished_fits += self.summary is not None
         self.swarm = self.summary = None
 
     def on_epoch_begin(self, epoch: int, logs: Any = None) -> None:
+        self._epoch = epoch
         # Only now has another callback restored its checkpoint, and is the first epoch known.
         if self.swarm is None:
             self.swarm = self._join(epoch)
             self._follow(self.swarm)
+        self.swarm._end_evaluation()
 
     def on_train_batch_begin(self, batch: int, logs: Any = None) -> None:
         self._first_batch = batch
@@ -86,32 +100,55 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         self._remaining_batches -= count
         if steps > 0:
             swarm._step(steps)
+            self._hook.update()
             self._follow(swarm)
         if swarm.done or self._remaining_batches <= 0:
             model.stop_training = True
-            self.summary = swarm._finish(None)
+            # The last validation may find the best model.
+            if swarm._keep_best is None:
+                self.summary = swarm._finish(None)
 
     def on_epoch_end(self, epoch: int, logs: Any = None) -> None:
         if self.swarm is None or self.swarm._has_left:
             return
         self.swarm.log(**{name: each for name, each in (logs or {}).items() if isinstance(each, (int, float))})
-        if self.summary is None and epoch + 1 == self.params["epochs"]:
-            self.summary = self.swarm._finish(None)
+        self._finish_after_last_epoch()
 
     def on_train_end(self, logs: Any = None) -> None:
         if self.swarm is None:
             return
-        if self.summary is None and self.model.stop_training:
+        if self.summary is None and self.model.stop_training and self._remaining_batches > 0:
             self.swarm.stop()
         self.summary = self.swarm.finish()
+        self._hook.update()
+
+    def _finish_after_last_epoch(self, *_: object) -> None:
+        """With data of unknown length, only the validation or the end of the epoch shows that training is over."""
+        swarm, is_last = self.swarm, self._epoch + 1 == self.params["epochs"]
+        if swarm is not None and not swarm._has_left and swarm._keep_best is None and is_last:
+            self.summary = swarm._finish(None)
 
     def _join(self, epoch: int) -> ArraySwarm:
+        require_single_process(self.model)
         variables = Variables(self.model)
         self._optimizer = variables.optimizer
         self._accumulation, self._accumulated = self._optimizer.gradient_accumulation_steps or 1, 0
         per_epoch = self.params["steps"]
         options: dict[str, Any] = {"step": epoch * (per_epoch or 0) // self._accumulation, **self._options}
+        state = options.get("state") or os.environ.get("MURMUR_STATE", "").strip().strip("\"'")
+        if state and self._finished_fits > 0:
+            # Each fit is a run of its own, and may train other layers.
+            options["state"] = os.path.join(state, f"fit-{self._finished_fits + 1}")
         swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
+        self._hook = GradientHook(self.model, variables, swarm)
+        if variables.replaced_layers:
+            problem = f"the statistics of {variables.replaced_layers[0]} were replaced with those of another peer"
+            swarm._warn("STATISTICS_REPLACED", f"{problem}; if the sites differ in scale, normalize outside the model")
+        if (fit := RunningFit.find()) is not None:
+            first = keras.callbacks.Callback()
+            first.on_test_begin = first.on_epoch_end = self._finish_after_last_epoch
+            fit.prepend(first if swarm._keep_best is None else PooledValidation(swarm, self.model))
+            fit.leave_on_exception(swarm)
         missed = max(0, swarm.steps - options["step"]) * self._accumulation
         is_shared = options.get("max_steps") is not None
         is_planned = per_epoch is not None and not is_shared
@@ -119,13 +156,14 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if (is_shared or missed > 0) and isinstance(self._optimizer.get_config()["learning_rate"], dict):
             warn("the optimizer's schedule counts only this peer's steps; pass it as the callback's scheduler instead")
         if swarm.peers > 1 and self._split is not False:
-            self._deal(swarm)
+            self._deal(swarm, fit and fit.epoch_iterator)
         return swarm
 
-    def _deal(self, swarm: ArraySwarm) -> None:
-        source = batches.epoch_iterator_of_fit()
+    def _deal(self, swarm: ArraySwarm, source: Any) -> None:
         if source is not None and (self._split or batches.holds_arrays(source)):
-            batches.deal(source, swarm.shard, swarm.peers)
+            is_stateful = any(getattr(each, "stateful", False) for each in self.model._flatten_layers())
+            deal = batches.rotate if is_stateful else batches.deal
+            deal(source, swarm.shard, swarm.peers)
         else:
             warnings.warn(
                 "SwarmCallback has not split the training data. Pass split=True if all peers read the same batches, "

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
 import importlib.util
 import os
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from torch.utils.data import DataLoader
@@ -38,7 +39,8 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
     """Makes a Lightning `Trainer` a peer of a swarm: `Trainer(..., callbacks=[SwarmCallback()])`.
 
     The peer joins when training begins. When `fit` returns, all peers hold the same weights, and so does the last
-    checkpoint. `EarlyStopping` on one peer stops all of them.
+    checkpoint. `EarlyStopping` on one peer stops all of them. With `keep_best="val_loss"`, validation scores the
+    shared weights on all peers' data.
 
     Pass the whole training set on every peer, and the callback deals the samples to the peers. Each peer takes as many
     steps as it would alone. A peer that joins late or restarts continues at the swarm's learning rate, and takes only
@@ -81,6 +83,10 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
             swarm = self._join(model, trainer.optimizers, loaded_step, planned_steps, _batch_size_of(trainer))
         # Other callbacks may replace the weights in a checkpoint, so this one has to come after them.
         trainer.callbacks = sorted(trainer.callbacks, key=lambda callback: callback is self)
+        if swarm._keep_best is not None:
+            loop = trainer.fit_loop.epoch_loop.val_loop
+            loop._on_evaluation_epoch_end = functools.partial(_pool_metrics, swarm, loop, loop._on_evaluation_epoch_end)
+            swarm._cleanup.callback(delattr, loop, "_on_evaluation_epoch_end")
         self._missed_steps = max(0, swarm.steps - step)
         self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 and not is_shared else -1
         if self._missed_steps > 0 or is_shared:
@@ -101,6 +107,8 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
 
     def on_train_batch_start(self, trainer: Any, module: Any, *_: object) -> None:
         self._restore_limits()
+        if self.swarm is not None:
+            self.swarm._end_evaluation()
 
     def on_train_batch_end(self, trainer: Any, module: Any, *_: object) -> None:
         if self.swarm is not None and trainer.global_step != self._global_step:
@@ -109,6 +117,11 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
 
     def on_train_epoch_end(self, trainer: Any, module: Any) -> None:
         self._extend_limits(trainer, is_epoch_over=True)
+
+    def on_validation_start(self, trainer: Any, module: Any) -> None:
+        swarm = self.swarm
+        if swarm is not None and swarm._keep_best is not None and not swarm._has_left and trainer.state.fn == "fit":
+            swarm._begin_evaluation()
 
     def on_validation_end(self, trainer: Any, module: Any) -> None:
         if self.swarm is not None and self.summary is None and trainer.state.fn == "fit":
@@ -202,6 +215,19 @@ def _unfrozen_for_finetuning(trainer: Any, module: Any) -> Iterator[None]:
     finally:
         for parameter in frozen:
             parameter.requires_grad_(False)
+
+
+def _pool_metrics(swarm: Swarm, loop: Any, end_epoch: Callable[[], None]) -> None:
+    """Replaces the metrics of a validation after the module has logged them, and before any callback reads them."""
+    end_epoch()
+    results = loop._results
+    metrics = {results._forked_name(each, False)[0]: each for _, each in results.valid_items() if each.meta.on_epoch}
+    values = {name: results._get_cache(each, False) for name, each in metrics.items()}
+    counts = [int(each.cumulated_batch_size) for each in metrics.values() if hasattr(each, "cumulated_batch_size")]
+    samples = max(counts, default=loop.batch_progress.current.completed) * loop.trainer.world_size
+    for name, score in swarm._pool(values, samples).items():
+        if name in metrics:
+            metrics[name]._computed = values[name].new_tensor(score)
 
 
 def _add_schedulers(trainer: Any, swarm: Swarm) -> None:

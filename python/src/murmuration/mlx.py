@@ -11,13 +11,15 @@ swarm.finish()
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import mlx.core as mx
 from mlx import nn, optimizers
-from mlx.utils import tree_flatten, tree_map, tree_unflatten
+from mlx.utils import tree_flatten, tree_map, tree_map_with_path
 
+from ._arrays import model_file
 from ._arrays.backend import Naming, Role, Shape
 from ._arrays.layout import Layout
 from ._arrays.mlx_backend import MlxBackend
@@ -27,7 +29,7 @@ from ._core.arguments import JoinOptions
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-__all__ = ["Swarm", "join"]
+__all__ = ["Swarm", "join", "load"]
 
 _EMA = "ema:"
 _CONVOLUTIONS = (nn.Conv1d, nn.Conv2d, nn.Conv3d)
@@ -52,8 +54,8 @@ def join(
     Args:
         model: The model. Freeze layers first.
         optimizer: Its momentum is cleared after a bad step.
-        scheduler: A schedule, such as `cosine_decay(...)`, that sets the learning rate from `Swarm.progress`. Give the
-            optimizer itself a constant one.
+        scheduler: A schedule, such as `cosine_decay(...)`, that sets the learning rate from `Swarm.progress`. With
+            `max_steps`, the optimizer's own schedule is the default.
         ema: A second model that holds a moving average of the weights, and then ends equal on all peers.
         layout: Renames and transposes the tensors further, if the other peers' model is built differently.
         **options: The options of `murmuration.join`.
@@ -69,25 +71,41 @@ def join(
     return swarm
 
 
+def load(model: nn.Module, path: str | os.PathLike[str], *, layout: Layout | None = None) -> None:
+    """Overwrites a model with a file that `Swarm.save` has written. `layout` is that of `join`."""
+    model_file.load(MlxBackend(), _Module(model, None, None), layout, path)
+
+
 class Swarm(ArraySwarm):
     """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
 
     def __init__(
         self, module: _Module, scheduler: Callable[[Any], Any] | None, layout: Layout | None, options: Mapping[str, Any]
     ) -> None:
-        self._optimizer = module.optimizer
-        self._scheduler = scheduler
         super().__init__(MlxBackend(), module, layout, options, held=[module.model])
+        self._schedules: list[tuple[optimizers.Optimizer, Callable[[Any], Any]]] = []
+        for each in module.optimizers if scheduler is not None or self._schedule.max_steps is not None else ():
+            # The optimizer would evaluate its schedule at this peer's own step.
+            if (own := each._schedulers.pop("learning_rate", None)) is not None:
+                self._cleanup.callback(each._schedulers.update, learning_rate=own)
+            if (schedule := scheduler or own) is not None:
+                self._schedules.append((each, schedule))
         self._follow()
 
     def step(self) -> None:
         """Call it after each `optimizer.update`, outside of `mx.compile`. It evaluates the model's parameters."""
         self._step()
+        self._warn_if_uncorrected()
         self._follow()
 
+    def correct(self, gradients: Any) -> Any:
+        """Adds the control variates, if the peers' data differs. Call it before the update, outside of `mx.compile`."""
+        corrected = self._weights.variates.correct(dict(tree_flatten(gradients)))
+        return tree_map_with_path(corrected.get, gradients) if corrected else gradients
+
     def _follow(self) -> None:
-        if self._scheduler is not None:
-            self._optimizer.learning_rate = self._scheduler(mx.array(self.progress))
+        for optimizer, schedule in self._schedules:
+            optimizer.learning_rate = schedule(mx.array(self.progress))
 
 
 class _Module:
@@ -95,10 +113,10 @@ class _Module:
 
     sync_hint = "keep no other copy of the weights, and pass model.state as the inputs and outputs of mx.compile"
 
-    def __init__(self, model: nn.Module, optimizer: optimizers.Optimizer, ema: nn.Module | None) -> None:
-        self.model, self.optimizer, self._ema = model, optimizer, ema
-        self._optimizers = getattr(optimizer, "optimizers", [optimizer])
-        self.is_linear = all(isinstance(each, optimizers.SGD) for each in self._optimizers)
+    def __init__(self, model: nn.Module, optimizer: optimizers.Optimizer | None, ema: nn.Module | None) -> None:
+        self.model, self._ema = model, ema
+        self.optimizers = [] if optimizer is None else getattr(optimizer, "optimizers", [optimizer])
+        self.is_linear = all(isinstance(each, optimizers.SGD) for each in self.optimizers)
         self._layers = dict(model.named_modules())
         self._prefix = _PEFT_PREFIX if any(map(_is_lora, self._layers.values())) else ""
 
@@ -132,7 +150,8 @@ class _Module:
         for module, is_average in ((self.model, False), (self._ema, True)):
             own = [(key.removeprefix(_EMA), each) for key, each in arrays.items() if key.startswith(_EMA) == is_average]
             if module is not None and own:
-                module.update(tree_unflatten(own))
+                # A partial tree cannot skip an item in a list of arrays.
+                module.update(tree_map_with_path(dict(own).get, module.parameters()))
         mx.eval(dict(arrays))
 
     @contextlib.contextmanager
@@ -145,7 +164,7 @@ class _Module:
             self.model.train(is_training)
 
     def clear_momentum(self) -> None:
-        for each in self._optimizers:
+        for each in self.optimizers:
             _clear(each.state, "v" if isinstance(each, (optimizers.SGD, optimizers.Muon)) else "m")
 
     def seed(self, seed: int) -> None:

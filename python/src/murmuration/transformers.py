@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import math
 import numbers
 from collections.abc import Callable
@@ -32,7 +33,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
 
     The peer joins when training begins. When `train` returns, all peers hold the same weights, and so does the last
     checkpoint. Early stopping on one peer stops all of them. With `load_best_model_at_end`, they all end with the best
-    checkpoint of any peer.
+    checkpoint of any peer. With `keep_best="eval_loss"`, evaluations score the shared weights on all peers' data.
 
     Pass the whole training set and the same seed on every peer, and the callback deals the samples to the peers. Each
     peer takes as many steps as it would alone, so the swarm passes over the data `peers` times per epoch. A peer that
@@ -65,9 +66,17 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
             swarm._leave_after(error, is_acknowledged=True)
             raise
 
+    def on_step_begin(
+        self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
+    ) -> None:
+        if self.swarm is not None:
+            self.swarm._end_evaluation()
+
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         if self.swarm is None or self.summary is not None:
             return
+        # Another callback may have evaluated since the step.
+        self.swarm._end_evaluation()
         self.swarm.step()
         is_shared = self._max_steps is not None
         if is_shared and not is_counting(kwargs["lr_scheduler"]):
@@ -119,6 +128,8 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         # This callback has to see the decisions of all others, such as early stopping, before the Trainer saves.
         handler = trainer.callback_handler
         handler.callbacks = sorted(handler.callbacks, key=lambda callback: callback is self)
+        if swarm._keep_best is not None:
+            hooks.wrap(trainer, "evaluation_loop", swarm, functools.partial(_evaluate_together, swarm))
         if not hooks.has_phases(trainer):
             warn("this peer cannot pass its last epoch, nor leave after an exception; upgrade to transformers 5.3")
             return
@@ -130,7 +141,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
     def _finish_before_saving(self, args: TrainingArguments, control: TrainerControl) -> None:
         control.should_save = control.should_save or args.save_strategy == "steps"
         # The last evaluation decides whether the final model is the best one, so it has to come first.
-        if self.swarm is not None and not args.load_best_model_at_end:
+        if self.swarm is not None and not args.load_best_model_at_end and self.swarm._keep_best is None:
             self.summary = self.swarm._finish(None)
 
     def _finish_with_best(self, trainer: Any, swarm: Swarm, load: Callable[[], None]) -> None:
@@ -155,6 +166,16 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         else:
             return
         raise MurmurationError("CONFIG_INVALID", f"load_best_model_at_end: {problem}")
+
+
+def _evaluate_together(swarm: Swarm, loop: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+    if swarm._summary is not None or kwargs.get("description") != "Evaluation":
+        return loop(*args, **kwargs)
+    swarm._begin_evaluation()
+    output = loop(*args, **kwargs)
+    scores = {name: each for name, each in output.metrics.items() if _is_score(name, each)}
+    output.metrics.update(swarm._pool(scores, output.num_samples))
+    return output
 
 
 def _loaded_progress(state: TrainerState, scheduler: object) -> int:

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
-import math
+import bisect
+import functools
+import hashlib
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import torch
+
 from ._torch.callback import JoiningCallback
+from ._torch.group import Group
 from ._torch.output_folder import OutputFolder
 from ._torch.split import cycle_loader
 from ._torch.swarm import Swarm
@@ -23,7 +29,8 @@ def attach(model: Any, *, split: bool = True, **options: Any) -> SwarmCallback:
     """Makes `model.train` a peer of a swarm. When that returns, `last.pt` holds the same weights on all peers.
 
     Each peer takes as many steps as it would alone, so the swarm passes over the data `peers` times per epoch. A peer
-    that joins late or restarts begins at the swarm's epoch. Early stopping on one peer stops all of them.
+    that joins late or restarts begins at the swarm's epoch. Early stopping on one peer stops all of them. With
+    `keep_best="fitness"`, validation scores the shared weights on all peers' data, and `best.pt` is equal too.
 
     Args:
         model: A model of Ultralytics, such as `YOLO("yolo11n.pt")`.
@@ -49,16 +56,20 @@ class SwarmCallback(JoiningCallback):
     """What `attach` adds to a model."""
 
     def on_pretrain_routine_end(self, trainer: Any) -> None:
-        self._steps_per_epoch = len(trainer.train_loader) / trainer.accumulate
+        self._epoch_starts = _epoch_starts(trainer)
         self._updates = trainer.ema.updates
         self._loader = None
         # A fast peer's own count would be ahead of the epoch that its checkpoint has in the schedule.
-        step = self._updates if self._max_steps is None else int(trainer.start_epoch * self._steps_per_epoch)
+        step = self._updates if self._max_steps is None else self._epoch_starts[trainer.start_epoch]
         self._options = {"seed": trainer.args.seed, **self._options, "ema": trainer.ema.ema}
-        planned = math.ceil(trainer.epochs * self._steps_per_epoch)
-        swarm = self._join(trainer.model, [trainer.optimizer], step, planned, trainer.batch_size * trainer.accumulate)
-        missed_epochs = int(max(0, swarm.steps - step) / self._steps_per_epoch)
-        trainer.start_epoch = min(trainer.start_epoch + missed_epochs, trainer.epochs - 1)
+        swarm = self._join_with_classes(trainer, step)
+        if swarm._keep_best is not None:
+            trainer.validate = functools.partial(_validate_together, swarm, trainer, trainer.validate)
+            swarm._cleanup.callback(delattr, trainer, "validate")
+        if swarm.steps > step:
+            # The step count of a streamed model may lag behind the end of the epoch at which its peer left.
+            nearest = min(range(trainer.epochs), key=lambda epoch: abs(self._epoch_starts[epoch] - swarm.steps))
+            trainer.start_epoch = max(trainer.start_epoch, nearest)
         trainer.scheduler.last_epoch = trainer.start_epoch - 1
         _move_output(trainer, Path(OutputFolder(trainer.save_dir, swarm).path))
 
@@ -71,7 +82,7 @@ class SwarmCallback(JoiningCallback):
             trainer.train_loader.reset()
         self._close_mosaic = trainer.args.close_mosaic
         if (max_steps := swarm._schedule.max_steps) is not None:
-            epoch = swarm.progress * trainer.epochs // max_steps
+            epoch = self._epoch_at(swarm.progress * self._epoch_starts[-1] // max_steps)
             trainer.scheduler.last_epoch = epoch - 1
             if self._close_mosaic:
                 trainer.args.close_mosaic += epoch - trainer.epoch
@@ -87,33 +98,99 @@ class SwarmCallback(JoiningCallback):
         trainer.args.close_mosaic = self._close_mosaic
         is_last = self._max_steps is None and trainer.epoch + 1 >= trainer.epochs
         # The validation and the checkpoint come next.
-        if is_last or trainer.stop:
+        if (is_last or trainer.stop) and self._swarm._keep_best is None:
             self.summary = self._swarm._finish(None)
+        else:
+            self._swarm._flush()
 
     def on_fit_epoch_end(self, trainer: Any) -> None:
         swarm = self._swarm
         scores = {**trainer.label_loss_items(trainer.tloss), **(trainer.metrics or {})}
         swarm.log(**scores)
-        if self.summary is not None or not trainer.stop:
+        if self.summary is not None:
             return
-        has_stalled = trainer.epoch + 1 - trainer.stopper.best_epoch >= trainer.stopper.patience
+        # Only rank 0 runs the stopper, and the trainer broadcasts its decision after this callback.
+        stopper = trainer.stopper
+        stops, has_stalled = Group().lead(
+            lambda: (trainer.stop, trainer.epoch + 1 - stopper.best_epoch >= stopper.patience)
+        )
+        if not stops:
+            return
         if has_stalled:
             swarm.stop()
-        elif self._max_steps is not None and not trainer.args.time:
+        elif self._max_steps is not None and not trainer.args.time and not swarm.done:
             # This peer has passed its own last epoch, but the swarm has not.
             trainer.stop = False
             return
         self.summary = swarm._finish(None)
-        if trainer.args.save:
+        if trainer.args.save and Group().is_leader and swarm._keep_best is None:
             trainer.save_model()
 
     def on_train_end(self, trainer: Any) -> None:
         self.summary = self._swarm.finish()
 
+    def _join_with_classes(self, trainer: Any, step: int) -> Swarm:
+        """A joining peer adopts the swarm's buffers, so a temporary one shows whether its classes are the swarm's."""
+        model = _unwrapped(trainer.model)
+        digest = hashlib.sha256(repr(sorted(trainer.data["names"].items())).encode()).digest()
+        own = torch.tensor([*digest], dtype=torch.float32)
+        model.register_buffer("class_names_digest", own.clone())
+        try:
+            samples = trainer.batch_size * trainer.accumulate
+            swarm = self._join(trainer.model, [trainer.optimizer], step, self._epoch_starts[-1], samples)
+            if not torch.equal(model.class_names_digest, own):
+                problem = "the names of this peer's classes, or their order, differ from those of the swarm"
+                swarm._warn("CLASSES_DIFFER", f"{problem}; list the same names in the data of every peer")
+        finally:
+            del model.class_names_digest
+        return swarm
+
+    def _epoch_at(self, step: int) -> int:
+        return bisect.bisect_right(self._epoch_starts[:-1], step) - 1
+
     @property
     def _swarm(self) -> Swarm:
         assert self.swarm is not None
         return self.swarm
+
+
+def _unwrapped(model: Any) -> Any:
+    model = getattr(model, "module", model)
+    return getattr(model, "_orig_mod", model)
+
+
+def _validate_together(swarm: Swarm, trainer: Any, validate: Callable[[], Any]) -> tuple[dict[str, float], float]:
+    """The trainer validates and saves its moving average, which differs by peer, so the shared weights replace that."""
+    best = trainer.best_fitness
+
+    def scores() -> dict[str, float]:
+        trainer.ema.ema.load_state_dict(_unwrapped(trainer.model).state_dict())
+        metrics, fitness = validate()
+        return {} if metrics is None else {**metrics, "fitness": fitness}
+
+    metrics = dict(swarm.evaluate(scores, len(trainer.test_loader.dataset)))
+    fitness = metrics.pop("fitness", float("nan"))
+    trainer.best_fitness = fitness if best is None or best < fitness else best
+    return metrics, fitness
+
+
+def _epoch_starts(trainer: Any) -> list[int]:
+    """Returns the steps before each epoch, and those of the run. The warm-up raises the accumulation from one batch."""
+    batches = len(trainer.train_loader)
+    if hasattr(trainer, "_get_warmup_iterations"):
+        warmup = trainer._get_warmup_iterations(batches)
+    else:
+        warmup = max(100, round(trainer.args.warmup_epochs * batches)) if trainer.args.warmup_epochs > 0 else 0
+    starts, steps, accumulated = [0], 0, 0
+    for first in range(0, trainer.epochs * batches, batches):
+        warming = range(first, min(warmup, first + batches))
+        for batch in warming:
+            accumulated += 1
+            if accumulated >= round(1 + (trainer.accumulate - 1) * batch / warmup):
+                steps, accumulated = steps + 1, 0
+        more, accumulated = divmod(accumulated + batches - len(warming), trainer.accumulate)
+        starts.append(steps := steps + more)
+    return starts
 
 
 def _move_output(trainer: Any, folder: Path) -> None:

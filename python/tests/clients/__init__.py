@@ -1,1 +1,1 @@
-"""One training loop per framework, for the contract suite. Each module has `train(options, plan)`."""
+"""The training loops of the contract suite. Each module has `train` and `train_and_reload`."""

@@ -1,14 +1,15 @@
 """The regression task that all clients but Ultralytics learn, and what a test can vary in any client's loop."""
 
+import os
 import time
 from dataclasses import dataclass
 
 import numpy as np
 
+from support import wait_until
+
 SAMPLES, BATCH = 512, 16
 WIDTHS = (8, 64, 32, 1)
-# With this many more parameters, which the loss does not depend on, a model is always streamed.
-BALLAST = 2**23
 LEARNING_RATE, MOMENTUM = 0.02, 0.5
 EMA_DECAY = 0.9
 
@@ -18,6 +19,7 @@ TARGETS = INPUTS[:, :1] - INPUTS[:, 1:2]
 
 @dataclass(frozen=True)
 class Plan:
+    name: str
     steps: int
     """The length of the run per peer. It is `max_steps` if that option is set."""
     folder: object
@@ -28,6 +30,10 @@ class Plan:
     def scale(self, step):
         """Returns the factor for the loss of a step, counted from 0 in this process."""
         time.sleep(self.pause)
+        if step == 2:
+            # Otherwise, one peer could end the run while the other still compiles its step.
+            (self.folder / f"{self.name}-{os.getpid()}.ready").touch()
+            wait_until(lambda: len(list(self.folder.glob(f"{self.name}-*.ready"))) == 2)
         return 1e4 if step == self.bad_step else 1.0
 
     def learning_rate(self, progress):
@@ -39,6 +45,11 @@ def epochs(share):
     while True:
         indices = np.array(list(share))
         yield from indices.reshape(-1, BATCH)
+
+
+def site_batches(shard):
+    """Sites differ in their inputs and their number of steps, and so in the statistics of a batch norm."""
+    return INPUTS.reshape(-1, BATCH, WIDTHS[0])[: 8 + 8 * shard] + shard
 
 
 def result(swarm, summary, *, first_step, seen, weights, ema, loss, learning_rate):

@@ -15,7 +15,6 @@ from . import task
 class Mlp(nn.Module):
     @nn.compact
     def __call__(self, x):
-        self.param("ballast", nn.initializers.zeros, (task.BALLAST,))
         for index, width in enumerate(task.WIDTHS[1:]):
             x = nn.Dense(width, name=str(2 * index))(nn.tanh(x) if index > 0 else x)
         return x
@@ -65,3 +64,29 @@ def train(options, plan):
         loss=loss_of(swarm.params, np.arange(task.SAMPLES)) / task.TARGETS.var(),
         learning_rate=plan.learning_rate(swarm.progress),
     )
+
+
+class Normalized(nn.Module):
+    @nn.compact
+    def __call__(self, x, is_training=False):
+        return nn.Dense(3, name="1")(nn.BatchNorm(not is_training, name="0")(x))
+
+
+@jax.jit
+def normalized_step(variables, batch):
+    def loss_and_statistics(params):
+        outputs, statistics = Normalized().apply({**variables, "params": params}, batch, True, mutable="batch_stats")
+        return jnp.mean(outputs**2), statistics
+
+    gradients, statistics = jax.grad(loss_and_statistics, has_aux=True)(variables["params"])
+    return {"params": optax.tree.add_scale(variables["params"], -task.LEARNING_RATE, gradients), **statistics}
+
+
+def train_and_reload(options, path):
+    initial, layout = Normalized().init(jax.random.key(options["shard"]), task.INPUTS), murmuration.jax.flax_to_pytorch
+    with murmuration.jax.join(initial, optimizer="linear", layout=layout, **options) as swarm:
+        for batch in task.site_batches(swarm.shard):
+            swarm.step(normalized_step(swarm.params, batch))
+    swarm.save(path)
+    loaded = murmuration.jax.load(initial, path, layout=layout)
+    return swarm.finish(), [np.array(Normalized().apply(each, task.INPUTS)) for each in (swarm.params, loaded)]

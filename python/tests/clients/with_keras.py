@@ -2,7 +2,7 @@ import keras
 import numpy as np
 from keras import layers, ops
 
-from murmuration.keras import SwarmCallback
+from murmuration.keras import SwarmCallback, load
 
 from . import task
 
@@ -13,14 +13,13 @@ class Mlp(keras.Model):
     def __init__(self):
         super().__init__()
         self.body = keras.Sequential([layers.Dense(width, "tanh" if width > 1 else None) for width in task.WIDTHS[1:]])
-        self.ballast = self.add_weight(shape=(task.BALLAST,), initializer="zeros", name="ballast")
         self.indices = self.add_weight(shape=(task.BATCH,), initializer="zeros", dtype="int32", trainable=False)
         self.scale = self.add_weight(shape=(), initializer="ones", dtype="int32", trainable=False)
 
     def call(self, x, training=False):
         if training:
             self.indices.assign(ops.cast(x[:, 0], "int32"))
-        return self.body(x[:, 1:]) + 0 * self.ballast[0]
+        return self.body(x[:, 1:])
 
     def compute_loss(self, *args, **kwargs):
         return ops.cast(self.scale, "float32") * super().compute_loss(*args, **kwargs)
@@ -64,3 +63,24 @@ def train(options, plan):
         loss=np.mean((ops.convert_to_numpy(model(inputs)) - task.TARGETS) ** 2) / task.TARGETS.var(),
         learning_rate=learning_rate,
     )
+
+
+def build_normalized():
+    return keras.Sequential([keras.Input([task.WIDTHS[0]]), layers.BatchNormalization(epsilon=1e-5), layers.Dense(3)])
+
+
+def as_in_pytorch(name, _):
+    norm = {"gamma": "0.weight", "beta": "0.bias", "moving_mean": "0.running_mean", "moving_variance": "0.running_var"}
+    return {**norm, "kernel": ("1.weight", (1, 0)), "bias": "1.bias"}[name.rpartition("/")[2]]
+
+
+def train_and_reload(options, path):
+    model, loaded = build_normalized(), build_normalized()
+    model.compile("sgd", "mse")
+    inputs, last = np.concatenate(task.site_batches(options["shard"])), path.with_suffix(".keras")
+    callback = SwarmCallback(split=False, layout=as_in_pytorch, **options)
+    model.fit(inputs, inputs[:, :3], task.BATCH, verbose=0, callbacks=[keras.callbacks.ModelCheckpoint(last), callback])
+    callback.swarm.save(path)
+    load(loaded, path, layout=as_in_pytorch)
+    models = model, loaded, keras.saving.load_model(last)
+    return callback.summary, [ops.convert_to_numpy(each(task.INPUTS)) for each in models]

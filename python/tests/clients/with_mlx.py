@@ -2,6 +2,7 @@ import functools
 import itertools
 
 import mlx.core as mx
+import numpy as np
 from mlx import nn, optimizers
 from mlx.utils import tree_flatten, tree_map
 
@@ -12,9 +13,7 @@ from . import task
 
 def build():
     linears = [nn.Linear(*pair) for pair in itertools.pairwise(task.WIDTHS)]
-    model = nn.Sequential(linears[0], nn.Tanh(), linears[1], nn.Tanh(), linears[2])
-    model.ballast = mx.zeros(task.BALLAST)
-    return model
+    return nn.Sequential(linears[0], nn.Tanh(), linears[1], nn.Tanh(), linears[2])
 
 
 def without_list_name(name, _):
@@ -33,8 +32,6 @@ def train(options, plan):
         loss, gradients = nn.value_and_grad(
             model, lambda: scale * nn.losses.mse_loss(model(inputs[batch]), targets[batch])
         )()
-        # Stepping the ballast would take most of the test's time.
-        del gradients["ballast"]
         optimizer.update(model, gradients)
         return loss
 
@@ -61,3 +58,15 @@ def train(options, plan):
         loss=nn.losses.mse_loss(model(inputs), targets) / targets.var(),
         learning_rate=optimizer.learning_rate,
     )
+
+
+def train_and_reload(options, path):
+    model, loaded = (nn.Sequential(nn.BatchNorm(task.WIDTHS[0]), nn.Linear(task.WIDTHS[0], 3)) for _ in range(2))
+    optimizer = optimizers.SGD(task.LEARNING_RATE)
+    with murmuration.mlx.join(model, optimizer, layout=without_list_name, **options) as swarm:
+        for batch in mx.array(task.site_batches(swarm.shard)):
+            optimizer.update(model, nn.value_and_grad(model, lambda x: model(x).square().mean())(batch)[1])
+            swarm.step()
+    swarm.save(path)
+    murmuration.mlx.load(loaded, path, layout=without_list_name)
+    return swarm.finish(), [np.array(each.eval()(mx.array(task.INPUTS))) for each in (model, loaded)]

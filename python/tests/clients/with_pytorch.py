@@ -11,9 +11,7 @@ from . import task
 
 def build():
     linears = [nn.Linear(*pair) for pair in itertools.pairwise(task.WIDTHS)]
-    model = nn.Sequential(linears[0], nn.Tanh(), linears[1], nn.Tanh(), linears[2])
-    model.ballast = nn.Parameter(torch.zeros(task.BALLAST))
-    return model
+    return nn.Sequential(linears[0], nn.Tanh(), linears[1], nn.Tanh(), linears[2])
 
 
 def train(options, plan):
@@ -44,3 +42,24 @@ def train(options, plan):
         loss=nn.functional.mse_loss(model(inputs), targets).item() / targets.var(),
         learning_rate=scheduler.get_last_lr()[0],
     )
+
+
+def build_normalized():
+    return nn.Sequential(nn.BatchNorm1d(task.WIDTHS[0]), nn.Linear(task.WIDTHS[0], 3))
+
+
+def predict_from(path):
+    murmuration.load(model := build_normalized(), path)
+    return model.eval()(torch.tensor(task.INPUTS)).data.numpy()
+
+
+def train_and_reload(options, path):
+    model = build_normalized()
+    optimizer = torch.optim.SGD(model.parameters(), task.LEARNING_RATE)
+    with murmuration.join(model, optimizer, **options) as swarm:
+        for batch in torch.tensor(task.site_batches(swarm.shard)):
+            optimizer.zero_grad()
+            model(batch).square().mean().backward()
+            optimizer.step()
+    swarm.save(path)
+    return swarm.finish(), [model.eval()(torch.tensor(task.INPUTS)).data.numpy(), predict_from(path)]

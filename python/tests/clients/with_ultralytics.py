@@ -1,5 +1,6 @@
 from pathlib import Path
 
+import torch
 import yolo_boxes
 
 import murmuration.ultralytics
@@ -50,3 +51,12 @@ def train(options, plan):
         loss=sum(losses[-8:]) / sum(losses[:8]),
         learning_rate=10 * trainer.optimizer.param_groups[0]["lr"],
     )
+
+
+def train_and_reload(options, path):
+    folder = path.with_suffix("")
+    model = yolo_boxes.offline_model(folder, "yolov8n.yaml")
+    callback = murmuration.ultralytics.attach(model, **options)
+    yolo_boxes.fit(model, yolo_boxes.write_dataset(folder, 32), folder, 1, val=False)
+    images = torch.rand(1, 3, 64, 64, generator=torch.Generator().manual_seed(0))
+    return callback.summary, [type(model)(model.trainer.last).model.eval()(images)[0].data.numpy()]

@@ -1,5 +1,5 @@
+import { metrics as directions, type Goal } from '../../../src/metrics.ts';
 import { formatScore } from '../../../src/support/format.ts';
-import { metrics as directions, type Goal } from '../../../src/tasks/metrics.ts';
 import type { EvaluationPoint, RunMetrics } from '../../sinks/run-metrics.ts';
 import { spread } from '../../summary/summary.ts';
 import { type CurvesInit, curvesFigure, type Point } from '../curves.ts';

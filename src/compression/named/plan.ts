@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { Placed, TensorLayout, TensorSpec } from '../../sum/tensor-layout.ts';
 import { MurmurError } from '../../support/errors.ts';
 import { lookUpRegistered } from '../../support/registered.ts';
-import { MAX_LEVELS } from '../model/coded-tensor.ts';
+import { MAX_LEVELS } from '../coded-tensor.ts';
 import { layerAdaptivePruner, type MagnitudePruner, magnitudePruners } from '../pruners/magnitude.ts';
 import { BLOCK } from '../pruners/two-of-four.ts';
 import type { Quantizer } from '../quantizers/quantizer.ts';

@@ -1,6 +1,6 @@
 import { histogramOf } from '../../entropy-coding/entropy.ts';
 import { probabilityOf } from '../../entropy-coding/logistic.ts';
-import { MAX_LEVELS } from '../model/coded-tensor.ts';
+import { MAX_LEVELS } from '../coded-tensor.ts';
 import { sidesOf } from './grid.ts';
 import type { TensorContext } from './tensor-coder.ts';
 

@@ -63,6 +63,8 @@ static void adviseHugePages(char* data, int64_t bytes) {
   PROCEDURE(beginGaps, A(0), I(1), I(2), I(3), I(4), I(5)) \
   PROCEDURE(shiftEntries, A(0), A(1), A(2), A(3), I(4), I(5)) \
   PROCEDURE(addRowMagnitudes, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7)) \
+  PROCEDURE(addDenseRowMagnitudes, A(0), A(1), A(2), I(3), I(4), I(5)) \
+  FUNCTION(findNonzero, A(0), A(1), A(2), I(3)) \
   FUNCTION(toLevels, A(0), A(1), A(2), I(3), F(4), F(5), F(6)) \
   FUNCTION(findHigher, A(0), A(1), A(2), I(3), I(4)) \
   FUNCTION(writeGaps, A(0), A(1), A(2), A(3), I(4), I(5)) \

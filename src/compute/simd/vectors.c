@@ -99,7 +99,30 @@ void KERNEL(addRowMagnitudes)(
   }
 }
 
+// Returns the number of entries that it has found.
+int KERNEL(findNonzero)(float* positions, float* entries, const float* values, int count) {
+  Ints indices;
+  UNROLLED(i, LANES) indices[i] = i;
+  int found = 0;
+  for (int k = 0; k < count; k += LANES, indices += LANES) {
+    const unsigned hits = SIGN_BITS((Ints)loadFirst(values + k, count - k) != 0);
+    compress(positions + found, (const float*)&indices, hits, count - k);
+    compress(entries + found, values + k, hits, count - k);
+    found += __builtin_popcount(hits);
+  }
+  return found;
+}
+
 // The compiler vectorizes the following loops.
+
+// The first entry is `skipped` entries into its row.
+void KERNEL(addDenseRowMagnitudes)(float* sums, double* total, const int* values, int count, int columns, int skipped) {
+  for (int k = 0, rowEnd = columns - skipped; k < count; rowEnd += columns) {
+    uint64_t sum = 0;
+    for (const int end = smaller(count, rowEnd); k < end; k++) sum += (unsigned)__builtin_elementwise_abs(values[k]);
+    *sums++ += (double)sum, *total += sum;
+  }
+}
 
 void KERNEL(shiftEntries)(
   unsigned* restrict shifted, float* restrict floats, const unsigned* positions, const int* values, int count, unsigned shift) {

@@ -1,6 +1,6 @@
 import { countBelow } from '../../support/count-below.ts';
 import { TILE, type Vector } from './tiles.ts';
-import { run, sliceOf, stripEntries } from './workspace.ts';
+import { allocate, run, sliceOf, stripEntries, withWorkspace } from './workspace.ts';
 
 /** Entries of a vector at ascending positions. `values` may be longer than `positions`. */
 export interface Entries {
@@ -119,6 +119,29 @@ export function addRowMagnitudes(
     low = high;
   }
   return total[0]!;
+}
+
+/** Like `addRowMagnitudes`, for consecutive entries from the index `first` on. */
+export function addDenseRowMagnitudes(sums: Float32Array, columns: number, values: Int32Array, first: number): number {
+  total[0] = 0;
+  for (let low = 0; low < values.length; ) {
+    const high = Math.min(values.length, columns * Math.ceil((first + low + stripEntries()) / columns) - first);
+    const rows = sliceOf(sums, Math.floor((first + low) / columns), Math.ceil((first + high) / columns));
+    const skipped = (first + low) % columns;
+    run('addDenseRowMagnitudes', [rows, totalWords], [values.subarray(low, high)], high - low, columns, skipped);
+    low = high;
+  }
+  return total[0]!;
+}
+
+/** Returns the nonzero entries of a short vector. */
+export function findNonzero(values: Int32Array): IntegerEntries {
+  return withWorkspace(() => {
+    const [positions, entries] = [allocate(values.length), allocate(values.length)];
+    const count = run('findNonzero', [positions, entries], [values], values.length);
+    const copyOf = (words: Float32Array) => words.slice(0, count).buffer;
+    return { positions: new Uint32Array(copyOf(positions)), values: new Int32Array(copyOf(entries)) };
+  });
 }
 
 /** Copies entries, adding `shift` to their positions. */

@@ -1,18 +1,24 @@
 import '../../../src/support/polyfill.ts';
-import { openSync, readSync, writeSync } from 'node:fs';
+import { openSync, readFileSync, readSync, writeFileSync, writeSync } from 'node:fs';
 import { JOIN_AND_FINISH_MS } from '../../../peer/planner/time-to-result.ts';
-import { bytesOf } from '../../../peer/sidecar/region.ts';
-import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+import { bytesOf } from '../../../peer/sidecar/storage/region.ts';
+import { addScaled } from '../../../src/compute/vectors.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import type { SimulatedLoop } from '../../support/simulated-loops.ts';
 import { measureStreamCosts } from '../sidecar-replay.ts';
 
 /** Hosts the sidecars of python/benchmarks/slow_link/simulation.py, which takes their steps. */
 
 const STEP_MS = 50;
 const LINK = { latencyMs: 10, jitterMs: 5 };
+/** `join` uploads and downloads the whole model. `finish` does so too, and sends and receives a closing pass. */
+const WHOLE_PASSES = 4;
 
 interface Run {
   /** Holds the weights of the peer whose turn it is, followed by the rows of its gradients. */
   readonly file: string;
+  /** The file for its control variates, in both directions. */
+  readonly factors: string;
   readonly shapes: number[][];
   readonly outputAxes: ('first' | 'last' | null)[];
   readonly optimizer: 'linear' | 'adaptive';
@@ -24,7 +30,9 @@ interface Run {
   readonly realStepMs: number | null;
 }
 
-const { file, shapes, outputAxes, optimizer, peers, steps, bits, realStepMs }: Run = JSON.parse(process.argv[2]!);
+const { file, factors, shapes, outputAxes, optimizer, peers, steps, bits, realStepMs }: Run = JSON.parse(
+  process.argv[2]!,
+);
 const stepMs = realStepMs ?? STEP_MS;
 const size = shapes.reduce((sum, shape) => sum + shape.reduce((product, side) => product * side, 1), 0);
 const descriptor = openSync(file, 'r+');
@@ -33,13 +41,16 @@ const write = (weights: Float32Array) => writeSync(descriptor, bytesOf(weights),
 /** A pipe delivers a line of this length in one piece. */
 const reply = Buffer.alloc(4096);
 
-function step({ weights, sidecar }: SimulatedLoop, shard: number): void {
+function step({ weights, sidecar, orders }: SimulatedLoop, shard: number): void {
   write(weights);
-  writeSync(1, `${shard}\n`);
+  if (orders.correction) writeFileSync(factors, bytesOf(sidecar.variates!.correction));
+  writeSync(1, `${JSON.stringify([shard, orders])}\n`);
   const length = readSync(0, reply);
   if (length === 0) throw new Error('the training process has exited');
   const gradients: [number, number][] = JSON.parse(reply.toString('utf8', 0, length));
   read(weights);
+  if (orders.announce)
+    sidecar.variates!.upload(new Float32Array(Uint8Array.from(readFileSync(factors)).buffer), 0, orders.announce);
   let at = size;
   for (const [tensor, count] of gradients) {
     const rows = new Float32Array(count);
@@ -49,11 +60,24 @@ function step({ weights, sidecar }: SimulatedLoop, shard: number): void {
   }
 }
 
+/** Times the client's copies of one of eight partitions: to its stage, to the shared memory, and the same way back. */
+function measurePauseMs(): number {
+  const [weights, stage] = [start.slice(), start.slice()];
+  const startMs = performance.now();
+  for (let copy = 0; copy < 2; copy++) {
+    stage.set(weights);
+    addScaled(weights, stage, -1);
+  }
+  return (performance.now() - startMs) / 8;
+}
+
 const start = new Float32Array(size);
 read(start);
 const budget = bits === null ? {} : { budget: (bits * size * 1000) / 8 / stepMs };
 const loop = { size, shapes, outputAxes, start, optimizer, initial: 0, stepMs, overlapsSync: true, ...budget };
-const world = new LoopWorld(LINK, realStepMs === null ? loop : { ...loop, costs: await measureStreamCosts(size) });
+const costs = realStepMs === null ? null : await measureStreamCosts(size);
+const world = new LoopWorld(LINK, costs === null ? loop : { ...loop, costs, pauseMs: measurePauseMs() });
+const endsMs = JOIN_AND_FINISH_MS + (costs === null ? 0 : WHOLE_PASSES * (costs.copyMs + costs.encodingMs));
 await world.run(async () => {
   const loops = await world.joinAll(peers);
   const bitsSent = () => (8 * Math.max(...loops.map(({ sidecar }) => sidecar.activity.bytesSent))) / size / steps;
@@ -67,7 +91,7 @@ await world.run(async () => {
     bits: trainingBits,
     closing_bits: bitsSent() - trainingBits,
     share_before_warning: warning === undefined ? 1 : (warning.atMs - startMs) / (steps * stepMs),
-    seconds: (world.clock.nowMs() - startMs + JOIN_AND_FINISH_MS) / 1000,
+    seconds: (world.clock.nowMs() - startMs + endsMs) / 1000,
     complete: results.every(({ isComplete }) => isComplete),
     warnings: [...new Set(loops.flatMap(({ warnings }) => warnings))],
   };

@@ -1,19 +1,9 @@
 import * as Plot from '@observablehq/plot';
-import { parseHTML } from 'linkedom';
+import { COLORS, svgOf } from '../svg.ts';
 import { type Comparisons, meanBits, SYSTEM_TITLES } from './results.ts';
 
-/** These colors are readable on white and distinguishable with color blindness. */
-const COLORS = ['#0072b2', '#d55e00', '#009e73'];
-/** The bits per parameter and step that an uplink leaves a model, given the time of its step. */
-const MODELS = [
-  { label: '1 B\n2 s per step\n7 Mbit/s', bits: (7e6 * 2) / 1e9 },
-  { label: 'GPT-2\n0.3 s per step\n20 Mbit/s', bits: (20e6 * 0.3) / 124e6 },
-  { label: 'ResNet-50\n0.3 s per step\n20 Mbit/s', bits: (20e6 * 0.3) / 25e6 },
-];
-
 /**
- * Draws the geometric mean of each system, and the swarm's range over the workloads, in one panel per comparison. The SVG
- * has a white background, so that it is readable on dark pages.
+ * Draws the geometric mean of each system, and the swarm's range over the workloads, in one panel per comparison.
  */
 export function speedUpPlot({ all, withRivals }: Comparisons): string {
   const panels = ['all IID workloads', `the ${withRivals[0]!.results.length} workloads with rivals`];
@@ -29,12 +19,9 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
       { panel, label: 'one machine', y: 1 },
       { panel, label: 'DDP', y: geometricMean },
     ]);
-  const models = MODELS.map((model) => ({ ...model, panel: panels[0]! }));
   const top = 1 + Math.ceil(Math.max(...references.map(({ y }) => y), ...ours.map(({ highest }) => highest)));
   const at = { fx: 'panel', x: 'bits' };
-  const { document } = parseHTML('<!doctype html><html><body></body></html>');
-  const svg = Plot.plot({
-    document: document as never,
+  return svgOf({
     width: 900,
     height: 340,
     marginTop: 36,
@@ -64,8 +51,6 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
       Plot.areaY(ours, { ...at, y1: 'lowest', y2: 'highest', fill: 'title', fillOpacity: 0.15 }),
       Plot.ruleY(references, { fx: 'panel', y: 'y', strokeDasharray: '5 4', strokeOpacity: 0.7 }),
       Plot.text(references, { fx: 'panel', y: 'y', text: 'label', frameAnchor: 'right', dy: -9 }),
-      Plot.ruleX(models, { ...at, strokeOpacity: 0.25 }),
-      Plot.text(models, { ...at, text: 'label', frameAnchor: 'top', textAnchor: 'start', dx: 5, fontSize: 11 }),
       Plot.line(points, { ...at, y: 'geometricMean', stroke: 'title', strokeWidth: 1.5 }),
       Plot.dot(points, { ...at, y: 'geometricMean', fill: 'title', r: 5 }),
       titles.map((title, line) =>
@@ -73,6 +58,4 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
       ),
     ],
   });
-  const style = 'background: #fff; color: #1c2330; font: 13px system-ui, sans-serif';
-  return `${svg.outerHTML.replace('<svg ', `<svg xmlns="http://www.w3.org/2000/svg" style="${style}" `)}\n`;
 }

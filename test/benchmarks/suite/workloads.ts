@@ -1,5 +1,5 @@
 import type { ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import { transformer } from '../../../src/models/transformer.ts';
+import { transformer } from '../../../trainer/models/transformer.ts';
 import type { Datasets } from '../benchmark.ts';
 
 /** The paths of the data sets, and of the generated table. */

@@ -7,6 +7,8 @@ const TEST_SAMPLES = 2_000;
 /** The classes overlap, so that accuracy ends near 75% and shows any harm to the model. */
 const SEPARATION = 2.6;
 const RATES = { linear: 0.03, adaptive: 0.05 };
+/** This fraction of a skewed shard is its own class, and the rest is mixed. */
+const SKEW = 0.6;
 const MOMENTUM = 0.8;
 const BETA2 = 0.99;
 
@@ -37,10 +39,10 @@ export class Classifier {
   }
 
   /** Returns the gradient on a new minibatch, whose inputs are multiplied by `scale`. */
-  gradient(weights: Float32Array, random: Random, scale: number): Float32Array {
+  gradient(weights: Float32Array, random: Random, scale: number, skewedShard: number | null): Float32Array {
     const gradient = new Float32Array(weights.length);
     for (let k = 0; k < BATCH; k++) {
-      const { input, label } = this.#draw(random, scale);
+      const { input, label } = this.#draw(random, scale, skewedShard);
       const logits = this.#logits(weights, input);
       const odds = logits.map((logit) => Math.exp(logit - Math.max(...logits)));
       const total = odds.reduce((sum, each) => sum + each);
@@ -52,8 +54,9 @@ export class Classifier {
     return gradient;
   }
 
-  #draw(random: Random, scale = 1): { input: number[]; label: number } {
-    const label = random.below(this.#classes);
+  #draw(random: Random, scale = 1, skewedShard: number | null = null): { input: number[]; label: number } {
+    const isOwn = skewedShard !== null && random.uniform() < SKEW;
+    const label = isOwn ? skewedShard % this.#classes : random.below(this.#classes);
     const center = this.#centers.subarray(label * this.#features, (label + 1) * this.#features);
     return { label, input: Array.from(center, (mean) => scale * (mean + random.normal())) };
   }

@@ -42,6 +42,9 @@ export interface DrawnLoops {
   readonly model: ModelShape;
   readonly loop: Required<Pick<LoopInit, 'optimizer' | 'logBytes' | 'measuresSteps' | 'streaming' | 'isAccelerated'>> &
     Pick<LoopInit, 'budget' | 'sliceSize'>;
+  readonly isSkewed: boolean;
+  /** Whether the loops evaluate together now and then. */
+  readonly evaluates: boolean;
   /** Which shards have a state folder. */
   readonly hasState: readonly boolean[];
   /** The time at which one more peer joins, or null if none does. */
@@ -92,6 +95,8 @@ function drawUnsliced(seed: number): DrawnLoops {
     ((peers - 1) * 1000 * (ROUND_OVERHEAD_BYTES + (rate * PADDED_SIZE) / 8)) / STEP_MS / BUDGET_SHARE;
   const drawn: Omit<DrawnLoops, 'speeds' | 'forwarder'> = {
     peers,
+    isSkewed: seed % 3 === 2,
+    evaluates: seed % 5 < 3,
     link: {
       latencyMs: pick(random, [1, 5, 30, 100]),
       jitterMs: pick(random, [0, 20, 200]),

@@ -1,16 +1,20 @@
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { type LoopWorld, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
+import type { LoopWorld } from '../../support/loop-world.ts';
+import { type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
+import { VectorVariates } from '../../support/vector-variates.ts';
 import { LoopOptimizer } from './classifier.ts';
 import type { DrawnLoops, LoopFault } from './draw-loops.ts';
 import { HOME_BUDGET, STEPS } from './draw-loops.ts';
-import type { FinishedLoop } from './loop-checkers.ts';
+import type { Evaluated, FinishedLoop } from './loop-checkers.ts';
 import type { LoopModel } from './loop-model.ts';
 
 const RELAY_BUDGET = 1e6;
+const EVALUATION_STEPS = 30;
 
 /** Runs one script per shard, and starts it again after each fault that ends it, as Slurm or systemd would. */
 export class FaultyRun {
+  readonly evaluations: Evaluated[] = [];
   readonly #world: LoopWorld;
   readonly #drawn: DrawnLoops;
   readonly #model: LoopModel;
@@ -78,6 +82,7 @@ export class FaultyRun {
     const { optimizer: kind, measuresSteps } = this.#drawn.loop;
     const optimizer = new LoopOptimizer(kind, this.#drawn.model.classifierSize);
     const random = seededRandom(`batches ${shard} ${loop.steps}`);
+    const variates = new VectorVariates(loop);
     let last: LoopFault | undefined;
     // Only the PyTorch client measures steps, and only it can clear the momentum.
     if (measuresSteps) loop.onDiscarded = () => optimizer.clearMomentum();
@@ -89,12 +94,16 @@ export class FaultyRun {
       if (fault?.kind === 'crash' || fault?.kind === 'leave') return fault;
       last = fault ?? last;
       const factorOf = (wanted: LoopFault['kind']) => (fault?.kind === wanted ? fault.factor : 1);
+      const evaluationsDue = () => Math.floor(loop.progress / EVALUATION_STEPS);
+      const before = evaluationsDue();
       try {
         await loop.train(1, () => {
-          const gradient = this.#model.gradient(loop.weights, random, factorOf('bad batch'));
+          const batch = { random, scale: factorOf('bad batch'), skewedShard: this.#drawn.isSkewed ? shard : null };
+          const gradient = this.#model.gradient(loop.weights, batch, (whole) => variates.correct(whole));
           const rate = (1 - loop.progress / STEPS) * factorOf('bad rate');
           this.#model.step(loop.weights, shard, loop.steps, (weights) => optimizer.step(weights, gradient, rate));
         });
+        if (this.#drawn.evaluates && evaluationsDue() > before) await this.#evaluate(loop, shard);
       } catch (error) {
         // Only a peer that was given a hostile number may fail.
         if (last === undefined || !isFailure(error, 'TRAINING_DIVERGED')) throw error;
@@ -102,6 +111,16 @@ export class FaultyRun {
       }
     }
     return null;
+  }
+
+  async #evaluate(loop: SimulatedLoop, shard: number): Promise<void> {
+    let checksum = 0;
+    const result = await loop.evaluate(async () => {
+      checksum = loop.weights.reduce((sum, weight, index) => sum + weight * Math.sin(index), loop.buffer[0]!);
+      await this.#world.pass(STEP_MS * (1 + shard));
+      return { checksum, shard };
+    }, 1 + shard);
+    this.evaluations.push({ shard, checksum, result });
   }
 
   #inject(fault: LoopFault): void {

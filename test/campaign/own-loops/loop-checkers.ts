@@ -1,5 +1,6 @@
-import type { SidecarResult } from '../../../peer/sidecar/loop-ending.ts';
-import { bytesOf } from '../../../peer/sidecar/region.ts';
+import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
+import { bytesOf } from '../../../peer/sidecar/storage/region.ts';
+import type { Result } from '../../../protocols/evaluation/messages.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -22,7 +23,15 @@ export interface FinishedLoop {
   readonly result: SidecarResult;
 }
 
+export interface Evaluated {
+  readonly shard: number;
+  /** That of the model which this peer has evaluated. */
+  readonly checksum: number;
+  readonly result: Result;
+}
+
 interface Ending {
+  readonly evaluations: readonly Evaluated[];
   readonly drawn: DrawnLoops;
   readonly model: LoopModel;
   readonly finished: readonly FinishedLoop[];
@@ -45,6 +54,7 @@ const EXPECTED_WARNINGS = [
   'PEER_LATE',
   'PEER_UNREACHABLE',
   'RECONNECTED',
+  'SCORES_LEFT_OUT',
   'TOO_FAR_BEHIND',
   'TRAINING_ALONE',
 ];
@@ -105,9 +115,26 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
     }
   },
 
+  /** The peers that a result counts have evaluated the same model, and its means are weighted as it says. */
+  *evaluations({ evaluations }) {
+    for (const { shard, checksum, result } of evaluations) {
+      const { sites, scores } = result;
+      if (!sites.some((site) => site.shard === shard)) continue;
+      const { checksum: pooled = 0, shard: mean = 0 } = scores;
+      if (Math.abs(pooled - checksum) > 1e-12 * Math.abs(checksum)) yield `shard ${shard} evaluated another model`;
+      const error = sites.reduce((sum, site) => sum + (1 + site.shard) * (site.shard - mean), 0);
+      if (Math.abs(error) > 1e-9) yield `shard ${shard} got the mean ${mean}`;
+    }
+  },
+
   *progress({ accuracy, referenceAccuracy, loops, drawn }) {
     const isHostile = drawn.faults.some(({ kind }) => kind === 'bad batch' || kind === 'bad rate');
-    const expected = [...EXPECTED_WARNINGS, ...(isHostile ? ['UPDATE_DISCARDED', 'STEP_SIZE_DIFFERS'] : [])];
+    const expected = [
+      ...EXPECTED_WARNINGS,
+      ...(isHostile ? ['UPDATE_DISCARDED', 'STEP_SIZE_DIFFERS', 'STEPS_STALLED'] : []),
+    ];
+    // The drawn budgets suffice only for mixed shards.
+    if (drawn.isSkewed && drawn.loop.budget !== undefined) expected.push('LINK_TOO_SLOW');
     if (!(accuracy >= referenceAccuracy - MAX_ACCURACY_LOSS[drawn.loop.streaming === 'never' ? 'whole' : 'streamed'])) {
       yield `the accuracy is ${accuracy}, but ${referenceAccuracy} without the faulty peers`;
     }

@@ -39,9 +39,17 @@ export class LoopModel {
     return this.#classifier.accuracy(this.#classifierOf(weights));
   }
 
-  /** Returns the gradient of the classifier. See `Classifier.gradient`. */
-  gradient(weights: Float32Array, random: Random, scale: number): Float32Array {
-    return this.#classifier.gradient(this.#classifierOf(weights), random, scale);
+  /** Returns the gradient of the classifier, after `correct` has changed that of the model. See `Classifier.gradient`. */
+  gradient(
+    weights: Float32Array,
+    { random, scale, skewedShard }: { random: Random; scale: number; skewedShard: number | null },
+    correct: (gradient: Float32Array) => void,
+  ): Float32Array {
+    const whole = new Float32Array(weights.length);
+    const own = this.#classifier.gradient(this.#classifierOf(weights), random, scale, skewedShard);
+    for (const [index, position] of this.#positions.entries()) whole[position] = own[index]!;
+    correct(whole);
+    return this.#classifierOf(whole);
   }
 
   /** Lets `update` change the weights of the classifier. In a sparse model, it also trains the shard's next row. */

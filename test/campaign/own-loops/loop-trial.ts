@@ -1,5 +1,5 @@
 import { Replica } from '../../../peer/replica/replica.ts';
-import { LoopWorld } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
 import type { Violation } from '../trial.ts';
 import { type DrawnLoops, drawLoops, withoutFaultyPeers } from './draw-loops.ts';
 import { FaultyRun } from './faulty-run.ts';
@@ -20,14 +20,26 @@ export async function attemptLoops(seed: number, trace: ((line: string) => void)
     publications.push({ origin, sequence, unit, delta: structuredClone(delta), atMs: world.clock.nowMs() });
     return sequence;
   };
+  const run = new FaultyRun(world, drawn, model);
+  const { evaluations } = run;
   let finished: FinishedLoop[] = [];
   try {
     await world.run(async () => {
-      finished = await new FaultyRun(world, drawn, model).run();
+      finished = await run.run();
     });
     const accuracy = model.accuracy(finished[0]!.loop.weights);
     trace?.(`accuracy ${accuracy}, and ${referenceAccuracy} without the faulty peers`);
-    const ending = { drawn, model, finished, loops: world.loops, publications, accuracy, referenceAccuracy };
+    trace?.(`replicas before finish: ${finished.map(({ replica }) => model.accuracy(replica)).join(', ')}`);
+    const ending = {
+      drawn,
+      model,
+      finished,
+      loops: world.loops,
+      publications,
+      evaluations,
+      accuracy,
+      referenceAccuracy,
+    };
     return Object.entries(loopCheckers).flatMap(([checker, check]) => {
       const [problem] = check(ending);
       return problem === undefined ? [] : { checker, problem };

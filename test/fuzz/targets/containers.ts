@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
-import { imagePreparation } from '../../../src/data/images/normalization.ts';
-import { parametersOf } from '../../../src/formats/mur/container.ts';
-import { encodeContainer } from '../../../src/formats/mur/encode-container.ts';
-import { readContainer } from '../../../src/formats/mur/read-container.ts';
-import type { Usage } from '../../../src/formats/mur/usage.ts';
-import { MAX_PARAMETERS, modelSpecOf } from '../../../src/models/model-spec.ts';
+import { imagePreparation } from '../../../trainer/data/images/normalization.ts';
+import { parametersOf } from '../../../trainer/formats/mur/container.ts';
+import { encodeContainer } from '../../../trainer/formats/mur/encode-container.ts';
+import { readContainer } from '../../../trainer/formats/mur/read-container.ts';
+import type { Usage } from '../../../trainer/formats/mur/usage.ts';
+import { MAX_PARAMETERS, modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { inPieces } from '../../support/containers.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { mutatedBytes, pick } from '../mutations.ts';

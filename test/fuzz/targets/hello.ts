@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { unpackTuple } from '../../../protocols/flat-tuple.ts';
-import { differingSections, encodeHello } from '../../../protocols/hello/messages.ts';
+import { decodeHello, differingSections, encodeHello } from '../../../protocols/hello/messages.ts';
 import { manifestDigests, manifestSections } from '../../../src/run-identity.ts';
 import { testManifest } from '../../support/manifest.ts';
 import type { FuzzTarget } from '../fuzz.ts';
@@ -16,7 +16,7 @@ export const hello: FuzzTarget = {
   perMille: 100,
   codes: ['MESSAGE_INVALID'],
   attempt(random) {
-    const differing = differingSections(hostileTuple(random, samples), digests);
+    const differing = differingSections(decodeHello(hostileTuple(random, samples)), digests);
     assert.equal(new Set(differing).size, differing.length);
     assert.ok(differing.length <= manifestSections.length + 64);
     assert.ok(differing.every((name) => typeof name === 'string' && name.length <= 32));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { gzipSync } from 'node:zlib';
-import { MAX_IDX_SAMPLES, MAX_IDX_SIDE, parseIdx } from '../../../src/data/builtin/idx.ts';
-import { idxBytes } from '../../src/data/idx-bytes.ts';
+import { MAX_IDX_SAMPLES, MAX_IDX_SIDE, parseIdx } from '../../../trainer/data/builtin/idx.ts';
+import { idxBytes } from '../../trainer/data/idx-bytes.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { mutatedBytes, pick } from '../mutations.ts';
 

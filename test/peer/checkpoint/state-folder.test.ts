@@ -70,16 +70,17 @@ async function lockAs(pid: number): Promise<void> {
   await writeFile(path, (await readFile(path, 'utf8')).replace(/^\d+/, `${pid}`));
 }
 
-test.runIf(process.platform === 'linux')('the lock of a zombie process is taken over', async () => {
-  // `sleep` never reaps the child that it inherits from the shell.
-  const parent = spawn('sh', ['-c', 'sleep 0.2 & echo $!; exec sleep 100']);
-  try {
-    await lockAs(Number(String(await once(parent.stdout, 'data'))));
-    await (await StateFolder.open(nodeDisk, folder, 30_000)).close();
-  } finally {
-    parent.kill();
-  }
-});
+if (process.platform === 'linux')
+  test('the lock of a zombie process is taken over', async () => {
+    // `sleep` never reaps the child that it inherits from the shell.
+    const parent = spawn('sh', ['-c', 'sleep 0.2 & echo $!; exec sleep 100']);
+    try {
+      await lockAs(Number(String(await once(parent.stdout, 'data'))));
+      await (await StateFolder.open(nodeDisk, folder, 30_000)).close();
+    } finally {
+      parent.kill();
+    }
+  });
 
 test('a peer can wait for a running process to release the lock', async () => {
   await lockAs(process.ppid);
@@ -114,7 +115,7 @@ test('an unusable folder or file is reported with a hint', async () => {
   await failureOf(open(), 'STATE_UNUSABLE');
 });
 
-test('a full disk is reported, and the existing files are kept', async ({ skip }) => {
+test('a full disk is reported, and the existing files are kept', { tags: 'integration' }, async ({ skip }) => {
   await onSmallDisk(skip, 64 << 10, async (disk) => {
     const folder = join(disk.path, 'state');
     const state = await StateFolder.open(nodeDisk, folder);

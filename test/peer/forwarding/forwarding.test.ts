@@ -1,8 +1,10 @@
+/** @module-tag integration */
 import { expect, test } from 'vitest';
 import type { BandwidthSettings } from '../../../protocols/transports/simulated/link-settings.ts';
 import { simulateNoisyLearners, simulateNoisyLoops } from '../../benchmarks/noise-swarms.ts';
 import { mean } from '../../benchmarks/suite/mean.ts';
-import { type LoopInit, LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
 
 const HOME = { bytesPerSecond: 30_000 };
 const FAST = { bytesPerSecond: 5e6 };
@@ -36,7 +38,7 @@ async function expectOneModel(loops: readonly SimulatedLoop[]) {
   return results.map(({ report }) => report);
 }
 
-test('eight homes upload each update once, and it is five times as large', { tags: 'long' }, async () => {
+test('eight homes upload each update once, and it is five times as large', async () => {
   const noise = { parameters: 100_000, steps: 120 };
   const homes = { peers: 8, stepMs: 200, latencyMs: 10, uplinkMbits: 0.4, downlinkMbits: 4 };
   const direct = await simulateNoisyLoops(noise, homes);

@@ -5,9 +5,9 @@ import type { ReplicaScores } from '../../../peer/learner/learner-host.ts';
 import { isSynchronous } from '../../../peer/learner/strategy.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { strategyOf } from '../../../peer/strategies.ts';
-import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { statusOf } from '../../support/status.ts';
 

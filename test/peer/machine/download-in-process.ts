@@ -1,5 +1,5 @@
-import { downloadComponents } from '../../../peer/machine/data-cache.ts';
-import { downloadFiles } from '../../../src/data/builtin/download.ts';
+import { downloadFiles } from '../../../trainer/data/builtin/download.ts';
+import { downloadComponents } from '../../../trainer/machine/data-cache.ts';
 
 /** Runs a download in a child process, so that a test can set proxy variables. Arguments: FILES FOLDER MIRROR. */
 const [files, folder, mirror] = process.argv.slice(2);

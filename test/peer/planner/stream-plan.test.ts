@@ -70,7 +70,7 @@ test('a sidecar that cannot move the model fast enough takes longer passes, and 
   const planOf = (copyMs: number) => planAt(1e8, 4, { ...costs(0, copyMs), isAccelerated: true });
   const [fast, slow] = [planOf(500), planOf(3600)];
   expect([fast.steps * fast.passRounds, fast.slowdowns!.sidecar]).toEqual([8, 1]);
-  expect(slow.steps * slow.passRounds).toBe(48);
+  expect(slow).toMatchObject({ steps: 1, passRounds: 64 });
   expect(slow.slowdowns!.sidecar).toBeGreaterThan(1.5);
 });
 
@@ -111,4 +111,19 @@ test('two peers spend less time on syncs than four, because they have less to ga
 
 test('a pause of a fifth of the time is accepted if a longer pass would cost more', () => {
   expect(planAt(1e8, 4, { fixedMs: 40, takenSteps: 50 }).steps).toBeLessThanOrEqual(2);
+});
+
+test('however slow the sidecar is, a short run on the CPU has several passes', () => {
+  expect(passOf({ ...costs(600, 60_000), maxSteps: 400 })).toBe(32);
+  expect(passOf({ ...costs(600, 60_000), maxSteps: 40_000 })).toBeGreaterThan(100);
+});
+
+test('the dense first updates of a run do not count toward its expected slowdown', () => {
+  const slowdownAt = (takenSteps: number) => planAt(1e8, 4, { ...costs(100, 300), takenSteps }).slowdowns!.sidecar;
+  expect(slowdownAt(10)).toBe(slowdownAt(200));
+});
+
+test.each([500, 3000, 6000])('an accelerator takes finer partitions before it skips steps (%i ms)', (copyMs) => {
+  const { steps, passRounds } = planAt(1e8, 4, { ...costs(0, copyMs), isAccelerated: true, receivers: 1 });
+  expect(steps === 1 || passRounds > 32).toBe(true);
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { LookaheadBuffer, writeLocalWeights } from '../../../peer/learner/lookahead-buffer.ts';
 import { type LookaheadConditions, residualFactor } from '../../../peer/replica/lookahead.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
-import { Sgd } from '../../../src/optimizers/sgd.ts';
+import { Sgd } from '../../../trainer/optimizers/sgd.ts';
 import { vectorLayout } from '../../support/layouts.ts';
 import { stepInput } from '../../support/step-input.ts';
 

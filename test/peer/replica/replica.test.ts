@@ -3,10 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { Replica } from '../../../peer/replica/replica.ts';
 import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
 import { updateCodecs } from '../../../src/codecs/update-codecs.ts';
-import { Sgd } from '../../../src/optimizers/sgd.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { Sgd } from '../../../trainer/optimizers/sgd.ts';
 import { layoutOf, vectorLayout } from '../../support/layouts.ts';
 import { stepInput } from '../../support/step-input.ts';
 

@@ -1,7 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { failureOf } from '../../support/failures.ts';
-import { type LoopInit, LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
 
 const releasedRecord = await readFile(new URL('../../released/run-record-1/run.json', import.meta.url));
 const alone = { peers: 1, shard: 0, state: 'state' };

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { fairWeight } from '../../../peer/replica/fair-weight.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { type LoopInit, LoopWorld } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import type { LoopInit } from '../../support/simulated-loops.ts';
 
 /** Two loops of speeds 1:4 pull the weights toward `goalOf(shard)`, with noise. Returns the mean of the final weights. */
 async function tugOfWar(init: Partial<LoopInit>, goalOf: (shard: number) => number) {

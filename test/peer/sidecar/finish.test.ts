@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import type { LinkSettings } from '../../../protocols/transports/simulated/link-settings.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { type LoopInit, LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
 
 const SIZE = 2 ** 16;
 const STREAMED = { size: SIZE, initial: 0, stepMs: 50, streaming: 'always', optimizer: 'adaptive' } as const;
@@ -125,6 +126,35 @@ scenario('an edit that all peers make before their first step counts once', FAST
   await Promise.all(loops.map((loop) => loop.finish()));
   for (const at of edited) expect(loops[0]!.weights[at]).toBeCloseTo(1, 1);
 });
+
+scenario(
+  'an edit that all peers make after their last step counts once, even if one is late',
+  FAST,
+  { headSize: 64 },
+  async (loops) => {
+    const run = async (loop: SimulatedLoop, shard: number) => {
+      await loop.train(40 + 80 * shard, () => pull(loop, range(0, SIZE / 2), 0.02));
+      loop.weights.fill(40, -64);
+      await loop.finish();
+    };
+    await Promise.all(loops.map(run));
+    expect(loops[0]!.weights.at(-1)).toBeCloseTo(40, 0);
+  },
+);
+
+for (const loader of [0, 1]) {
+  scenario(
+    `a common edit counts once if only shard ${loader} also changes all other weights`,
+    FAST,
+    { headSize: 64 },
+    async (loops) => {
+      await Promise.all(loops.map((loop) => loop.train(40, () => pull(loop, range(0, SIZE / 2), 0.02))));
+      for (const [shard, { weights }] of loops.entries()) weights.fill(40, shard === loader ? 0 : -64);
+      await Promise.all(loops.map((loop) => loop.finish()));
+      expect(loops[0]!.weights.at(-1)).toBeCloseTo(40, 0);
+    },
+  );
+}
 
 scenario(
   'the work of one peer is kept if the other is paused until the end',

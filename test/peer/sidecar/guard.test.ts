@@ -2,7 +2,8 @@ import { describe, expect, test, vi } from 'vitest';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
-import { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import { SimulatedLoop } from '../../support/simulated-loops.ts';
 
 function scenario(name: string, body: (world: LoopWorld) => Promise<void>): void {
   test(name, () => {

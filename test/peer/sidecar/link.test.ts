@@ -1,6 +1,8 @@
+/** @module-tag integration */
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
-import { LoopWorld, type SimulatedLoop } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import type { SimulatedLoop } from '../../support/simulated-loops.ts';
 
 /** Each model is just large enough for its dense updates to fill the link. */
 const LINKS = [
@@ -40,7 +42,7 @@ function expectRecovery({ mbits, size, stepMs, ...path }: (typeof LINKS)[number]
 
 const TITLE = 'the planned rate returns to 70% of the link after a quiet phase and a paused receiver';
 test.each(LINKS)(`${TITLE}, at $mbits Mbit/s`, expectRecovery);
-test(`${TITLE}, at 1,000 Mbit/s`, { tags: ['long'], timeout: 600_000 }, () => expectRecovery(GIGABIT));
+test(`${TITLE}, at 1,000 Mbit/s`, { timeout: 600_000 }, () => expectRecovery(GIGABIT));
 
 const LARGE = { size: 2 ** 18, initial: 0, stepMs: 100, streaming: 'always' } as const;
 const nudge = ({ weights }: SimulatedLoop) => {
@@ -101,7 +103,7 @@ test('a short pause of the receiver does not lower the rate of a mostly frozen m
   });
 });
 
-test('a budget that is too low only for non-IID shards is reported once they have conflicted for a minute', () => {
+test('a budget that is too low only for non-IID shards is reported once they have conflicted for 80 steps', () => {
   const init = { ...LARGE, size: 2 ** 17, stepMs: 250, budget: 2_500 };
   const world = new LoopWorld();
   const random = seededRandom(4);
@@ -113,9 +115,9 @@ test('a budget that is too low only for non-IID shards is reported once they hav
     };
     const train = (steps: number) =>
       Promise.all(loops.map((loop, shard) => loop.train(steps, () => pull(loop, 2 * shard - 1))));
-    await train(200);
+    await train(80);
     expect(loops[0]!.warnings).not.toContain('LINK_TOO_SLOW');
-    await train(400);
+    await train(120);
     expect(loops[0]!.warnings).toContain('LINK_TOO_SLOW');
   });
 });

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { simulateLoop } from '../../../api/swarm/simulate-loop.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { type LoopInit, LoopWorld, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import { type LoopInit, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
 
 const MAX_STEPS = 100;
 

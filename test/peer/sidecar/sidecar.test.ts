@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import type { SidecarResult } from '../../../peer/sidecar/loop-ending.ts';
-import { bytesOf } from '../../../peer/sidecar/region.ts';
+import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
 import { PARTITION_PARAMETERS } from '../../../peer/sidecar/sidecar-config.ts';
+import { bytesOf } from '../../../peer/sidecar/storage/region.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
-import { LoopWorld, SimulatedLoop } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import { SimulatedLoop } from '../../support/simulated-loops.ts';
 
 function scenario(name: string, body: (world: LoopWorld, isStreamed: boolean) => Promise<void>): void {
   test.each(['never', 'always'] as const)(`${name} (streaming: %s)`, (streaming) => {
@@ -93,6 +94,19 @@ describe('resuming', () => {
     expect(loops.map(({ steps }) => steps)).toEqual([300, 300, 50]);
     expect(loops.map(({ warnings }) => warnings)).toEqual([[], [], ['WEIGHTS_REPLACED']]);
   });
+
+  for (const shared of [{}, { maxSteps: 1000 }]) {
+    scenario(
+      `loops that resume from their latest checkpoints do not warn: ${JSON.stringify(shared)}`,
+      async (world) => {
+        const loops = await world.joinAll(3, (shard) => ({ ...shared, step: [300, 300, 250][shard]! }));
+        await Promise.all(loops.map((loop) => loop.train(20)));
+        await loops[2]!.crash();
+        const restarted = await world.join('p2', { ...shared, peers: 3, shard: 2, join: 'p0', step: 250 });
+        expect([...loops, restarted].flatMap(({ warnings }) => warnings)).not.toContain('WEIGHTS_REPLACED');
+      },
+    );
+  }
 
   scenario('a slow peer resumes at its own step, and a state folder wins over loaded weights', async (world) => {
     const initOf = (shard: number) => ({ state: `state${shard}` });

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { createChunk } from '../../../peer/sidecar/loop-weights.ts';
-import { BLOCK_POSITIONS, UpdateQueue } from '../../../peer/sidecar/update-queue.ts';
+import { createChunk } from '../../../peer/sidecar/syncing/loop-weights.ts';
+import { BLOCK_POSITIONS, UpdateQueue } from '../../../peer/sidecar/syncing/update-queue.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { type LoopInit, LoopWorld, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import { type LoopInit, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
 
 /** With steps of half a second, this budget is 0.06 bits per parameter and step. */
 const SLOW = { size: 2 ** 17, initial: 0, budget: 2_000 };
@@ -105,9 +106,27 @@ scenario(
   async (loops) => {
     await trainAll(loops, 300);
     const { report } = (await expectOneModel(loops))[0]!;
-    expect(report.rounds).toBeLessThan(60);
+    // It takes the longest pass that a short run may have: eight rounds of four steps.
+    expect(report.rounds).toBeCloseTo(300 / 4, -1);
     expect(Math.abs(report.blockedSeconds / 5 - report.rounds)).toBeLessThanOrEqual(1);
     expect([report.limit, loops[0]!.warnings]).toEqual(['sidecar', expect.arrayContaining(['SIDECAR_TOO_SLOW'])]);
+  },
+);
+
+scenario(
+  'slow syncs do not lengthen the passes of a sparse table',
+  2,
+  { size: 2 ** 14, shapes: [[2 ** 11, 8]], streaming: 'always', pauseMs: 5000 },
+  async (loops) => {
+    const random = seededRandom('rows');
+    const touchRows = ({ weights }: SimulatedLoop) => {
+      for (let k = 0; k < 16; k++) weights[Math.floor(random.uniform() * weights.length)]! += 1e-3 * random.normal();
+    };
+    await Promise.all(loops.map((loop) => loop.train(6, () => touchRows(loop))));
+    expect(loops[0]!.sidecar.sync.plan.patience).toBe(1);
+    await Promise.all(loops.map((loop) => loop.train(94, () => touchRows(loop))));
+    expect(loops[0]!.sidecar.activity.estimate!.plan).toMatchObject({ steps: 1, passRounds: 8 });
+    expect(loops[0]!.sidecar.sync.plan.patience).toBe(1);
   },
 );
 

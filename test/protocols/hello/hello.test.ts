@@ -6,12 +6,13 @@ import {
   HELLO_PROTOCOL,
   HELLO_RATE,
   HELLO_TIMEOUT_MS,
+  PROTOCOLS_VERSION,
 } from '../../../protocols/hello/constants.ts';
 import { Hello } from '../../../protocols/hello/hello.ts';
-import { differingSections, encodeHello } from '../../../protocols/hello/messages.ts';
+import { decodeHello, differingSections, encodeHello, OWN_VERSION } from '../../../protocols/hello/messages.ts';
 import type { Channel, Network } from '../../../protocols/network.ts';
-import type { Manifest } from '../../../src/manifest.ts';
 import { manifestDigests, manifestSections } from '../../../src/run-identity.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
 import { failureOf } from '../../support/failures.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
@@ -63,17 +64,25 @@ describe('the handshake', () => {
     expect(failure).toMatchObject({ peer: 'other', sections: ['seed', 'training', 'limits'] });
   });
 
-  test('reports a version mismatch with release 7f0b7f7, which used older protocols', async () => {
-    const digests = manifestDigests(own);
-    const released = manifestSections.map((section) => [
-      section,
-      Buffer.from(digests[section], 'hex').subarray(0, HELLO_DIGEST_BYTES),
+  const claiming = (...version: string[]) => {
+    const { sections } = decodeHello(encodeHello(manifestDigests(own)));
+    const message = packTuple([
+      ...version.map((name) => [name, new Uint8Array(HELLO_DIGEST_BYTES)]),
+      ...[...sections].map(([name, digest]) => [name, Buffer.from(digest, 'hex')]),
     ]);
-    const { failure } = await failureOf(
-      greet(saying((channel) => channel.send(packTuple(released)).then(() => channel.close()))),
-      'MANIFEST_MISMATCH',
-    );
-    expect(failure).toMatchObject({ sections: ['murmuration'], hint: expect.stringContaining('same version') });
+    return saying((channel) => channel.send(message).then(() => channel.close()));
+  };
+
+  test.each([
+    ['0.1.0', claiming()],
+    ['7.0.0-rc.1 (protocol 99)', claiming('7.0.0-rc.1 (protocol 99)')],
+  ])('refuses version %s, and names both versions and the fix', async (version, peer) => {
+    const { message } = await failureOf(greet(peer), 'MANIFEST_MISMATCH');
+    for (const part of [version, OWN_VERSION, 'install the same version']) expect(message).toContain(part);
+  });
+
+  test('admits another release with the same protocol', async () => {
+    await expect(greet(claiming(`7.0.0 (protocol ${PROTOCOLS_VERSION})`))).resolves.toBeDefined();
   });
 
   test('times out after HELLO_TIMEOUT_MS if the peer does not respond', async () => {
@@ -161,6 +170,7 @@ describe('the handshake', () => {
 
 describe('a handshake message', () => {
   const digests = manifestDigests(own);
+  const differing = (bytes: Uint8Array, ours: typeof digests) => differingSections(decodeHello(bytes), ours);
 
   test('fits in HELLO_MAX_BYTES even with twice as many sections', () => {
     expect(2 * encodeHello(digests).length).toBeLessThan(HELLO_MAX_BYTES);
@@ -173,15 +183,15 @@ describe('a handshake message', () => {
         digest[at]! ^= 1;
         return { ...digests, [section]: digest.toString('hex') };
       };
-      expect(differingSections(encodeHello(flip(0)), digests)).toEqual([section]);
-      expect(differingSections(encodeHello(flip(HELLO_DIGEST_BYTES - 1)), digests)).toEqual([section]);
-      expect(differingSections(encodeHello(flip(HELLO_DIGEST_BYTES)), digests)).toEqual([]);
+      expect(differing(encodeHello(flip(0)), digests)).toEqual([section]);
+      expect(differing(encodeHello(flip(HELLO_DIGEST_BYTES - 1)), digests)).toEqual([section]);
+      expect(differing(encodeHello(flip(HELLO_DIGEST_BYTES)), digests)).toEqual([]);
     }
   });
 
   test('may use section names that are also Object.prototype members', () => {
     const digest = new Uint8Array(HELLO_DIGEST_BYTES);
-    expect(differingSections(packTuple([['constructor', digest]]), digests)).toContain('constructor');
+    expect(differing(packTuple([['constructor', digest]]), digests)).toContain('constructor');
   });
 
   test('reports sections that only one side has', () => {
@@ -189,7 +199,7 @@ describe('a handshake message', () => {
     const [first, ...others] = manifestSections.map(
       (name) => [name, Buffer.from(digests[name], 'hex').subarray(0, HELLO_DIGEST_BYTES)] as const,
     );
-    expect(differingSections(packTuple([...others, ['future', digest]]), digests)).toEqual([first![0], 'future']);
-    expect(differingSections(packTuple([]), digests)).toEqual([...manifestSections]);
+    expect(differing(packTuple([...others, ['future', digest]]), digests)).toEqual([first![0], 'future']);
+    expect(differing(packTuple([]), digests)).toEqual([...manifestSections]);
   });
 });

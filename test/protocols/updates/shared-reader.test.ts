@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
-import { swarmConfigOf } from '../../../peer/trainer/swarm-config-of.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 import { SharedReader, sharedReader as sharedReaderFor } from '../../../protocols/updates/shared-reader.ts';
 import { FrameReader } from '../../../protocols/updates/update-reader.ts';
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { bytesOfEntries } from '../../../src/support/bytes.ts';
+import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import { frameFields, frameLayout, frameOf, frameUnit } from '../../support/frames.ts';
 import { testManifest } from '../../support/manifest.ts';
 

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag integration */
 import { once } from 'node:events';
 import { existsSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';

@@ -26,18 +26,21 @@ test('lines are in the file in their order once it is closed', async () => {
   expect(await readFile(file.path, 'utf8')).toBe(`${lines.join('\n')}\n`);
 });
 
-test.skipIf(process.platform !== 'linux')('a disk that takes nothing is told, and closes with why', async () => {
-  const path = join(folder, 'full');
-  await symlink('/dev/full', path);
-  const heard: unknown[] = [];
-  const file = new LineFile(path, ({ code }) => heard.push(code));
-  file.append('one');
-  file.append('x'.repeat(MAX_WAITING_BYTES));
-  expect(await file.close()).toMatchObject({ code: 'ENOSPC' });
-  expect(new Set(heard)).toEqual(new Set(['ENOSPC']));
-});
+if (process.platform === 'linux')
+  test('a disk that takes nothing is told, and closes with why', async () => {
+    const path = join(folder, 'full');
+    await symlink('/dev/full', path);
+    const heard: unknown[] = [];
+    const file = new LineFile(path, ({ code }) => heard.push(code));
+    file.append('one');
+    file.append('x'.repeat(MAX_WAITING_BYTES));
+    expect(await file.close()).toMatchObject({ code: 'ENOSPC' });
+    expect(new Set(heard)).toEqual(new Set(['ENOSPC']));
+  });
 
-test('a disk that is full keeps whole lines, and has the rest once there is room', async ({ skip }) => {
+test('a disk that is full keeps whole lines, and has the rest once there is room', { tags: 'integration' }, async ({
+  skip,
+}) => {
   const line = 'x'.repeat(999);
   await onSmallDisk(skip, 64 << 10, async (disk) => {
     const filler = await disk.fill(8000);

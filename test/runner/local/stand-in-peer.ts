@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { PeerReport, Progress } from '../../../peer/events/events.ts';
-import type { Manifest } from '../../../src/manifest.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
 
 const { values } = parseArgs({
   args: process.argv.slice(3),

@@ -6,7 +6,7 @@ import { finalLines } from '../../../runner/summary/final-lines.ts';
 import { spread, summarize } from '../../../runner/summary/summary.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../scenarios/manifest.ts';
-import type { Manifest } from '../../../src/manifest.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
 import { sampleRun } from '../report/sample-run.ts';
 
 const startedAtMs = 50_000;

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag integration */
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, test, vi } from 'vitest';
 import { plantedBugs } from './catalogue.ts';

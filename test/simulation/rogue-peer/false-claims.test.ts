@@ -1,3 +1,4 @@
+/** @module-tag integration */
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { STALE_TIMEOUT_MS } from '../../../peer/catch-up/log-gaps.ts';
@@ -10,12 +11,12 @@ import {
   type SnapshotHeader,
 } from '../../../protocols/snapshot/messages.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
-import { initialParameters } from '../../../src/models/initial-parameters.ts';
 import { fixedPointUnit, toFixedPoint } from '../../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { joinPieces } from '../../../src/support/spool.ts';
+import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import type { Behavior } from './intruder.ts';
 import { rogueOrigin } from './messages.ts';

@@ -1,4 +1,4 @@
-import type { TrainerSwarmInit } from '../../../runner/simulator/trainer/trainer-swarm.ts';
+import type { TrainerSwarmInit } from '../../../runner/trainer/simulator/trainer-swarm.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';

@@ -1,7 +1,8 @@
+/** @module-tag integration */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import '../../../peer/baselines/mixing/pair-averages.ts';
-import '../../../peer/trainer/trainer.ts';
+import '../../../trainer/learner/trainer.ts';
 import { compiledLoops, nativeLoop, portableLoops } from '../../../src/compute/native-loop.ts';
 import { presentBackends } from '../../support/backends.ts';
 

@@ -6,12 +6,12 @@ import { empty, int16Matmul, matmul, matrixOf, transpose } from '../../../src/co
 import { SOURCE_HASH } from '../../../src/compute/simd/module.ts';
 import { gather, roundTo } from '../../../src/compute/simd/simd.ts';
 import { TILE } from '../../../src/compute/simd/tiles.ts';
-import { nextWeights } from '../../../src/compute/simd/vectors.ts';
+import { addDenseRowMagnitudes, findNonzero, nextWeights } from '../../../src/compute/simd/vectors.ts';
 import { isNative, withBuild, withWorkspace } from '../../../src/compute/simd/workspace.ts';
 import { addScaled } from '../../../src/compute/vectors.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { LoopWorld } from '../../support/simulated-loops.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
 
 /** Rounds to `digits` significant bits with ties to even, and to a spacing of at least 2^`minExponent`. */
 function reference(value: number, digits: number, minExponent: number): number {
@@ -48,11 +48,12 @@ test('the inlined module and the addons were built from the current source', () 
   expect(createHash('sha256').update(content).digest('hex')).toBe(SOURCE_HASH);
 });
 
-test.runIf(process.platform === 'linux')('an addon loads if the processor has its instructions', async () => {
-  const flags = readFileSync('/proc/cpuinfo', 'utf8');
-  expect(await withBuild('avx2', isNative)).toBe(flags.includes(' avx2'));
-  expect(await withBuild('avx512', isNative)).toBe(flags.includes(' avx512bw'));
-});
+if (process.platform === 'linux')
+  test('an addon loads if the processor has its instructions', async () => {
+    const flags = readFileSync('/proc/cpuinfo', 'utf8');
+    expect(await withBuild('avx2', isNative)).toBe(flags.includes(' avx2'));
+    expect(await withBuild('avx512', isNative)).toBe(flags.includes(' avx512bw'));
+  });
 
 test('a swarm ends with the same bits whichever build of the kernels it runs', async () => {
   const shapes = [[2203, 1001], [37, 19], [3000, 3], [77]];
@@ -149,4 +150,18 @@ test.each([0, 2 ** 20 - 100, 2 ** 31 - 20_000, 2 ** 33 - 100])(
     const sparse = { positions: Uint32Array.from(values, (_, i) => inSlice + i), offset: offset - inSlice, values };
     expect(hash.ofDelta({ positions: null, offset, values })).toEqual(hash.ofDelta(sparse));
   },
+);
+
+test.each(['avx512', 'avx2', 'wasm'] as const)('%s finds the entries and the row sums of a dense update', (build) =>
+  withBuild(build, () => {
+    const values = integers(40_003).map((value) => value % 3);
+    expect(findNonzero(values)).toEqual({
+      positions: Uint32Array.from(values.keys()).filter((at) => values[at] !== 0),
+      values: values.filter((value) => value !== 0),
+    });
+    const [sums, expected] = [new Float32Array(1100), new Float32Array(1100)];
+    for (const [at, value] of values.entries()) expected[Math.floor((50 + at) / 37)]! += Math.abs(value);
+    expect(addDenseRowMagnitudes(sums, 37, values, 50)).toBe(expected.reduce((a, b) => a + b));
+    expect(sums).toEqual(expected);
+  }),
 );

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { chooseBackend, onBackend } from '../../../src/compute/backends.ts';
-import type { BackendName } from '../../../src/compute/compute.ts';
 import * as vectors from '../../../src/compute/vectors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { chooseBackend, onBackend } from '../../../trainer/compute/backends.ts';
+import type { BackendName } from '../../../trainer/compute/compute.ts';
 import { presentBackends } from '../../support/backends.ts';
 
 /** Each case gets its own vectors to modify, and a function that draws another random vector. */
@@ -36,34 +36,38 @@ const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Arra
   },
 };
 
-describe.skipIf(!presentBackends.includes('native'))('native vector operations (skipped if not compiled)', () => {
-  beforeAll(async () => {
-    for (const name of ['wasm', 'native'] as const) await chooseBackend(name);
-  });
-
-  const on = (backend: BackendName, name: string, size: number, seed: number) =>
-    onBackend(backend, () => {
-      const random = seededRandom(seed);
-      const next = () => Float32Array.from({ length: size }, () => random.normal());
-      const into = next();
-      const result = work[name]!(into, next) ?? [];
-      return [into, ...[result].flat()].flatMap((each) =>
-        typeof each === 'number' ? [each] : [...(each as Float32Array)],
-      );
+describe.skipIf(!presentBackends.includes('native'))(
+  'native vector operations (needs a C++ compiler)',
+  { tags: 'integration' },
+  () => {
+    beforeAll(async () => {
+      for (const name of ['wasm', 'native'] as const) await chooseBackend(name);
     });
 
-  test.each(Object.keys(work))('%s matches JavaScript', async (name) => {
-    await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: 3000 }), fc.nat(), async (size, seed) => {
-        const ours = await on('native', name, size, seed);
-        const expected = await on('wasm', name, size, seed);
-        expect(ours.length).toBe(expected.length);
-        const apart = expected.findIndex(
-          (value, i) => !(Math.abs(ours[i]! - value) <= 1e-5 * Math.max(1, Math.abs(value))),
+    const on = (backend: BackendName, name: string, size: number, seed: number) =>
+      onBackend(backend, () => {
+        const random = seededRandom(seed);
+        const next = () => Float32Array.from({ length: size }, () => random.normal());
+        const into = next();
+        const result = work[name]!(into, next) ?? [];
+        return [into, ...[result].flat()].flatMap((each) =>
+          typeof each === 'number' ? [each] : [...(each as Float32Array)],
         );
-        expect([apart, ours[apart], expected[apart]]).toEqual([-1, undefined, undefined]);
-      }),
-      { numRuns: 30 },
-    );
-  });
-});
+      });
+
+    test.each(Object.keys(work))('%s matches JavaScript', async (name) => {
+      await fc.assert(
+        fc.asyncProperty(fc.integer({ min: 1, max: 3000 }), fc.nat(), async (size, seed) => {
+          const ours = await on('native', name, size, seed);
+          const expected = await on('wasm', name, size, seed);
+          expect(ours.length).toBe(expected.length);
+          const apart = expected.findIndex(
+            (value, i) => !(Math.abs(ours[i]! - value) <= 1e-5 * Math.max(1, Math.abs(value))),
+          );
+          expect([apart, ours[apart], expected[apart]]).toEqual([-1, undefined, undefined]);
+        }),
+        { numRuns: 30 },
+      );
+    });
+  },
+);

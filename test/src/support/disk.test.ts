@@ -37,12 +37,14 @@ test.each(ways)('%s reports a symlink loop with its path and a hint', async (_, 
   expect(failure).toMatchObject({ path: join(folder, 'circle'), hint: 'make the file readable (ELOOP)' });
 });
 
-test.skipIf(process.getuid?.() === 0)('reports a file without read permission', async () => {
-  await writeFile(join(folder, 'secret'), '');
-  await chmod(join(folder, 'secret'), 0);
-  const { failure } = await failureOf(read('secret'), 'DATA_MISSING');
-  expect(failure).toMatchObject({ hint: 'make the file readable (EACCES)' });
-});
+// Root may read any file.
+if (process.getuid?.() !== 0)
+  test('reports a file without read permission', async () => {
+    await writeFile(join(folder, 'secret'), '');
+    await chmod(join(folder, 'secret'), 0);
+    const { failure } = await failureOf(read('secret'), 'DATA_MISSING');
+    expect(failure).toMatchObject({ hint: 'make the file readable (EACCES)' });
+  });
 
 test('reads parts of a file of any size', async () => {
   const path = join(folder, 'large');

@@ -47,6 +47,9 @@ class Backend(Protocol):
     def add_entries(self, array: Any, indices: Indices, values: Floats, is_private: bool) -> Any:
         """Adds values of the array's precision at distinct row-major indices."""
 
+    def warm_up(self, array: Any, block: Shape) -> None:
+        """Compiles the operations of a streamed sync, for blocks of this shape."""
+
 
 @dataclass(frozen=True)
 class Naming:
@@ -66,7 +69,7 @@ class Model(Protocol):
     """How to fix a loop that undoes the syncs."""
 
     def arrays(self) -> dict[str, tuple[Any, Role]]:
-        """Returns the current floating-point arrays, by keys that do not change."""
+        """Returns the current floating-point arrays and integer buffers, by keys that do not change."""
 
     def naming(self, key: str, shape: Shape) -> Naming: ...
 

@@ -1,54 +1,137 @@
-"""Reads and changes JAX arrays with kernels whose shapes depend only on the array, so that each compiles once."""
+"""Reads and changes JAX arrays shard by shard, because XLA would gather a whole array to slice it."""
 
 from __future__ import annotations
 
-import functools
-from collections.abc import Callable
-from typing import Any
+import contextlib
+from collections.abc import Iterator
+from typing import Any, NamedTuple
 
 import jax
-import jax.numpy as jnp
 import numpy as np
+from numpy.typing import NDArray
 
 from .._core.errors import MurmurationError
-from .backend import Floats, Indices, Pending, Shape
+from . import jax_kernels as kernels
+from .backend import Floats, Indices, Pending, Shape, block_at
 
-# Entries are padded to batches of this fraction of their array, which a step's entries rarely exceed.
-BATCH_FRACTION = 32
-MIN_BATCH = 256
+
+class _Window(NamedTuple):
+    """A part of a shard that covers its overlap with a block. Its shape does not depend on the block's position."""
+
+    start: Shape
+    shape: Shape
+    in_window: tuple[slice, ...]
+    in_block: tuple[slice, ...]
+
+    @property
+    def is_empty(self) -> bool:
+        return any(each.start == each.stop for each in self.in_block)
+
+
+class _Shard(NamedTuple):
+    data: Any
+    start: Shape
+    is_replica: bool
+
+    def window(self, start: Shape, shape: Shape) -> _Window:
+        axes = []
+        for origin, length, first, side in zip(self.start, self.data.shape, start, shape):
+            low, width = max(origin, first), min(length, side)
+            high, begin = max(low, min(origin + length, first + side)), min(low, origin + length - width)
+            axes.append((begin - origin, width, slice(low - begin, high - begin), slice(low - first, high - first)))
+        return _Window(*zip(*axes)) if axes else _Window((), (), (), ())
+
+    def locate(self, indices: Indices, shape: Shape) -> tuple[Indices, NDArray[np.intp]]:
+        """Takes row-major indices of the whole array. Returns those of this shard, and their places in the input."""
+        places, stride = np.arange(len(indices)), 1
+        for origin, length, side in reversed([*zip(self.start, self.data.shape, shape)]):
+            if length < side:
+                outer = indices // (side * stride)
+                inner = indices - outer * (side * stride) - origin * stride
+                held = np.flatnonzero((inner >= 0) & (inner < length * stride))
+                indices, places = (outer[held] * (length * stride) + inner[held]).astype(np.int32), places[held]
+            stride *= length
+        return indices, places
 
 
 class JaxBackend:
-    """Implements `Backend`."""
+    """Implements `Backend`. The first change of an array copies all its shards, so that later ones may donate any."""
 
     name = "jax"
     compiles = True
 
     def to_host(self, array: Any) -> Floats:
-        return np.asarray(array, np.float32)
+        with _shards_of(array) as shards:
+            if shards[0].data.shape == array.shape:
+                return kernels.to_host(shards[0].data)
+            values = np.empty(array.shape, np.float32)
+            for each in (each for each in shards if not each.is_replica):
+                values[block_at(each.start, each.data.shape)] = kernels.to_host(each.data)
+        return values
 
     def from_host(self, values: Floats, like: Any) -> Any:
         # An array that changed between committed and not would make the loop's functions compile again.
-        return jax.device_put(values.astype(like.dtype, copy=False), _placement(like))
+        return jax.device_put(values.astype(like.dtype, copy=False), like.sharding if like.committed else None)
 
     def read(self, array: Any, start: Shape, shape: Shape) -> Pending:
-        return _pending(_compiled_read(array, np.array(start, np.int32), shape))
+        with _shards_of(array) as shards:
+            windows = [(each.data, each.window(start, shape)) for each in shards if not each.is_replica]
+            parts = [(each, kernels.read(data, each.start, each.shape)) for data, each in windows if not each.is_empty]
+
+        def assemble() -> Floats:
+            block = np.empty(shape, np.float32)
+            for window, part in parts:
+                block[window.in_block] = part()[window.in_window]
+            return block
+
+        return parts[0][1] if len(parts) == 1 else assemble
 
     def take(self, array: Any, indices: Indices) -> Pending:
-        return _pending(_compiled_take(array, indices))
+        with _shards_of(array) as shards:
+            located = [(each.data, *each.locate(indices, array.shape)) for each in shards if not each.is_replica]
+            # Padding keeps the shape of the kernel.
+            parts = [(places, kernels.take(data, np.resize(local, len(indices)))) for data, local, places in located]
+
+        def assemble() -> Floats:
+            values = np.empty(len(indices), np.float32)
+            for places, part in parts:
+                values[places] = part()[: len(places)]
+            return values
+
+        return assemble
 
     def add(self, array: Any, start: Shape, values: Floats, is_private: bool) -> Any:
-        return _updating(_add, _placement(array), is_private)(array, np.array(start, np.int32), values)
+        def add_to(shard: _Shard) -> Any:
+            window = shard.window(start, values.shape)
+            if window.is_empty and is_private:
+                return shard.data
+            padded = values
+            if values[window.in_block].shape != values.shape:
+                padded = np.zeros(window.shape, np.float32)
+                if not window.is_empty:
+                    padded[window.in_window] = values[window.in_block]
+            return kernels.add(shard.data, window.start, padded, is_private)
+
+        with _shards_of(array) as shards:
+            return _assemble(array, [add_to(each) for each in shards])
 
     def add_entries(self, array: Any, indices: Indices, values: Floats, is_private: bool) -> Any:
-        size = min(array.size, max(MIN_BATCH, array.size // BATCH_FRACTION))
-        for at in range(0, len(indices), size):
-            # JAX may read its arguments after the call has returned, so each batch has memory of its own.
-            batch = np.full(size, array.size, np.int32), np.zeros(size, np.float32)
-            for padded, part in zip(batch, (indices[at : at + size], values[at : at + size])):
-                padded[: len(part)] = part
-            array = _updating(_add_entries, _placement(array), is_private or at > 0)(array, *batch)
-        return array
+        def add_to(shard: _Shard) -> Any:
+            local, places = shard.locate(indices, array.shape)
+            return kernels.add_entries(shard.data, local, values[places], is_private)
+
+        with _shards_of(array) as shards:
+            return _assemble(array, [add_to(each) for each in shards])
+
+    def warm_up(self, array: Any, block: Shape) -> None:
+        entry = np.zeros(1, np.int32), np.zeros(1, np.float32)
+        with _shards_of(array) as shards:
+            for shard in shards:
+                start, shape, *_ = shard.window(shard.start, block)
+                zeros = np.zeros(shape, np.float32)
+                kernels.read(shard.data, start, shape)
+                kernels.add(kernels.add(shard.data, start, zeros, False), start, zeros, True).block_until_ready()
+                kernels.add_entries(kernels.add_entries(shard.data, *entry, False), *entry, True).block_until_ready()
 
 
 def require_supported(key: str, array: Any) -> None:
@@ -62,38 +145,20 @@ def require_supported(key: str, array: Any) -> None:
         raise MurmurationError("CONFIG_INVALID", f"model: the buffer of {key} has been donated or deleted; {hint}")
 
 
-def _placement(array: Any) -> Any:
-    return array.sharding if array.committed else None
+@contextlib.contextmanager
+def _shards_of(array: Any) -> Iterator[list[_Shard]]:
+    """It also suspends the script's mesh, under which a kernel could not run on a single device."""
+    with jax.set_mesh(None) if hasattr(jax, "set_mesh") else contextlib.nullcontext():
+        if isinstance(array.sharding, jax.sharding.SingleDeviceSharding):
+            yield [_Shard(array, (0,) * array.ndim, False)]
+        else:
+            yield [
+                _Shard(each.data, tuple(axis.start or 0 for axis in each.index), each.replica_id > 0)
+                for each in array.addressable_shards
+            ]
 
 
-def _pending(array: Any) -> Pending:
-    array.copy_to_host_async()
-    return lambda: np.asarray(array, np.float32)
-
-
-@functools.cache
-def _updating(kernel: Callable[..., Any], sharding: Any, donates: bool) -> Any:
-    placement = {} if sharding is None else {"out_shardings": sharding}
-    return jax.jit(kernel, donate_argnums=(0,) if donates else (), **placement)
-
-
-def _read(array: Any, start: Any, shape: Shape) -> Any:
-    return jax.lax.dynamic_slice(array, list(start), shape)
-
-
-def _take(array: Any, indices: Any) -> Any:
-    return array.reshape(-1)[indices]
-
-
-def _add(array: Any, start: Any, values: Any) -> Any:
-    block = jax.lax.dynamic_slice(array, list(start), values.shape)
-    total = block.astype(jnp.promote_types(array.dtype, jnp.float32)) + values
-    return jax.lax.dynamic_update_slice(array, total.astype(array.dtype), list(start))
-
-
-def _add_entries(array: Any, indices: Any, values: Any) -> Any:
-    return array.reshape(-1).at[indices].add(values.astype(array.dtype), mode="drop").reshape(array.shape)
-
-
-_compiled_read = jax.jit(_read, static_argnums=2)
-_compiled_take = jax.jit(_take)
+def _assemble(like: Any, shards: list[Any]) -> Any:
+    if isinstance(like.sharding, jax.sharding.SingleDeviceSharding):
+        return shards[0]
+    return jax.make_array_from_single_device_arrays(like.shape, like.sharding, shards)

@@ -34,7 +34,13 @@ class MlxBackend:
         total = (array[block_at(start, values.shape)].astype(mx.float32) + mx.array(values)).astype(array.dtype)
         if total.shape == array.shape:
             return total
+        # While a pending slice refers to the array, its memory cannot be reused.
+        mx.eval(total)
+        mx.synchronize()
         return mx.slice_update(array, total, mx.array(start), tuple(range(array.ndim)))
 
     def add_entries(self, array: Any, indices: Indices, values: Floats, is_private: bool) -> Any:
         return array.reshape(-1).at[mx.array(indices)].add(mx.array(values).astype(array.dtype)).reshape(array.shape)
+
+    def warm_up(self, array: Any, block: Shape) -> None:
+        """Nothing is compiled."""

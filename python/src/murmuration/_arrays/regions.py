@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import numpy as np
@@ -16,7 +16,8 @@ from .tensor import SharedTensor
 class ModelRegion:
     """It must be read and written in ascending order. It keeps one tensor on the host for each of the two."""
 
-    def __init__(self, tensors: Sequence[SharedTensor]) -> None:
+    def __init__(self, tensors: Sequence[SharedTensor], on_written: Callable[[SharedTensor], None]) -> None:
+        self._on_written = on_written
         self._tensors = {each.name: each for each in tensors}
         self._words = Concatenation({each.name: each.size for each in tensors})
         self._read = self._written = np.empty(0, np.float32)
@@ -40,6 +41,7 @@ class ModelRegion:
             vector = vector[high - low :]
             if high == tensor.size:
                 tensor.from_host(self._written)
+                self._on_written(tensor)
 
 
 class VectorRegion:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from .._core.samples import MEASURED_TENSORS, MIN_WEIGHT_SCALE, SAMPLED_VALUES, sample_positions, spread
+from .._core.samples import MEASURED_TENSORS, MEASURED_VALUES, MIN_WEIGHT_SCALE, RUN_VALUES, measured_positions, spread
 from .._core.undone_syncs import UndoneSyncs
 from .backend import Floats, Pending
 from .tensor import SharedTensor
@@ -21,7 +21,7 @@ class _Step:
 
     def size(self) -> float:
         start = self.start()
-        weights = np.maximum(np.linalg.norm(start, axis=1), MIN_WEIGHT_SCALE * SAMPLED_VALUES**0.5)
+        weights = np.maximum(np.linalg.norm(start, axis=1), MIN_WEIGHT_SCALE * MEASURED_VALUES**0.5)
         # The peer finds weights that are not finite by itself, and names their tensor.
         with np.errstate(all="ignore"):
             return float(np.nan_to_num(np.linalg.norm(self.end() - start, axis=1) / weights).max())
@@ -36,7 +36,7 @@ class StepMonitor:
         # A bias hardly reacts to the scale of the inputs, and a rare row of an embedding takes rare, large steps.
         layers = [each for each in tensors if each.output_axis is not None]
         chosen = spread(layers or [each for each in tensors if len(each.shape) > 1] or tensors, MEASURED_TENSORS)
-        self._positions = {each: np.array(sample_positions(each.size), np.int32) for each in chosen}
+        self._positions = {each: np.array(measured_positions(each.size), np.int32) for each in chosen}
         self._undone = UndoneSyncs(hint)
         self._before_sync = self._start = self._sample()
         self._latest: _Step | None = None
@@ -72,9 +72,9 @@ class StepMonitor:
         return lambda: max(largest, step.size())
 
     def _check(self, step: _Step) -> None:
-        before = step.before_sync()
+        before, start, end = (each()[:, ::RUN_VALUES] for each in (step.before_sync, step.start, step.end))
         with np.errstate(all="ignore"):
-            moved, distance = step.start() - before, np.linalg.norm(step.end() - before)
+            moved, distance = start - before, np.linalg.norm(end - before)
         if np.isfinite(distance):
             self._undone.check(float(distance), float(np.linalg.norm(moved)), int(np.count_nonzero(moved)))
 

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, TypeVar
 
-from .._core.arguments import checked, options_of, require_known
+from .._core.arguments import options_of, require_known
 from .._core.loss_probe import LossProbe
 from .._core.membership import Membership
 from .._core.seeds import own_seed, seed_python
+from .._core.share import Splitter
+from . import model_file
 from .backend import Backend, Model
 from .layout import Layout
 from .split import split
@@ -48,30 +51,43 @@ class ArraySwarm(Membership):
         has_buffers, untrusted = bool(given.pop("broadcast_buffers", True)), given.pop("untrusted", None)
         options = {**options_of(**given), "untrusted": untrusted is not None}
         seed = options.pop("seed", None)
-        self._model = model
+        self._backend, self._model, self._layout = backend, model, layout
         self._weights = ArrayWeights(backend, model, layout, has_buffers)
         probe = None if untrusted is None else LossProbe(untrusted, self._evaluating)
         super().__init__(self._weights, SingleProcess(), probe, options.get("maxSteps"))
         self._join(held, options, has_buffers)
+        self._correction_hint: str | None = "add gradients = swarm.correct(gradients) before the optimizer's update"
+        self._splitter = Splitter(split, self.shard, self.peers)
         if seed is not None:
             seed = own_seed(seed, self.shard, 0, self.steps)
             seed_python(seed)
             model.seed(seed)
 
-    def split(self, data: Any, seed: int = 0) -> Any:
+    def split(self, data: Any, *more: Any, seed: int = 0) -> Any:
         """Returns this peer's share of data that all peers have. Each iteration over it is an epoch, with a new share.
 
         Args:
             data: An array, a sequence or a dataset, which are shuffled, or any other iterable. The shares of arrays of
-                one length match. A loop that slices a share calls its `set_epoch` instead of iterating.
+                one length always match, so only a `zip` of all of them, or `set_epoch`, begins their next epoch.
+            *more: Arrays of the same length. `x, y = swarm.split(x, y)` returns one fixed share of each, in its type.
             seed: The seed of the shuffle, which must be the same on all peers.
         """
-        return split(data, self.shard, self.peers, checked("seed", seed))
+        return self._splitter.split(data, more, seed)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Writes the model to a `.mur` file without loss, for `load`. After `finish`, a compressed replica is small."""
+        tensors = model_file.tensors_of(self._backend, self._model, self._layout)
+        model_file.save(tensors, path, self._summary["fingerprint"] if self._summary else "", self._grids)
 
     def _step(self, steps: int = 1) -> None:
         with self._requesting():
             self._weights.after_step()
         self._count(steps)
+
+    def _warn_if_uncorrected(self) -> None:
+        if self._correction_hint is not None and self._weights.variates.lacks_gradients:
+            hint, self._correction_hint = self._correction_hint, None
+            self._warn("GRADIENTS_UNCORRECTED", f"the data of the peers differs, which slows training; {hint}")
 
     @contextlib.contextmanager
     def _evaluating(self) -> Iterator[tuple[Any, ...]]:

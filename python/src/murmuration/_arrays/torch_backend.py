@@ -1,4 +1,4 @@
-"""Reads and changes the contiguous PyTorch tensors of Keras, in place."""
+"""Reads and changes the PyTorch tensors of Keras, in place."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from typing import Any
 
 import torch
 
+from .._torch.views import storage_indices, storage_of
 from .backend import Floats, Indices, Pending, Shape, block_at
 
 
@@ -28,7 +29,7 @@ class TorchBackend:
         return lambda: values
 
     def take(self, array: Any, indices: Indices) -> Pending:
-        values = self.to_host(array.data.view(-1).index_select(0, torch.from_numpy(indices).to(array.device)))
+        values = self.to_host(storage_of(array.data).index_select(0, _positions(array, indices)))
         return lambda: values
 
     def add(self, array: Any, start: Shape, values: Floats, is_private: bool) -> Any:
@@ -36,6 +37,12 @@ class TorchBackend:
         return array
 
     def add_entries(self, array: Any, indices: Indices, values: Floats, is_private: bool) -> Any:
-        positions, changes = torch.from_numpy(indices).to(array.device), torch.from_numpy(values).to(array)
-        array.data.view(-1).index_add_(0, positions, changes)
+        storage_of(array.data).index_add_(0, _positions(array, indices), torch.from_numpy(values).to(array))
         return array
+
+    def warm_up(self, array: Any, block: Shape) -> None:
+        """Nothing is compiled."""
+
+
+def _positions(array: Any, indices: Indices) -> torch.Tensor:
+    return storage_indices(array.data, torch.from_numpy(indices).to(array.device))

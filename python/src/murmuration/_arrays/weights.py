@@ -6,22 +6,26 @@ import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+import numpy as np
+
 from .._core.concatenation import Concatenation, Slice
 from .._core.errors import changed_model_error, unfrozen_error
 from .._core.weights import Change, GradientRows, Partition, Region
 from .backend import Backend, Model, Role
-from .layout import Layout, laid_out
+from .control_variates import ControlVariates
+from .layout import Layout
 from .regions import ModelRegion
 from .staging import Stage
 from .step_monitor import StepMonitor
 from .stopwatch import Stopwatch
-from .tensor import SharedTensor, format_of
+from .tensor import LARGE_VALUES, SharedTensor, format_of, share_array
 
 
 class ArrayWeights:
     """Implements `Weights`, which documents the methods. A tensor keeps the role that it had when the peer joined."""
 
     is_accelerated = False
+    prefetch = None
 
     def __init__(self, backend: Backend, model: Model, layout: Layout | None, has_buffers: bool) -> None:
         self.framework = backend.name
@@ -33,6 +37,7 @@ class ArrayWeights:
         self._has_buffers = has_buffers
         # Peers do not compare their averages when they join, so those appear only at the end.
         self._by_key = {key: self._share(key, *each) for key, each in self._arrays().items() if each[1] != "average"}
+        self.variates = ControlVariates([])
         self._trainable = Concatenation({})
         self._by_name = {each.name: each for each in self.trainable}
         self._checksums: dict[str, int] = {}
@@ -69,7 +74,7 @@ class ArrayWeights:
 
     def region(self, names: Sequence[str]) -> Region:
         by_name = {each.name: each for each in self._by_key.values()}
-        return ModelRegion([by_name[name] for name in names])
+        return ModelRegion([by_name[name] for name in names], self._release)
 
     def first_gradient(self) -> Callable[[], list[float]]:
         """The peer compares the first steps instead."""
@@ -82,6 +87,10 @@ class ArrayWeights:
     def start(self, order: Sequence[str]) -> None:
         self._trainable = Concatenation({name: self._by_name[name].size for name in order})
         self._checksums = {each.name: each.checksum() for each in self._untrained}
+        self.variates = ControlVariates([self._by_name[name] for name in order])
+
+    def refresh(self) -> None:
+        self._rebind(is_last=False)
 
     def check(self, is_last: bool, waits: bool) -> None:
         if is_last:
@@ -96,7 +105,7 @@ class ArrayWeights:
             self.store()
 
     def spread(self, names: Sequence[str]) -> None:
-        pass
+        self.store()
 
     def snapshot(self, stage: int, partition: Partition | None) -> bool:
         parts = [part for name, low, high in self._slices_of(partition) for part in self._by_name[name].read(low, high)]
@@ -108,11 +117,16 @@ class ArrayWeights:
         staged, slices = self.stages[stage], self._slices_of(change["partition"])
         correction = staged.dense(sum(each.high - each.low for each in slices)).vector
         for name, low, high in slices:
-            self._by_name[name].add(low, correction[: high - low])
-            correction = correction[high - low :]
+            # MLX makes several copies of what it adds at once.
+            for first in range(low, high, LARGE_VALUES):
+                part, correction = np.split(correction, [min(LARGE_VALUES, high - first)])
+                self._by_name[name].add(first, part)
+                self._release(self._by_name[name])
         indices, values = staged.indices.vector, staged.values.vector
         for index, count in change["pieces"]:
-            self._by_name[self._trainable.names[index]].add_entries(indices[:count], values[:count])
+            tensor = self._by_name[self._trainable.names[index]]
+            tensor.add_entries(indices[:count], values[:count])
+            self._release(tensor)
             indices, values = indices[count:], values[count:]
 
     def take_step_size(self) -> float | None:
@@ -129,13 +143,16 @@ class ArrayWeights:
     def _untrained(self) -> list[SharedTensor]:
         return [each for each in self._by_key.values() if each.role != "trainable"]
 
+    def _release(self, tensor: SharedTensor) -> None:
+        """Lets the model free a large array before the next one is copied. The loop has yet to see the new one."""
+        if tensor.size >= LARGE_VALUES:
+            self._model.store({tensor.key: tensor.array})
+
     def _arrays(self) -> dict[str, tuple[Any, Role]]:
         return {key: each for key, each in self._model.arrays().items() if self._has_buffers or each[1] != "buffer"}
 
     def _share(self, key: str, array: Any, role: Role) -> SharedTensor:
-        shape = tuple(array.shape)
-        naming = laid_out(self._model.naming(key, shape), shape, self._layout)
-        return SharedTensor(self._backend, key, array, role, naming)
+        return share_array(self._backend, self._model, self._layout, key, array, role)
 
     def _rebind(self, is_last: bool) -> None:
         """Takes the loop's current arrays. Raises an error if the loop trains what the swarm cannot share."""

@@ -16,7 +16,9 @@ from .loss_probe import Untrusted
 # The limits of one `log` request.
 MAX_SCORES = 64
 MAX_SCORE_NAME_BYTES = 128
-_WIRE_NAMES = {"max_steps": "maxSteps", "batch_size": "batchSize", "group_size": "groupSize"}
+MAX_QUOTED_LENGTH = 32
+_COUNTS = {"max_steps": "maxSteps", "batch_size": "batchSize", "group_size": "groupSize"}
+_WIRE_NAMES = {**_COUNTS, "keep_best": "keepBest", "greater_is_better": "greaterIsBetter"}
 
 
 class JoinOptions(TypedDict, total=False):
@@ -41,6 +43,8 @@ class JoinOptions(TypedDict, total=False):
     metrics: int | None
     seed: int | None
     broadcast_buffers: bool
+    keep_best: str | None
+    greater_is_better: bool | None
     untrusted: Untrusted | None
     sparsity: float | Literal["2:4"] | None
     bits: int | None
@@ -70,8 +74,9 @@ def checked(name: str, value: object) -> Any:
     try:
         return convert(value)
     except TypeError:
-        # An invitation is a secret.
-        got = type(value).__name__ if name == "invite" else repr(value)
+        # A key or an invitation may have been passed under any name.
+        is_secret = name in ("key", "invite") or len(repr(value)) > MAX_QUOTED_LENGTH
+        got = type(value).__name__ if is_secret else repr(value)
         raise TypeError(f"{name} must be {expected}, but got {got}") from None
 
 
@@ -86,7 +91,7 @@ def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
     """Splits scores into requests. A score that cannot be logged is skipped, because it should not end a long run."""
     scores = []
     for name, value in values.items():
-        number = _as_float(value)
+        number = as_float(value)
         if number is None:
             problem = f"it must be a single number, but got {type(value).__name__}"
         elif len(name.encode()) > MAX_SCORE_NAME_BYTES:
@@ -100,7 +105,7 @@ def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
         yield dict(scores[start : start + MAX_SCORES])
 
 
-def _as_float(value: Any) -> float | None:
+def as_float(value: Any) -> float | None:
     if isinstance(value, (str, bytes)):
         return None
     try:
@@ -128,6 +133,12 @@ def _finite(value: Any) -> float:
     return float(value)
 
 
+def _sample_count(value: Any) -> float:
+    if (count := as_float(value)) is None or not 0 <= count < 2**53:
+        raise TypeError
+    return count
+
+
 def _seconds(value: Any) -> float | None:
     if isinstance(value, datetime.timedelta):
         value = value.total_seconds()
@@ -138,17 +149,19 @@ def _seconds(value: Any) -> float | None:
 
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
     **dict.fromkeys(["peers", "shard", "metrics", "seed", "step", "bits"], (operator.index, "an integer")),
-    **dict.fromkeys(_WIRE_NAMES, (_positive, "a positive integer")),
+    **dict.fromkeys(_COUNTS, (_positive, "a positive integer")),
     **dict.fromkeys(
         ["listen", "announce", "join", "relay"], (_strings, "a string such as 'node0:4001', or a list of them")
     ),
     **dict.fromkeys(["key", "allow", "state", "events"], (os.fsdecode, "a path")),
-    **dict.fromkeys(["name", "pruner", "quantizer"], (str.__str__, "a string")),
+    **dict.fromkeys(["name", "pruner", "quantizer", "keep_best"], (str.__str__, "a string")),
     **dict.fromkeys(
         ["include", "exclude", "frozen", "buffers"], (_strings, "a pattern such as 'head.*', or a list of them")
     ),
     "sparsity": (lambda value: value if isinstance(value, str) else _finite(value), "a fraction or '2:4'"),
     "timeout": (_seconds, "a number of seconds that is not negative"),
+    "greater_is_better": (lambda value: bool(operator.index(value)), "True or False"),
+    "weight": (_sample_count, "a number of samples"),
     "invite": (os.fsdecode, "a string or a path"),
     "budget": (_finite, "a finite number of bytes per second"),
 }

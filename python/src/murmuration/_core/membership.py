@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import sys
 import threading
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import TracebackType
 from typing import Any, SupportsFloat, TypedDict, TypeVar
 
@@ -14,6 +15,7 @@ from . import live_swarms
 from .arguments import checked, score_batches
 from .departure import Departure
 from .errors import MurmurationError
+from .evaluation import Evaluation, Scores, checked_scores, poolable
 from .interrupts import deferred_interrupt
 from .logging import warn
 from .loss_probe import LossProbe
@@ -72,8 +74,11 @@ class Membership:
         self._site = site
         self._syncs = Syncs(weights, site, probe, self._on_response)
         self._schedule = Schedule(max_steps)
+        self._evaluation = Evaluation(weights, self._syncs, self._schedule)
         self._summary: Summary | None = None
         self._grids: dict[str, Any] = {}
+        self._warnings: list[str] = []
+        self._leaving = threading.RLock()
         self._steps_after_done = 0
         self._is_busy = self._is_stop_pending = False
         self._departure: Departure | None = None
@@ -99,6 +104,33 @@ class Membership:
         with deferred_interrupt(), self._requesting():
             for scores in batches:
                 self._syncs.peer.stream.post("log", steps=self._syncs.unsynced_steps, values=scores)
+
+    def evaluate(
+        self,
+        function: Callable[[], Mapping[str, SupportsFloat]],
+        weight: float = 1,
+        timeout: float | datetime.timedelta | None = None,
+    ) -> Scores:
+        """Runs a function on the same shared weights on all peers, and returns the weighted means of its scores.
+
+        This peer's replica is restored afterward, even if the function raises an exception.
+
+        Args:
+            function: Returns the model's scores on this peer's data. In a process group, those of rank 0 count.
+            weight: The number of this peer's validation samples. With 0, the function is not called.
+            timeout: Seconds to wait for the other peers, and again for their scores. Defaults to the time since the
+                last evaluation, and at least to 30.
+        """
+        weight, seconds = checked("weight", weight), None if timeout is None else checked("timeout", timeout)
+        self._begin_evaluation(sys.float_info.max if seconds is None and timeout is not None else seconds)
+        own: dict[str, float] = {}
+        try:
+            if weight > 0:
+                own = checked_scores(function())
+        finally:
+            self._end_evaluation()
+            scores = self._pool(own, weight)
+        return scores
 
     def stop(self) -> None:
         """Ends the run for all peers: `done` becomes true here at once, and on the others at their next sync."""
@@ -142,22 +174,30 @@ class Membership:
         return self._departure is not None
 
     def _leave(self, reason: str, is_acknowledged: bool = True) -> None:
-        if self._departure is not None:
-            return
-        self._departure = Departure(reason, is_acknowledged)
-        try:
-            self._end_training()
-            if self._syncs.peer is not None:
-                self._syncs.peer.close(reason)
-        finally:
-            self._cleanup.close()
-            live_swarms.unregister(self)
+        # Whoever joins again must wait until another thread's departure has released the port.
+        with self._leaving:
+            if self._departure is not None:
+                return
+            self._departure = Departure(reason, is_acknowledged)
+            try:
+                self._end_training()
+                if self._syncs.peer is not None:
+                    self._syncs.peer.close(reason)
+            finally:
+                self._cleanup.close()
+                live_swarms.unregister(self)
+
+    def _warn(self, code: str, message: str) -> None:
+        """Gives a warning that only the client can know about. The summary lists its code."""
+        self._warnings.append(code)
+        warn(message)
 
     def _leave_after(self, error: BaseException, is_acknowledged: bool) -> None:
         message = str(error).partition("\n")[0]
         self._leave(f"of {type(error).__name__}" + (f" ({message})" if message else ""), is_acknowledged)
 
     def _join(self, parameters: Iterable[object], options: dict[str, Any], broadcast_buffers: bool) -> None:
+        self._keep_best: str | None = options.get("keepBest")
         live_swarms.replace(self, parameters, options)
         with self._requesting():
             joined = self._syncs.join(options, broadcast_buffers)
@@ -171,12 +211,41 @@ class Membership:
     def _count(self, steps: int) -> None:
         self.steps += steps
         with self._requesting():
+            if self._evaluation.is_open:
+                raise MurmurationError("CONFIG_INVALID", "evaluate: the function took a step; train outside of it")
             self._syncs.advance(steps)
         self._schedule.advance(self.steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
         self.done = self.done or self._schedule.is_complete
         self._steps_after_done += self.done
         if self._steps_after_done == STEPS_AFTER_DONE:
             warn("the run is over, and the other peers are waiting for this one; end the loop once swarm.done is true")
+
+    @deferred_interrupt()
+    def _flush(self) -> None:
+        """Call it where a trainer can resume, so that the peer's state includes the steps up to there."""
+        if not self._ended.is_set():
+            with self._requesting():
+                self._syncs.flush()
+
+    @deferred_interrupt()
+    def _begin_evaluation(self, timeout: float | None = None) -> None:
+        """Call `_pool` once afterward, and `_end_evaluation` before the next step. A trainer saves in between."""
+        with self._requesting():
+            self._evaluation.begin(timeout)
+
+    @deferred_interrupt()
+    def _pool(self, scores: Mapping[str, Any], weight: float) -> Scores:
+        # The score that decides must not fall beyond the limit.
+        ordered = dict(sorted(scores.items(), key=lambda score: score[0] != self._keep_best))
+        with self._requesting():
+            pooled = self._evaluation.pool(poolable(ordered), weight)
+        self.done = self.done or self._schedule.is_complete
+        return pooled
+
+    def _end_evaluation(self) -> None:
+        if self._evaluation.is_open and not self._has_left:
+            with deferred_interrupt(), self._requesting():
+                self._evaluation.end()
 
     def _on_response(self, response: dict[str, Any]) -> None:
         self._schedule.synced(response["progress"])
@@ -187,6 +256,7 @@ class Membership:
         if self._summary is not None:
             return self._summary
         with self._requesting():
+            self._evaluation.end()
             self._end_training()
             result = self._syncs.finish(timeout, best)
         self.is_main = result["isMain"] and self._site.is_leader
@@ -202,7 +272,7 @@ class Membership:
             bytes_received=summary["bytesReceived"],
             blocked_seconds=summary["blockedSeconds"],
             unpublished=summary["unpublished"],
-            warnings=summary["warnings"],
+            warnings=[*self._warnings, *summary["warnings"]],
         )
         return self._summary
 

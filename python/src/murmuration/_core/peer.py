@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from .control_variates import BytesRegion
 from .loss_probe import LossProbe
 from .sidecar import PROTOCOL_VERSION, Sidecar
 from .stream import Stream
@@ -58,7 +59,7 @@ class Peer:
         self._order = opening["regions"]["weights"]
         constants = self._weights.region(opening["regions"]["constants"])
         self._transfer = Transfer(self.sidecar, opening)
-        self._stream = Stream(self.sidecar, self._transfer, self._weights.stages)
+        self._stream = Stream(self.sidecar, self._transfer, self._weights.stages, self._weights.prefetch)
         self._transfer.upload("start", self._trainable())
         self._transfer.upload("constants", constants)
         joined = self.sidecar.request("join")
@@ -78,6 +79,7 @@ class Peer:
         self._transfer.upload("weights", weights, stepSize=step_size)
         response = self.sidecar.request("sync", steps=steps, optimizer=optimizer, gradient=gradient)
         self._transfer.download("weights", weights)
+        self._transfer.download_correction(response["variates"])
         if response["probes"] and self._probe is not None:
             self._test_updates(self._probe)
         return response
@@ -97,6 +99,25 @@ class Peer:
 
         self.stream.start_sync(stage, partition, fields["steps"], is_measured, commit)
 
+    def announce(self, ranks: Sequence[int], factors: bytearray) -> None:
+        """Uploads the factors of the mean gradient."""
+        self.stream.defer(lambda: self._transfer.upload("variates", BytesRegion(factors), ranks=ranks))
+
+    def request_when_idle(self, op: str, **fields: Any) -> dict[str, Any]:
+        self.stream.wait_until_idle()
+        return self.sidecar.request(op, **fields)
+
+    def download(self, region: str, names: Sequence[str]) -> None:
+        self.stream.wait_until_idle()
+        self._transfer.download(region, self._weights.region(names))
+
+    def meet(self, timeout: float | None) -> list[str]:
+        """Uploads the replica, and waits for the other peers to evaluate. Returns the names of its tensors."""
+        names: list[str] = self.request_when_idle("prepare", tensors=self._weights.describe(is_end=True))["names"]
+        self._transfer.upload("replica", self._weights.region(names))
+        self.sidecar.request("meet", timeout=timeout)
+        return names
+
     def close(self, reason: str) -> None:
         """Makes the peer leave the swarm, and waits for it to exit."""
         try:
@@ -113,9 +134,12 @@ class Peer:
         changed, tensors = weights.changed(), weights.describe(is_end=True)
         candidate = None if best is None else {"loss": best.loss, "hasWeights": best.load is not None}
         ending = {"steps": steps, "blockedMs": 1000 * blocked_seconds, "best": candidate}
-        offered = self.sidecar.request("end", **ending, tensors=tensors, changed=changed)["buffers"]
+        ended = self.sidecar.request("end", **ending, tensors=tensors, changed=changed)
+        offered = ended["buffers"]
         self._transfer.upload("weights", self._trainable(), stepSize=step_size)
-        if best is not None and best.load is not None:
+        if ended["best"]:
+            self.download("best", ended["best"])
+        elif best is not None and best.load is not None:
             best.load()
         self._transfer.upload("buffers", weights.region(offered))
         result = self.sidecar.request("finish", timeout=timeout)

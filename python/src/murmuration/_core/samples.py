@@ -12,6 +12,9 @@ SAMPLED_TENSORS = 8
 SAMPLED_VALUES = 128
 # A bad batch reaches nearly all tensors, and each one costs two small kernels per step.
 MEASURED_TENSORS = 4
+# A step may change few entries of a tensor. A sample's neighbors share its cache line, so they are measured too.
+RUN_VALUES = 16
+MEASURED_VALUES = SAMPLED_VALUES * RUN_VALUES
 # Weights that start at zero count as having this root mean square. peer/replica/guards/step-size.ts agrees.
 MIN_WEIGHT_SCALE = 0.01
 # Peers compare a tensor that is not trainable by this many values.
@@ -28,6 +31,11 @@ def sample_positions(length: int) -> list[int]:
     """Returns `SAMPLED_VALUES` indices, which repeat in a short tensor."""
     # A fixed stride could stay in one column of a matrix.
     return [int(k * _GOLDEN_RATIO % 1 * length) for k in range(SAMPLED_VALUES)]
+
+
+def measured_positions(length: int) -> list[int]:
+    """Returns a run of `RUN_VALUES` indices from each of the `sample_positions`."""
+    return [(first + k) % length for first in sample_positions(length) for k in range(RUN_VALUES)]
 
 
 def probe_positions(length: int) -> list[int]:

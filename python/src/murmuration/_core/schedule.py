@@ -45,8 +45,12 @@ class Schedule:
         if self._synced is None or self.max_steps is None:
             self.progress = steps
             return
-        estimate = int(self._synced["steps"] + self._synced["pace"] * unsynced_steps)
-        self.progress = min(self.max_steps, max(self.progress, estimate))
+        self.catch_up(int(self._synced["steps"] + self._synced["pace"] * unsynced_steps))
+
+    def catch_up(self, progress: int) -> None:
+        if self.max_steps is None:
+            return
+        self.progress = min(self.max_steps, max(self.progress, progress))
         for follower in self._followers:
             follower.advance(self.progress)
 

@@ -4,43 +4,84 @@ from __future__ import annotations
 
 import numbers
 import random
-from collections.abc import Iterator
+import weakref
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
+
+from .arguments import checked
+
+
+class _Order:
+    """The indices of one peer in the current epoch. Paired shares have one order in common."""
+
+    def __init__(self, length: int, shard: int, peers: int, seed: int) -> None:
+        self._shard, self._peers, self._seed = shard, peers, seed
+        self.shares: weakref.WeakSet[Share] = weakref.WeakSet()
+        self.set_epoch(0, length)
+
+    def set_epoch(self, epoch: int, length: int) -> None:
+        order = list(range(length))
+        random.Random(f"{self._seed}/{epoch}").shuffle(order)
+        self.indices = order[self._shard :: self._peers]
+        self.epoch, self.is_iterated = epoch, False
+
+
+# The iterators that have not yielded anything yet, by the identity of their share.
+_unstarted: weakref.WeakValueDictionary[int, Iterator[Any]] = weakref.WeakValueDictionary()
 
 
 class Share:
-    """One peer's random share of a map-style dataset. Each iteration over it, or `set_epoch`, draws a new one."""
+    """One peer's random share of a map-style dataset. Each iteration over it, or `set_epoch`, draws a new one.
+
+    Paired shares draw a new one only if all begin an iteration together, as in `zip`.
+    """
 
     def __init__(self, dataset: Any, shard: int, peers: int, seed: int) -> None:
         self.dataset = dataset
-        self._shard, self._peers, self._seed = shard, peers, seed
-        self._epoch, self._is_iterated = 0, False
-        self.set_epoch(0)
+        self._follow(_Order(len(dataset), shard, peers, seed))
+
+    @property
+    def shape(self) -> tuple[int, ...]:
+        return (len(self), *self.dataset.shape[1:])
 
     def __len__(self) -> int:
         return len(self._indices)
 
     def __getitem__(self, index: Any) -> Any:
+        # pandas would look up labels or columns.
+        rows = getattr(self.dataset, "iloc", self.dataset)
         if isinstance(index, numbers.Integral):
-            return self.dataset[self._indices[int(index)]]
+            return rows[self._indices[int(index)]]
         indices = self._indices[index] if isinstance(index, slice) else self._select(index)
-        if isinstance(indices, int):
-            return self.dataset[indices]
+        if isinstance(indices, int) or rows is not self.dataset:
+            return rows[indices]
         if isinstance(self.dataset, (list, tuple, range)):
             return [self.dataset[each] for each in indices]
         return self._gather(indices)
 
     def __iter__(self) -> Iterator[Any]:
-        if self._is_iterated:
-            self.set_epoch(self._epoch + 1)
-        self._is_iterated = True
-        return (self.dataset[index] for index in self._indices)
+        order, samples = self._order, self._samples()
+        _unstarted[id(self)] = samples
+        if all(id(each) in _unstarted for each in order.shares):
+            if order.is_iterated:
+                self.set_epoch(order.epoch + 1)
+            order.is_iterated = True
+        return samples
 
     def set_epoch(self, epoch: int) -> None:
-        order = list(range(len(self.dataset)))
-        random.Random(f"{self._seed}/{epoch}").shuffle(order)
-        self._indices = order[self._shard :: self._peers]
-        self._epoch, self._is_iterated = epoch, False
+        self._order.set_epoch(epoch, len(self.dataset))
+
+    @property
+    def _indices(self) -> list[int]:
+        return self._order.indices
+
+    def _follow(self, order: _Order) -> None:
+        self._order = order
+        order.shares.add(self)
+
+    def _samples(self) -> Iterator[Any]:
+        _unstarted.pop(id(self), None)
+        yield from map(getattr(self.dataset, "iloc", self.dataset).__getitem__, self._indices)
 
     def _select(self, index: Any) -> Any:
         """Indexes the indices of this share with an array, as the framework would."""
@@ -48,3 +89,42 @@ class Share:
 
     def _gather(self, indices: list[int]) -> Any:
         return self.dataset[indices]
+
+
+class Splitter:
+    """Implements `Swarm.split`. It pairs the shares of data of one length, which may be inputs and their labels."""
+
+    def __init__(self, split_one: Callable[[Any, int, int, int], Any], shard: int, peers: int) -> None:
+        self._split_one: Callable[[Any, int], Any] = lambda data, seed: split_one(data, shard, peers, seed)
+        self._orders: weakref.WeakValueDictionary[tuple[int, int], _Order] = weakref.WeakValueDictionary()
+
+    def split(self, data: Any, more: Sequence[Any], seed: int) -> Any:
+        if len(more) == 1 and isinstance(more[0], numbers.Number):
+            return self.split(data, (), checked("seed", more[0]))
+        seed = checked("seed", seed)
+        if more:
+            return self._split_arrays([data, *more], seed)
+        if _holds_inputs_and_labels(data):
+            raise TypeError("data is a tuple of whole arrays, not of samples; write x, y = swarm.split(x, y)")
+        share = self._split_one(data, seed)
+        if isinstance(share, Share):
+            share._follow(self._orders.setdefault((len(data), seed), share._order))
+        return share
+
+    def _split_arrays(self, arrays: Sequence[Any], seed: int) -> tuple[Any, ...]:
+        for each in arrays:
+            if not (hasattr(each, "shape") or isinstance(each, (list, tuple))):
+                raise TypeError(f"only arrays and lists can be split together, but got {type(each).__name__}")
+        if len({len(each) for each in arrays}) > 1:
+            raise ValueError(f"the arrays must have one length, but have {[len(each) for each in arrays]}")
+        shares = (self._split_one(each, seed)[:] for each in arrays)
+        return tuple(tuple(share) if isinstance(each, tuple) else share for each, share in zip(arrays, shares))
+
+
+def _holds_inputs_and_labels(data: Any) -> bool:
+    """Batches, as from `Tensor.split`, have one type and one number of axes instead."""
+    if not isinstance(data, tuple) or not all(getattr(each, "ndim", 0) > 0 for each in data):
+        return False
+    kinds = {(each.ndim, str(getattr(each, "dtype", None))) for each in data}
+    is_pair = len(data) == 2 and data[0].shape != data[1].shape
+    return len({len(each) for each in data}) == 1 and (len(kinds) > 1 or is_pair)

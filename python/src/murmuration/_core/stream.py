@@ -12,7 +12,7 @@ from typing import Any, TypedDict, TypeVar
 from .errors import MurmurationError
 from .sidecar import Sidecar
 from .transfer import Transfer
-from .weights import Change, GradientRows, Partition, Stage
+from .weights import Change, GradientRows, Partition, Prefetch, Stage
 from .worker import Worker
 
 T = TypeVar("T")
@@ -45,12 +45,16 @@ class _Job:
     """The steps that it syncs. Zero if it only collects."""
     outcome: concurrent.futures.Future[tuple[dict[str, Any] | None, Change]]
     age: int = 0
+    is_prefetched: bool = False
 
 
 class Stream:
     """Follows the peer's plan. With a stage for each of two jobs, it also collects the received updates in advance."""
 
-    def __init__(self, sidecar: Sidecar, transfer: Transfer, stages: Sequence[Stage]) -> None:
+    def __init__(
+        self, sidecar: Sidecar, transfer: Transfer, stages: Sequence[Stage], prefetch: Prefetch | None
+    ) -> None:
+        self._prefetch = prefetch
         self._sidecar = sidecar
         self._transfer = transfer
         self._stages = stages
@@ -80,7 +84,7 @@ class Stream:
         while self._posts and self._posts[0].done():
             self._posts.popleft().result()
         responses, changes = [], []
-        while self._jobs and (self._jobs[0].outcome.done() or self._is_overdue(self._jobs[0], plan)):
+        while self._jobs and (self._is_ready(self._jobs[0]) or self._is_overdue(self._jobs[0], plan)):
             stage, response, change = self._conclude()
             changes.append((stage, change))
             if response is not None:
@@ -105,6 +109,15 @@ class Stream:
             "is_busy": starts or bool(self._jobs),
         }
 
+    def prefetch(self) -> None:
+        """Copies the changes of the jobs that have ended to the device. The next turn concludes them."""
+        for job in self._jobs:
+            if self._prefetch is not None and job.outcome.done() and not job.is_prefetched:
+                job.is_prefetched = True
+                # An error has to be raised by a turn, so that all ranks get it.
+                if job.outcome.exception() is None:
+                    self._prefetch(job.stage, job.outcome.result()[1])
+
     def prepare(self, stage: int, partition: Partition | None, gradients: GradientRows) -> None:
         """Makes room in a stage for a job, and takes the gradient rows that will arrive with its snapshot."""
         self._gradients[stage] = gradients
@@ -123,6 +136,7 @@ class Stream:
             self._transfer.upload("weights", values, partition["low"], **fields)
             response = commit()
             self._transfer.download("weights", values, partition["low"])
+            self._transfer.download_correction(response["variates"])
             return response, {"partition": partition, "pieces": self._collect(stage) if self._is_early else []}
 
         self._jobs.append(_Job(stage, steps, self._worker.submit(sync)))
@@ -136,10 +150,21 @@ class Stream:
 
     def post(self, op: str, **fields: Any) -> None:
         """Sends a request whose response is not needed, without waiting for a sync that is running."""
+        self.defer(lambda: self._sidecar.request(op, **fields))
+
+    def defer(self, action: Callable[[], object]) -> None:
+        """Like `post`, for any use of the peer process."""
         if self._jobs or self._posts:
-            self._posts.append(self._worker.submit(lambda: self._sidecar.request(op, **fields)))
+            self._posts.append(self._worker.submit(action))
         else:
-            self._sidecar.request(op, **fields)
+            action()
+
+    def wait_until_idle(self) -> None:
+        """Like `drain`, but it also waits for the jobs, which a later turn concludes."""
+        for job in self._jobs:
+            self._stages[job.stage].wait()
+            self._result(job.outcome)
+        self.drain()
 
     def drain(self) -> None:
         """Waits for the posted requests, so that the loop's thread may use the peer process. No job may be running."""
@@ -160,6 +185,9 @@ class Stream:
     def close(self, timeout: float) -> None:
         self._worker.close(timeout)
         self._closed.set()
+
+    def _is_ready(self, job: _Job) -> bool:
+        return job.outcome.done() if self._prefetch is None else job.is_prefetched
 
     def _is_overdue(self, job: _Job, plan: Mapping[str, Any]) -> bool:
         return plan["partition"] is None or job.age >= int(plan["patience"])

@@ -34,7 +34,7 @@ class Syncs:
 
     def join(self, options: Mapping[str, Any], broadcasts_buffers: bool) -> dict[str, Any]:
         with self._weights.changing(is_last=False):
-            joined = self._lead(lambda peer: peer.join(options, broadcasts_buffers, self._site.is_distributed))
+            joined = self.lead(lambda peer: peer.join(options, broadcasts_buffers, self._site.is_distributed))
             self._weights.start(joined["order"])
         self.plan = joined["next"]
         return joined
@@ -51,16 +51,22 @@ class Syncs:
         if self.plan["partition"] is None and self.unsynced_steps >= self.plan["steps"]:
             self._sync()
 
+    def flush(self) -> None:
+        """Syncs the latest steps now, unless the model is streamed."""
+        if self.plan["partition"] is None and self.unsynced_steps > 0:
+            self._weights.check(is_last=False, waits=True)
+            self._sync()
+
     def finish(self, timeout: float | None, best: BestModel | None) -> dict[str, Any]:
         weights = self._weights
         # The loop may have loaded its final weights, which the stream must not change.
-        for response in self._lead(lambda peer: peer.stream.decline()):
+        for response in self.lead(lambda peer: peer.stream.decline()):
             self._conclude(response)
         weights.check(is_last=True, waits=True)
         weights.stopwatch.catch_up()
         steps, step_size, blocked = self.unsynced_steps, weights.take_step_size(), weights.stopwatch.take()
         with weights.changing(is_last=True):
-            result = self._lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best))
+            result = self.lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best))
             weights.spread(result["buffers"])
         self.unsynced_steps = 0
         return result
@@ -69,7 +75,7 @@ class Syncs:
         weights = self._weights
         steps, kind, step_size = self.unsynced_steps, weights.take_optimizer_kind(), weights.take_step_size()
         with weights.changing(is_last=False):
-            response = self._lead(lambda peer: peer.sync(steps, kind, step_size))
+            response = self.lead(lambda peer: peer.sync(steps, kind, step_size))
             weights.spread([])
         self._conclude(response)
         self.unsynced_steps = 0
@@ -78,10 +84,11 @@ class Syncs:
         """Adds what the stream has brought to the weights, and gives it the next partition if it is ready for one."""
         weights, peer = self._weights, self.peer
         with weights.stopwatch.running():
-            turn = self._lead(lambda peer: self._take_turn(peer, steps))
+            turn = self.lead(lambda peer: self._take_turn(peer, steps))
             self._apply(turn)
             self.streaming_steps, self.has_jobs = turn["streaming_steps"], turn["is_busy"]
             if (stage := turn["stage"]) is None:
+                self._prefetch()
                 return
             partition = turn["partition"]
             gradient = list if peer is None or partition is None else peer.first_gradient()
@@ -90,6 +97,7 @@ class Syncs:
                     stage, partition, [] if partition is None else weights.gradient_rows(stage, partition)
                 )
             is_measured = weights.snapshot(stage, partition)
+            self._prefetch()
         if partition is None:
             if peer is not None:
                 peer.stream.start_collecting(stage)
@@ -103,12 +111,17 @@ class Syncs:
 
     def _take_turn(self, peer: Peer, steps: int) -> Turn:
         # A host that runs far ahead of its device would skip most syncs. The device still has a step queued afterward.
-        if peer.stream.is_full:
+        if peer.stream.is_full and self._weights.prefetch is None:
             self._weights.stopwatch.catch_up()
         began = time.perf_counter()
         turn = peer.stream.turn(self.plan, steps, self.unsynced_steps)
         self._waited_seconds += time.perf_counter() - began
         return turn
+
+    def _prefetch(self) -> None:
+        if self.peer is not None and self._weights.prefetch is not None:
+            self._weights.stopwatch.catch_up()
+            self.peer.stream.prefetch()
 
     def _apply(self, turn: Turn) -> None:
         for response in turn["responses"]:
@@ -121,10 +134,15 @@ class Syncs:
     def _conclude(self, response: dict[str, Any]) -> None:
         if response["discarded"]:
             self._weights.clear_momentum()
+        variates, orders = self._weights.variates, response["variates"]
+        if variates is not None and "correction" in orders:
+            variates.set_correction(orders["correction"], orders["factors"])
+        if variates is not None and self.peer is not None and "announce" in orders:
+            self.peer.announce(orders["announce"], variates.factorize(orders["announce"]))
         self.plan = response["next"]
         self._on_response(response)
 
-    def _lead(self, action: Callable[[Peer], T]) -> T:
+    def lead(self, action: Callable[[Peer], T]) -> T:
         """Runs an action on the site's peer, and returns its result on every rank."""
 
         def on_leader() -> T:

@@ -8,6 +8,7 @@ import os
 from collections.abc import Sequence
 from typing import Any
 
+from .control_variates import BytesRegion
 from .sidecar import Sidecar
 from .weights import GradientRows, Region, Stage
 
@@ -40,6 +41,12 @@ class Transfer:
         for tensor, rows in gradients:
             rows.read(0, self._words(0, rows.size))
             self._sidecar.request("gradient", slot=0, tensor=tensor, count=rows.size)
+
+    def download_correction(self, orders: dict[str, Any]) -> None:
+        """Adds the `factors` to the control variates of a sync's response, if it has a correction."""
+        if "correction" in orders:
+            orders["factors"] = bytearray(WORD_BYTES * orders["size"])
+            self.download("variates", BytesRegion(orders["factors"]))
 
     def collect(self, stage: Stage, is_early: bool) -> tuple[list[tuple[int, int]], bool]:
         """Fills a stage with received entries.

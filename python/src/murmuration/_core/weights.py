@@ -6,6 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, Protocol, TypedDict, TypeVar
 
+from .control_variates import Variates
+
 T = TypeVar("T")
 
 Partition = Mapping[str, int]
@@ -19,6 +21,10 @@ class Change(TypedDict):
     """The range that gets a dense correction."""
     pieces: list[tuple[int, int]]
     """For each tensor that gets received entries, its index and their number."""
+
+
+Prefetch = Callable[[int, Change], None]
+"""Copies a stage's change to the device, for a later `Weights.apply`."""
 
 
 class Region(Protocol):
@@ -96,6 +102,14 @@ class Weights(Protocol):
     @property
     def stopwatch(self) -> Stopwatch: ...
 
+    @property
+    def prefetch(self) -> Prefetch | None:
+        """None unless copies block. A change is then added a step after its copy, while the device is still busy."""
+
+    @property
+    def variates(self) -> Variates | None:
+        """None before `start`, and if the gradients are out of reach."""
+
     def describe(self, is_end: bool) -> list[dict[str, Any]]:
         """Describes all tensors for `open`, or those that are not trainable for `end`."""
 
@@ -113,6 +127,9 @@ class Weights(Protocol):
     def start(self, order: Sequence[str]) -> None:
         """Concludes the join, and takes the order of the trainable tensors."""
 
+    def refresh(self) -> None:
+        """Follows the tensors that the loop has replaced since its last step."""
+
     def check(self, is_last: bool, waits: bool) -> None:
         """Raises an error if the loop has done what a sync cannot carry. Unless it `waits`, that may come later."""
 
@@ -120,7 +137,7 @@ class Weights(Protocol):
         """Encloses every change of the weights by the swarm."""
 
     def spread(self, names: Sequence[str]) -> None:
-        """Gives the other ranks the trainable tensors and these others, after the leader has written their regions."""
+        """Gives each rank's model the trainable tensors and these, after the leader has written their regions."""
 
     def snapshot(self, stage: int, partition: Partition | None) -> bool:
         """Begins to copy a partition to a stage, with the step size. Returns whether that has been measured."""

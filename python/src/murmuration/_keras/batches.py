@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
-import inspect
 import itertools
-import traceback
 from collections.abc import Iterator
 from typing import Any
 
 import keras
 
-
-def epoch_iterator_of_fit() -> Any:
-    """Returns what feeds the running `fit`, or None if it is not there, as in a `fit` of the user's own."""
-    for frame, _ in traceback.walk_stack(inspect.currentframe()):
-        found = frame.f_locals.get("epoch_iterator") if frame.f_code.co_name == "fit" else None
-        if hasattr(found, "_get_iterator") and hasattr(found, "data_adapter"):
-            return found
-    return None
+from .._core.errors import MurmurationError
 
 
 def holds_arrays(epoch_iterator: Any) -> bool:
@@ -40,6 +31,21 @@ def deal(epoch_iterator: Any, shard: int, peers: int) -> None:
                 yield keras.tree.map_structure(_to_tensor, batch) if is_converted else batch
 
     epoch_iterator._get_iterator = share
+
+
+def rotate(epoch_iterator: Any, shard: int, peers: int) -> None:
+    """Keeps the order of the batches, for a model whose state carries over. Each peer begins at another one."""
+    whole, count = epoch_iterator._get_iterator, epoch_iterator.data_adapter.num_batches
+    if count is None:
+        problem = "a stateful model needs consecutive batches, but the length of the data is unknown"
+        raise MurmurationError("CONFIG_INVALID", f"split: {problem}; give each peer its own data, and pass split=False")
+
+    def rotated() -> Iterator[Any]:
+        first = count * shard // peers
+        yield from itertools.islice(whole(), first, None)
+        yield from itertools.islice(whole(), first)
+
+    epoch_iterator._get_iterator = rotated
 
 
 def _to_tensor(array: Any) -> Any:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import keras
+import numpy as np
 
 from .._arrays.backend import Backend, Naming, Role, Shape
 from .._core.errors import MurmurationError
@@ -27,14 +28,31 @@ def backend_of_keras() -> Backend:
     raise MurmurationError("CONFIG_INVALID", f"model: {problem}; set KERAS_BACKEND to jax or torch")
 
 
+def require_single_process(model: Any) -> None:
+    if keras.backend.backend() == "jax":
+        from .._arrays.jax_backend import require_supported
+
+        for each in model.weights:
+            require_supported(each.path, keras.ops.convert_to_tensor(each.value))
+    elif getattr(model, "ddp_model", None) is not None and model.ddp_model.process_group.size() > 1:
+        hint = "make each process a peer of its own, without a process group"
+        raise MurmurationError("CONFIG_INVALID", f"model: Keras under DistributedDataParallel is not supported; {hint}")
+
+
 class Variables:
     """Implements `Model`."""
 
     sync_hint = "let no other callback restore the weights after each step"
 
     def __init__(self, model: Any) -> None:
+        self._model = model
+        self._adapted = [each for each in model._flatten_layers() if isinstance(each, keras.layers.Normalization)]
+        self._statistics = [[each.copy() for each in layer.get_weights()] for layer in self._adapted]
+        self.replaced_layers: list[str] = []
+        """The names of the `Normalization` layers whose statistics have been replaced."""
+        optimizer: Any = getattr(model, "optimizer", None)
         # A loss scale wraps the optimizer.
-        self.optimizer = getattr(model.optimizer, "inner_optimizer", model.optimizer)
+        self.optimizer = getattr(optimizer, "inner_optimizer", optimizer)
         self.is_linear = isinstance(self.optimizer, keras.optimizers.SGD)
         weights = [each for each in model.weights if keras.backend.is_float_dtype(each.dtype)]
         trainable = {id(each) for each in model.trainable_weights}
@@ -43,11 +61,14 @@ class Variables:
             name: (each, "trainable" if id(each) in trainable else "buffer")
             for name, each in zip(_names_of([each.path for each in weights]), weights)
         }
-        averages = [each for each in self.optimizer.variables if each.name.endswith("_average")]
+        averages = [each for each in getattr(self.optimizer, "variables", ()) if each.name.endswith("_average")]
         self._variables |= {f"ema:{index}": (each, "average") for index, each in enumerate(averages)}
 
     def arrays(self) -> dict[str, tuple[Any, Role]]:
         return {key: (variable.value, role) for key, (variable, role) in self._variables.items()}
+
+    def keys_by_id(self) -> dict[int, str]:
+        return {id(variable): key for key, (variable, _) in self._variables.items()}
 
     def naming(self, key: str, shape: Shape) -> Naming:
         is_layer = key.endswith("kernel") and len(shape) > 1
@@ -58,6 +79,8 @@ class Variables:
             variable, _ = self._variables[key]
             if array is not variable.value:
                 variable.assign(array)
+        if any(self._variables[key][1] == "buffer" for key in arrays):
+            self._refresh_statistics()
 
     def evaluating(self) -> contextlib.AbstractContextManager[tuple[()]]:
         return contextlib.nullcontext(())
@@ -71,6 +94,18 @@ class Variables:
 
     def seed(self, seed: int) -> None:
         keras.utils.set_random_seed(seed)
+
+    def _refresh_statistics(self) -> None:
+        """These layers compute with copies of their variables, which compiled functions hold as constants."""
+        for layer, known in zip(self._adapted, self._statistics):
+            if all(map(np.array_equal, known, layer.get_weights())):
+                continue
+            known[:] = [each.copy() for each in layer.get_weights()]
+            layer.finalize_state()
+            self.replaced_layers.append(layer.name)
+            self._model.test_function = self._model.predict_function = None
+            if self._model.train_function is not None:
+                self._model.make_train_function(force=True)
 
 
 def _names_of(paths: Sequence[str]) -> list[str]:

@@ -23,7 +23,8 @@ CPU = torch.device("cpu")
 def stream_module(device: torch.device) -> Any:
     """Returns the module with the device's streams and events, such as `torch.cuda`, or None if it has no streams."""
     module = getattr(torch, device.type, None)
-    return module if device.type != "cpu" and hasattr(module, "stream") else None
+    # The streams of MPS have another interface than those of CUDA, ROCm and XPU.
+    return module if device.type not in ("cpu", "mps") and hasattr(module, "stream") else None
 
 
 def host_buffer(size: int, dtype: torch.dtype, is_pinned: bool) -> Tensor:
@@ -36,6 +37,18 @@ class Link:
 
     def __init__(self, device: torch.device) -> None:
         self._device = device
+        self.wait: tuple[float, float] | None = None
+        """When the first wait for the device's queue began and ended, since this was set to None."""
+
+    def await_queue(self) -> None:
+        """A copy would wait for the step's own kernels too, but their time is no pause, and has to be told apart."""
+        if self.wait is None and self._device != CPU:
+            began = time.perf_counter()
+            if self._device.type == "mps":
+                torch.mps.synchronize()
+            else:
+                torch.zeros(1, dtype=torch.float32, device=self._device).item()
+            self.wait = began, time.perf_counter()
 
     def allocate(self, size: int, dtype: torch.dtype) -> Tensor:
         """Returns device memory for copies."""
@@ -43,10 +56,12 @@ class Link:
 
     def download(self, host: Tensor, on_device: Tensor) -> None:
         """Copies what the kernels that have been launched so far leave in `on_device`."""
+        self.await_queue()
         host.copy_(on_device)
 
     def upload(self, on_device: Tensor, host: Tensor) -> None:
         """Copies for the kernels that are launched from now on. It follows all earlier downloads."""
+        self.await_queue()
         on_device.copy_(host)
 
     def synchronize(self) -> None:
@@ -140,16 +155,18 @@ class Stopwatch:
             yield
             self._intervals.append((start, self._record()))
             return
-        # The first copy would wait for the step's own kernels, whose time is no pause. Reading a value waits too.
-        if self._device != CPU:
-            torch.zeros(1, dtype=torch.float32, device=self._device).item()
-        began = time.perf_counter()
+        link = link_to(self._device)
+        began, link.wait = time.perf_counter(), None
         yield
-        self._seconds += time.perf_counter() - began
+        waiting, resumed = link.wait or (began, began)
+        # If the wait was long, the device was also busy during the launches before it.
+        self._seconds += time.perf_counter() - resumed + max(0, (waiting - began) - (resumed - waiting))
 
     def catch_up(self) -> None:
-        """Waits until the device has reached the end of the last interval. It still has a step in its queue then."""
-        if self._intervals and not self._intervals[-1][1].query():
+        """Waits until the device has reached the end of the last interval, or without streams, that of its queue."""
+        if self._module is None:
+            link_to(self._device).await_queue()
+        elif self._intervals and not self._intervals[-1][1].query():
             self._intervals[-1][1].synchronize()
 
     def take(self) -> float:

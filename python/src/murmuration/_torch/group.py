@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import functools
+import os
+import socket
+import sys
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 import torch.distributed as dist
@@ -104,4 +108,28 @@ def _group_for(values: Tensor) -> Any:
 @functools.lru_cache(maxsize=1)
 def _host_group(world: Any) -> Any:
     """Returns a group for objects. NCCL would send them through the current GPU, and wait for its queue."""
-    return world if "gloo" in dist.get_backend() else dist.new_group(backend="gloo")
+    if "gloo" in dist.get_backend():
+        return world
+    if sys.platform == "linux":
+        _require_reachable_hosts()
+    return dist.new_group(backend="gloo")
+
+
+def _require_reachable_hosts() -> None:
+    """Unlike NCCL, Gloo listens at the address of the host name. If that is loopback, other machines would hang."""
+    try:
+        is_loopback = socket.gethostbyname(socket.gethostname()).startswith("127.")
+    except OSError:
+        is_loopback = True
+    is_hidden = is_loopback and not os.environ.get("GLOO_SOCKET_IFNAME")
+    try:
+        machine = Path("/proc/sys/kernel/random/boot_id").read_text() + os.readlink("/proc/self/ns/net")
+    except OSError:
+        machine = socket.gethostname()
+    store = dist.distributed_c10d._get_default_store()
+    store.set(f"murmuration/host/{dist.get_rank()}", f"{is_hidden:d}{machine}")
+    hosts = [store.get(f"murmuration/host/{rank}").decode() for rank in range(dist.get_world_size())]
+    if len({each[1:] for each in hosts}) > 1 and any(each[0] == "1" for each in hosts):
+        problem = "a host name of this process group resolves to loopback, so its ranks cannot connect with Gloo"
+        hint = "set it on every rank to the interface that connects the machines, such as eth0"
+        raise MurmurationError("CONFIG_INVALID", f"GLOO_SOCKET_IFNAME: {problem}; {hint}")

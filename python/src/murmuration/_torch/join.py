@@ -52,6 +52,8 @@ def join(
     allow: PathLike | None = None,
     events: PathLike | None = None,
     metrics: int | None = None,
+    keep_best: str | None = None,
+    greater_is_better: bool | None = None,
     untrusted: Untrusted | None = None,
     sparsity: float | Literal["2:4"] | None = None,
     bits: int | None = None,
@@ -63,10 +65,11 @@ def join(
 ) -> Swarm:
     """Joins a swarm, waits for the other peers, and overwrites the model with the swarm's weights.
 
-    From then on, `optimizer.step()` syncs with the swarm every few steps. An omitted argument comes from the variable
-    `MURMUR_<ARGUMENT>`, which `murmur exec` sets, or else from the ranks of torchrun, Slurm or MPI. Inside a
-    `torch.distributed` group, every rank must call this function, and the group is one peer. An earlier peer of
-    this process with the same model, address or state folder leaves first.
+    From then on, `optimizer.step()` also exchanges updates with the swarm. If `name`, `peers`, `shard`, `budget`,
+    `metrics`, an address or a file is omitted, it comes from the variable `MURMUR_<ARGUMENT>`, which `murmur exec`
+    sets, or else from the ranks of torchrun, Slurm or MPI. Inside a `torch.distributed` group, every rank must call
+    this function, and the group is one peer. An earlier peer of this process with the same model, address or state
+    folder leaves first.
 
     Args:
         model: The model, or a DeepSpeed engine. Move it to its device, shard it and freeze layers first.
@@ -98,6 +101,8 @@ def join(
         allow: A file that lists the allowed peer IDs, one per line.
         events: The JSON Lines file to append events to, for `murmur report`. Defaults to `events.jsonl` in `state`.
         metrics: The port on which to serve Prometheus metrics and `murmur watch`.
+        keep_best: The name of a score of `Swarm.evaluate`. `finish` then ends with the model that was best in it.
+        greater_is_better: Defaults to True, unless the name is that of a loss or an error.
         untrusted: Set this on every peer if some may be malicious: a pair of batches and a function that returns the
             loss on one. Peers whose updates raise that loss are expelled by majority.
         sparsity: Prunes this peer's replica gradually to this fraction of zeros, or to "2:4". It needs `max_steps`.
@@ -132,6 +137,8 @@ def join(
         budget=budget,
         events=events,
         metrics=metrics,
+        keep_best=keep_best,
+        greater_is_better=greater_is_better,
         sparsity=sparsity,
         bits=bits,
         group_size=group_size,

@@ -1,22 +1,18 @@
-"""Saves and loads `.mur` files. A child process codes them, and this module only streams the tensors."""
+"""Saves and loads the tensors of a PyTorch model as a `.mur` file."""
 
 from __future__ import annotations
 
-import contextlib
-import json
+import math
 import os
-import shutil
-import tempfile
 from collections.abc import Iterator, Mapping
-from io import BufferedReader
-from typing import IO, Any, cast
+from typing import Any
 
 import torch
 from torch import Tensor, nn
 
 from .._core.concatenation import Slice
 from .._core.errors import MurmurationError
-from .._core.node import start_script
+from .._core.model_file import reading, writing
 from .boxes import overlaps
 from .group import Group
 from .layout import Layout
@@ -51,10 +47,7 @@ def save(model: nn.Module, path: str | os.PathLike[str], fingerprint: str, grids
     tensors = [each for each in tracked.tensors.values() if not each.is_packed]
 
     def write() -> bool:
-        described = [_describe(each, grids) for each in tensors]
-        header = json.dumps({"fingerprint": fingerprint, "tensors": described}).encode()
-        with _coder("save", path) as (pipe, _):
-            pipe.write(len(header).to_bytes(4, "little") + header)
+        with writing(path, fingerprint, [_describe(each, grids) for each in tensors]) as pipe:
             for each in tensors:
                 for low, staged, raw in _chunks(each.size, each.data.dtype):
                     layout.fetch([Slice(each.name, low, low + len(staged))], staged)
@@ -76,32 +69,17 @@ def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
         MurmurationError: If the file is damaged or has other tensors. The model then stays as it is.
     """
     tensors = {each.name: each for each in _stored_tensors(model)}
-    # Only the end of a file shows that all of it is sound, and a large model would not fit in memory twice.
-    with tempfile.TemporaryFile() as decoded:
-        with _coder("load", path) as (_, pipe):
-            if not (line := pipe.readline()):
-                return
-            stored = json.loads(line)
-            _require_same_shapes(tensors, {each["name"]: each["shape"] for each in stored}, path)
-            _spool(pipe, decoded, path)
-        decoded.seek(0)
+    with reading(path, {name: each.shape for name, each in tensors.items()}) as (stored, decoded):
         for each in stored:
-            tensor = tensors[each["name"]]
+            if (tensor := tensors.get(each["name"])) is None:
+                decoded.seek(math.prod(each["shape"]) * _DTYPES[each["dtype"]].itemsize, os.SEEK_CUR)
+                continue
             shard = tensor.shard
             for low, staged, raw in _chunks(tensor.size, _DTYPES[each["dtype"]]):
                 decoded.readinto(raw)
                 for overlap in overlaps(tensor.sharded_shape, low, low + len(staged), shard):
                     tensor.data[overlap.in_shard].copy_(overlap.of_vector(staged))
     copy_masters_to_model(tensors.values())
-
-
-def _spool(pipe: BufferedReader, decoded: IO[bytes], path: object) -> None:
-    try:
-        shutil.copyfileobj(pipe, decoded)
-        decoded.flush()
-    except OSError as error:
-        problem = f"could not decode {path} into {tempfile.gettempdir()} ({error})"
-        raise MurmurationError("STATE_UNUSABLE", f"{problem}; set TMPDIR to a folder with more space") from None
 
 
 def _stored_tensors(model: nn.Module) -> list[ModelTensor]:
@@ -120,32 +98,8 @@ def _describe(each: ModelTensor, grids: Mapping[str, Any]) -> dict[str, Any]:
     return described | {key: value for key, value in optional.items() if value}
 
 
-def _require_same_shapes(tensors: Mapping[str, ModelTensor], stored: Mapping[str, list[int]], path: object) -> None:
-    for name in sorted({*tensors, *stored}):
-        ours, theirs = [*tensors[name].shape] if name in tensors else "missing", stored.get(name, "missing")
-        if ours != theirs:
-            problem = f"{name} is {ours} here, but {theirs} in {path}"
-            raise MurmurationError("CONFIG_INVALID", f"model: {problem}; build the model as it was when it was saved")
-
-
 def _chunks(size: int, dtype: torch.dtype) -> Iterator[tuple[int, Tensor, bytearray]]:
     """Yields the position of each chunk of a tensor, a vector on the host for it, and the bytes of that."""
     for low in range(0, size, CHUNK_VALUES):
         raw = bytearray(min(CHUNK_VALUES, size - low) * dtype.itemsize)
         yield low, torch.frombuffer(raw, dtype=dtype), raw
-
-
-@contextlib.contextmanager
-def _coder(operation: str, path: str | os.PathLike[str]) -> Iterator[tuple[IO[bytes], BufferedReader]]:
-    """Yields the input and the output of the child process. If that ends early, its error is raised afterward."""
-    with start_script("model-file.mjs", operation, os.fsdecode(path)) as process:
-        # Windows reports a broken pipe as EINVAL.
-        with contextlib.suppress(OSError):
-            yield cast(IO[bytes], process.stdin), cast(BufferedReader, process.stdout)
-        report = process.communicate()[1].decode(errors="replace")
-    if process.returncode == 0:
-        return
-    if report.startswith("{"):
-        raise MurmurationError(**json.loads(report))
-    problem = f"could not {operation} {os.fsdecode(path)}, because a child process exited with {process.returncode}"
-    raise MurmurationError("PEER_FAILED", f"{problem}: {report[-1000:]}")

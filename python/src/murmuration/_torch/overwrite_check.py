@@ -20,7 +20,9 @@ CHECK_EVERY = 8
 
 
 class OverwriteCheck:
-    def __init__(self, model: TrackedModel) -> None:
+    def __init__(self, model: TrackedModel, copies_block: bool) -> None:
+        self._copies_block = copies_block
+        self._unsent: Tensor | None = None
         self._model = model
         # A sample of the weights before and after the last sync, until the next step has been checked.
         self._sync: tuple[Tensor, Tensor] | None = None
@@ -42,12 +44,19 @@ class OverwriteCheck:
             (before, after), self._sync = self._sync, None
             moved = after - before
             sizes = [(self._sample().to(before.device) - before).norm(), moved.norm(), moved.count_nonzero().float()]
-            self._readback.start(torch.stack(sizes))
-            self._is_reading = True
-        if not self._is_reading or not (waits or self._readback.has_arrived):
+            self._unsent, self._is_reading = torch.stack(sizes), True
+        if waits or not self._copies_block:
+            self.send()
+        if not self._is_reading or self._unsent is not None or not (waits or self._readback.has_arrived):
             return
         self._is_reading = False
         self._undone.check(*self._readback.result())
+
+    def send(self) -> None:
+        """Begins to copy the measurement to the host. If copies block, it waits for the next snapshot to call this."""
+        if self._unsent is not None:
+            self._readback.start(self._unsent)
+            self._unsent = None
 
     def _sample(self) -> Tensor:
         return sample([storage_of(each.data) for each in spread(self._model.trainable)])

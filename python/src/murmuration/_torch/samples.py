@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import torch
 from torch import Tensor
 
-from .._core.samples import SAMPLED_VALUES, sample_positions
+from .._core.samples import SAMPLED_VALUES, measured_positions, sample_positions
 from .views import views
 
 # A chunk is widened to 64 bits, which takes 2 MiB.
@@ -27,12 +27,12 @@ def sample(tensors: Sequence[Tensor]) -> Tensor:
 def _distinct_positions(length: int, device: torch.device) -> Tensor:
     if length <= SAMPLED_VALUES:
         return torch.arange(length, device=device)
-    return positions(length, device)
+    return torch.tensor(sample_positions(length), device=device)
 
 
 @functools.lru_cache(maxsize=256)
 def positions(length: int, device: torch.device) -> Tensor:
-    return torch.tensor(sample_positions(length), device=device)
+    return torch.tensor(measured_positions(length), device=device)
 
 
 def checksum(tensor: Tensor) -> int:

@@ -21,6 +21,7 @@ class _Buffer:
         self.host = torch.empty(0, dtype=dtype, device=CPU)
         self._is_pinned = is_pinned
         self._on_devices: dict[torch.device, Tensor] = {}
+        self.is_prefetched = False
 
     def reserve(self, size: int) -> None:
         if size > len(self.host):
@@ -35,7 +36,7 @@ class _Buffer:
 
     def uploaded(self, device: torch.device, part: slice) -> Tensor:
         on_device = self.on(device)[part]
-        if device != CPU:
+        if device != CPU and not self.is_prefetched:
             link_to(device).upload(on_device, self.host[part])
         return on_device
 
@@ -76,6 +77,7 @@ class Stage:
 
     def snapshot(self, slices: Sequence[Slice], step_size: Tensor | None, devices: Iterable[torch.device]) -> None:
         """Begins to copy slices to the host. It arrives once all these devices are done with the stage."""
+        self._set_prefetched(False)
         for device, run, part in self._runs(slices):
             # Another device may not have read its last correction from this part of the host's memory yet.
             for other in self._arrivals.keys() - {device}:
@@ -88,6 +90,14 @@ class Stage:
         for index, arrival in enumerate(self._arrivals.values()):
             arrival.start(step_size if index == 0 else None)
 
+    def prefetch(self, slices: Sequence[Slice], devices: Iterable[torch.device], entries: int) -> None:
+        """Copies the correction and the entries now, so that `correct` and `entries_on` copy nothing."""
+        for device, _, part in self._runs(slices):
+            self._dense.uploaded(device, part)
+        for device in devices:
+            self.entries_on(device, entries)
+        self._set_prefetched(True)
+
     def correct(self, slices: Sequence[Slice]) -> None:
         """Adds the correction to the weights, which keep the steps that they have taken since the snapshot."""
         for device, run, part in self._runs(slices):
@@ -96,6 +106,10 @@ class Stage:
     def entries_on(self, device: torch.device, count: int) -> tuple[Tensor, Tensor]:
         """Returns the indices and the values of the received entries."""
         return self._indices.uploaded(device, slice(count)), self._values.uploaded(device, slice(count))
+
+    def _set_prefetched(self, is_prefetched: bool) -> None:
+        for buffer in (self._dense, self._indices, self._values):
+            buffer.is_prefetched = is_prefetched
 
     def _runs(self, slices: Sequence[Slice]) -> Iterator[tuple[torch.device, list[Slice], slice]]:
         at = 0

@@ -140,19 +140,19 @@ def _step_with_hook(optimizer: Any, *args: Any, **kwargs: Any) -> Any:
 
 def _dispatch_before(optimizer: Optimizer, *_: object) -> None:
     departures.before_step(optimizer)
-    if _listeners and not _is_nested() and not _is_capturing():
+    if _listeners and not _is_nested() and not is_capturing():
         for listener in tuple(_listeners):
             listener.step_size.before_step()
 
 
 def _dispatch(optimizer: Optimizer, *_: object) -> None:
-    if not _listeners or _is_nested() or _is_capturing():
+    if not _listeners or _is_nested() or is_capturing():
         return
     for listener in tuple(_listeners):
         listener.after_step(optimizer)
 
 
-def _is_capturing() -> bool:
+def is_capturing() -> bool:
     """Returns whether the current step is being recorded into a CUDA graph, and so has not run yet."""
     return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())  # type: ignore[no-untyped-call]
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import torch
 from torch import Tensor
 
-from .._core.samples import MEASURED_TENSORS, MIN_WEIGHT_SCALE, SAMPLED_VALUES, spread
+from .._core.samples import MEASURED_TENSORS, MEASURED_VALUES, MIN_WEIGHT_SCALE, spread
 from .model_tensor import ModelTensor
 from .samples import positions
 from .tracked_model import TrackedModel
@@ -32,7 +32,7 @@ class StepSize:
         before, self._before = self._before, None
         if before is None:
             return
-        weights = before.norm(dim=1).clamp_min_(MIN_WEIGHT_SCALE * SAMPLED_VALUES**0.5)
+        weights = before.norm(dim=1).clamp_min_(MIN_WEIGHT_SCALE * MEASURED_VALUES**0.5)
         # The peer finds weights that are not finite by itself, and names their tensor.
         size = ((self._sample() - before).norm(dim=1) / weights).nan_to_num_(0).max()
         self._largest = size if self._largest is None else torch.maximum(self._largest, size)

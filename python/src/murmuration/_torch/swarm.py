@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any, TypeVar, overload
 
 from torch import nn
 from torch.optim import Optimizer
-from torch.utils.data import DataLoader, Dataset
+from torch.utils.data import DataLoader
 
-from .._core.arguments import checked
 from .._core.errors import MurmurationError
 from .._core.loss_probe import LossProbe
 from .._core.membership import Membership
+from .._core.share import Splitter
 from . import departures, model_file
 from .averages import MovingAverage
+from .gradient_hook import GradientHook
 from .group import Group
 from .private_noise import PrivateNoise, shared_noise_error
+from .replicas import require_replicas
 from .split import split
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
@@ -41,11 +43,13 @@ class Swarm(Membership):
         average: MovingAverage | None,
     ) -> None:
         self._module = model
+        self._gradients: GradientHook | None = None
         self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
         if probe is not None and self._model.is_sharded:
             problem = "needs a rank that can run the whole model, so it does not work with a sharded one"
             raise MurmurationError("CONFIG_INVALID", f"untrusted: {problem}; use DistributedDataParallel instead")
         group = Group()
+        require_replicas(model, self._model.tensors.values(), group)
         self._weights = TorchWeights(self._model, group, optimizers, lambda: self._counter.take_kind())
         self._noise = PrivateNoise(optimizers)
         self._counter: StepCounter = StepCounter(
@@ -55,24 +59,28 @@ class Swarm(Membership):
         parameters = [each.tensor for each in self._model.trainable]
         with following([] if average is None else average.pairs()):
             self._join(parameters, options, broadcast_buffers)
+        self._splitter = Splitter(split, self.shard, self.peers)
         departures.forget(parameters)
         self._counter.start()
+        if self._weights.variates is not None:
+            self._gradients = GradientHook(self._weights.variates)
         if group.is_leader:
             watch_for_uncounted_steps(self._model, lambda: self.steps, self._ended)
 
     @overload
-    def split(self, data: DataLoader[T], seed: int = 0) -> DataLoader[T]: ...
+    def split(self, data: DataLoader[T], *, seed: int = 0) -> DataLoader[T]: ...
     @overload
-    def split(self, data: Dataset[T] | Iterable[T], seed: int = 0) -> Any: ...
-    def split(self, data: Any, seed: int = 0) -> Any:
+    def split(self, data: Any, *more: Any, seed: int = 0) -> Any: ...
+    def split(self, data: Any, *more: Any, seed: int = 0) -> Any:
         """Returns this peer's share of data that all peers have. Each iteration over it is an epoch, with a new share.
 
         Args:
             data: A `DataLoader`, a map-style or iterable dataset, a sequence, or any other iterable. A loader keeps its
                 settings and shuffles only if it did before. Other data is shuffled if it can be indexed.
+            *more: Arrays of the same length. `x, y = swarm.split(x, y)` returns one fixed share of each, in its type.
             seed: The seed of the shuffle, which must be the same on all peers.
         """
-        return split(data, self.shard, self.peers, checked("seed", seed))
+        return self._splitter.split(data, more, seed)
 
     def step(self) -> None:
         """Counts a step of a loop that changes the weights without `optimizer.step()`, such as a CUDA graph's replay.
@@ -94,12 +102,17 @@ class Swarm(Membership):
 
     def _after_optimizer(self, optimizer: Optimizer) -> None:
         self._weights.copies.watch(optimizer)
+        if self._gradients is not None:
+            self._gradients.after_step()
         if self.peers > 1 and self._noise.is_shared(optimizer):
             with self._requesting():
                 raise shared_noise_error()
 
     def _end_training(self) -> None:
         self._counter.stop()
+        if self._gradients is not None:
+            self._gradients.remove()
+            self._gradients = self._weights.variates = None
         if self._departure is not None and self._summary is None and self._counter.has_started:
             departures.watch((each.tensor for each in self._model.trainable), self._departure)
         super()._end_training()

@@ -65,9 +65,9 @@ class TrackedModel:
             if each.role != "buffer" and each.tensor.requires_grad:
                 raise unfrozen_error(each.name)
 
-    def refresh(self, is_last: bool) -> None:
+    def refresh(self, is_last: bool, needs_buffers: bool = False) -> None:
         """Follows parameters that were replaced. Raises an error if the loop trains what the swarm cannot share."""
-        if is_last or self._current_signature() != self._signature:
+        if is_last or needs_buffers or self._current_signature() != self._signature:
             listed = self._list()
             for each in listed:
                 self._require_compatible(each, is_last)

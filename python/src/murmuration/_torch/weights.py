@@ -13,6 +13,7 @@ from torch.optim import Optimizer
 from .._core.concatenation import Slice
 from .._core.samples import PROBE_VALUES, probe_positions, spread
 from .._core.weights import Change, GradientRows, Partition, Region
+from .control_variates import ControlVariates
 from .device import CPU, Readback, Stopwatch, stream_module
 from .gradient_rows import GradientStage, sample_gradients
 from .group import Group
@@ -42,14 +43,16 @@ class TorchWeights:
         self._kind_of_steps = kind_of_steps
         self.layout = ShardedLayout(model, group) if model.is_sharded else Layout(model, group)
         self.copies = WeightCopies(model, optimizers)
+        self.stopwatch = Stopwatch(model.device)
         self.step_size = StepSize(model, is_enabled=group.is_leader)
         self.is_accelerated = model.device != CPU
         # An accelerator works behind the host, so the next sync begins before the last has ended.
         is_pinned = stream_module(model.device) is not None
         self.stages = [Stage(self.layout, is_pinned) for _ in range(1 + self.is_accelerated)]
+        self.prefetch = self._prefetch if self.is_accelerated and not is_pinned else None
         self._gradient_stages = [GradientStage(is_pinned) for _ in self.stages]
-        self.stopwatch = Stopwatch(model.device)
-        self._overwrites = OverwriteCheck(model)
+        self._overwrites = OverwriteCheck(model, copies_block=self.prefetch is not None)
+        self.variates: ControlVariates | None = None
         self._trainable = concatenate([])
         self._indices: dict[str, int] = {}
 
@@ -93,6 +96,11 @@ class TorchWeights:
         self.layout.spread(list(self._model.tensors))
         self.layout.remember()
         self.step_size.start()
+        if not self._model.is_sharded and not any(each.tensor.is_complex() for each in self._model.trainable):
+            self.variates = ControlVariates([each.tensor for each in self._model.named(order)])
+
+    def refresh(self) -> None:
+        self._model.refresh(is_last=False, needs_buffers=True)
 
     def check(self, is_last: bool, waits: bool) -> None:
         self._model.refresh(is_last)
@@ -104,7 +112,7 @@ class TorchWeights:
             yield
 
     def spread(self, names: Sequence[str]) -> None:
-        self.layout.spread([*self._trainable.names, *names])
+        self.layout.spread([*dict.fromkeys([*self._trainable.names, *names])])
 
     def snapshot(self, stage: int, partition: Partition | None) -> bool:
         slices, step_size = self._slices_of(partition), None if partition is None else self.step_size.take()
@@ -114,6 +122,7 @@ class TorchWeights:
         else:
             for _, run in self.layout.runs(slices):
                 self.layout.read(run, None)
+        self._overwrites.send()
         return step_size is not None
 
     def apply(self, stage: int, change: Change) -> None:
@@ -134,6 +143,11 @@ class TorchWeights:
 
     def clear_momentum(self) -> None:
         clear_momentum(self.copies.optimizers)
+
+    def _prefetch(self, stage: int, change: Change) -> None:
+        pieces = change["pieces"]
+        devices = {self._model.tensors[self._trainable.names[index]].tensor.device for index, _ in pieces}
+        self.stages[stage].prefetch(self._slices_of(change["partition"]), devices, sum(count for _, count in pieces))
 
     def _slices_of(self, partition: Partition | None) -> list[Slice]:
         return [] if partition is None else list(self._trainable.slices(partition["low"], partition["high"]))

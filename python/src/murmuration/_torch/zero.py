@@ -71,10 +71,12 @@ def is_engine(model: nn.Module) -> bool:
 
 def optimizer_of(model: nn.Module) -> Any:
     """Returns the optimizer that holds the master weights, or None if there are none. Refuses what cannot be synced."""
-    if not any(map(is_partitioned, model.parameters())):
-        return None
     engine: Any = model
-    if not is_engine(model):
+    if not any(map(is_partitioned, model.parameters())):
+        if not (is_engine(model) and _steps_copies(engine)):
+            return None
+        problem = "without ZeRO, DeepSpeed's float32 master weights cannot be synced; set the ZeRO stage to 1"
+    elif not is_engine(model):
         problem = "is partitioned by DeepSpeed; pass the engine that deepspeed.initialize returns"
     elif engine.zero_offload_optimizer() is not None and engine.zero_offload_optimizer().device != "none":
         problem = "DeepSpeed's offload_optimizer is not supported; turn it off, or use FSDP2's CPU offload"
@@ -89,6 +91,12 @@ def copy_masters_to_model(tensors: Iterable[ModelTensor]) -> None:
         values = _deepspeed().utils.safe_get_full_fp32_param(parameter)
         with _deepspeed().zero.GatheredParameters(parameter, modifier_rank=0):
             parameter.data.copy_(values)
+
+
+def _steps_copies(engine: Any) -> bool:
+    groups = getattr(engine.basic_optimizer, "param_groups", ())
+    stepped = {id(each) for group in groups for each in group["params"]}
+    return bool(stepped) and stepped.isdisjoint(map(id, engine.parameters()))
 
 
 def _deepspeed() -> Any:

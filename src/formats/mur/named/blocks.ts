@@ -1,4 +1,4 @@
-import { MAX_LEVELS } from '../../../compression/model/coded-tensor.ts';
+import { MAX_LEVELS } from '../../../compression/coded-tensor.ts';
 import { productOf } from '../../../compression/named/geometry.ts';
 import { largestInteger } from '../../../compression/quantizers/group-wise.ts';
 import type { TensorCoder } from '../../../compression/tensor-coders/tensor-coder.ts';

@@ -1,6 +1,6 @@
 import { productOf } from '../../../compression/named/geometry.ts';
 import { entropyBits, histogramOf } from '../../../entropy-coding/entropy.ts';
-import type { Inspection, TensorInspection } from '../inspection.ts';
+import type { Inspection, TensorInspection } from '../size-report.ts';
 import { isFloatType, wordsOf } from './floats.ts';
 import type { NamedHeader } from './header.ts';
 import type { StoredBlock } from './named-file.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { MAX_WATCHED, PoisoningDetector } from '../../../../peer/replica/guards/poisoning-detector.ts';
 import { Replica } from '../../../../peer/replica/replica.ts';
-import { trialsFrom } from '../../../../peer/trainer/loss-probe.ts';
-import type { Minibatch } from '../../../../src/data/dataset.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
+import type { Minibatch } from '../../../../trainer/data/dataset.ts';
+import { trialsFrom } from '../../../../trainer/learner/loss-probe.ts';
 
 const SIZE = 8;
 const unit = 2 ** -16;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { clipUpdate } from '../../../../peer/replica/publishing/partition-publisher.ts';
-import { updateNormLimit } from '../../../../peer/trainer/swarm-config-of.ts';
 import { signMagnitudeCodec } from '../../../../src/codecs/sign-magnitude.ts';
 import { deltaNorm } from '../../../../src/sum/delta.ts';
+import { updateNormLimit } from '../../../../trainer/learner/swarm-config-of.ts';
 import { vectorLayout } from '../../../support/layouts.ts';
 import { testManifest } from '../../../support/manifest.ts';
 

@@ -5,7 +5,7 @@ import { dominantPart } from '../../../../peer/sidecar/rule/dominant-part.ts';
 import { matrixOf, rowEnergies } from '../../../../src/compute/simd/matrices.ts';
 import { withWorkspace } from '../../../../src/compute/simd/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
-import { LoopWorld } from '../../../support/simulated-loops.ts';
+import { LoopWorld } from '../../../support/loop-world.ts';
 
 function differenceOf(values: Float32Array, columns: number) {
   const change = matrixOf(values, columns);

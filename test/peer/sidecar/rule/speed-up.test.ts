@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../../src/support/random.ts';
-import { LoopWorld } from '../../../support/simulated-loops.ts';
+import { LoopWorld } from '../../../support/loop-world.ts';
 
 const SIDE = 128;
 const STEPS = 120;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { CompressedModel } from '../../../../src/compression/model/compressed-model.ts';
 import { SharedWindows } from '../../../../src/compression/quantizers/shared-windows.ts';
 import { shortestCode } from '../../../../src/compression/tensor-coders/tensor-coders.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
+import { CompressedModel } from '../../../../trainer/compression/model/compressed-model.ts';
 import { layoutOf } from '../../../support/layouts.ts';
 
 /** 32 channels, 16 filters: 512 windows of four entries. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { quantizers } from '../../../../src/compression/quantizers/quantizers.ts';
-import { encodeFixed16 } from '../../../../src/formats/mur/sixteen-bits.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
+import { encodeFixed16 } from '../../../../trainer/formats/mur/sixteen-bits.ts';
 
 const round = quantizers.get('16-bit')!.round!;
 const random = seededRandom(7);

@@ -1,0 +1,35 @@
+import { MAX_SCORES, type Report, type Result, type Site } from '../../../protocols/evaluation/messages.ts';
+
+/** Returns the weighted mean of each score over the peers that have it. The order of the reports does not matter. */
+export function pool(reports: readonly Report[]): Pick<Result, 'progress' | 'sites' | 'scores'> {
+  const counted = reports
+    .filter(({ site, scores }) => site.weight > 0 && Object.keys(scores).length > 0)
+    .sort((a, b) => a.site.shard - b.site.shard || a.ticket - b.ticket);
+  const names = [...new Set(counted.flatMap(({ scores }) => Object.keys(scores)))].slice(0, MAX_SCORES);
+  const meanOf = (name: string) =>
+    meanLoss(
+      counted.map(({ site, scores }) => ({ ...site, loss: Object.hasOwn(scores, name) ? scores[name]! : null })),
+    );
+  return {
+    progress: Math.max(...reports.map(({ progress }) => progress)),
+    sites: counted.map(({ site }) => site),
+    scores: Object.fromEntries(names.map((name) => [name, meanOf(name)])),
+  };
+}
+
+/** Returns the total weight of the sites that have a loss. */
+export function weightOf(sites: readonly Site[]): number {
+  return sites.reduce((sum, { weight, loss }) => (loss === null ? sum : sum + weight), 0);
+}
+
+export function meanLoss(sites: readonly Site[]): number {
+  const total = weightOf(sites);
+  return sites.reduce((sum, { weight, loss }) => sum + (weight / total) * (loss ?? 0), 0);
+}
+
+/** Compares two evaluations on the sites that both have, because the data of one may be easier than that of another. */
+export function isBetter(latest: readonly Site[], best: readonly Site[]): boolean {
+  const within = (sites: readonly Site[], others: readonly Site[]) =>
+    sites.filter((site) => others.some(({ shard, loss }) => shard === site.shard && loss !== null));
+  return weightOf(within(latest, best)) === 0 || meanLoss(within(latest, best)) < meanLoss(within(best, latest));
+}

@@ -1,0 +1,158 @@
+import type { FinalStatus } from '../../../protocols/status/messages.ts';
+import type { PeerName } from '../../../src/sum/origin.ts';
+import { sleep } from '../../../src/support/clock.ts';
+import { isFailure } from '../../../src/support/errors.ts';
+import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
+import { isFinishing } from '../../engine/completion.ts';
+import { drainTimeoutMs } from '../../engine/graceful-shutdown.ts';
+import type { PeerReport } from '../../events/events.ts';
+import type { Member } from '../../membership/member.ts';
+import type { Completeness } from '../../membership/split-watch.ts';
+import { remoteHolder } from '../joining/shared-tensors.ts';
+import type { AgreementComponents } from '../joining/start-agreement.ts';
+
+/** The interval at which the remaining conditions are checked. Not all of them are announced when they change. */
+const POLL_MS = 200;
+/** A relay with a budget leaves once it has paced nothing for this long, which allows for several round trips. */
+const RELAY_QUIET_MS = 2_000;
+
+export interface Outcome extends Completeness {
+  readonly model: NonNullable<PeerReport['model']>;
+  /** Whether this peer has the lowest shard of those that finished together. */
+  readonly isMain: boolean;
+  /** The lowest loss of the best models that the peers have offered, or null if none has. */
+  readonly bestLoss: number | null;
+}
+
+/** Makes the tensors outside the shared sum equal, once the peers have finished and hold the same updates. */
+export class FinalModel {
+  readonly #components: AgreementComponents;
+  readonly #planned: number;
+
+  constructor(components: AgreementComponents, planned: number) {
+    this.#components = components;
+    this.#planned = planned;
+  }
+
+  /** @param companions The peers that were finishing when the last one stopped training. */
+  async agree(own: FinalStatus, companions: readonly Member[], { complete, cutOff }: Completeness): Promise<Outcome> {
+    const { inbox } = this.#components.node.exchange;
+    // A peer that has all updates may have exited already, and its last status can get lost.
+    const hasAll = ({ status }: Member) => status?.applied?.digest === inbox.taken.digest();
+    const finishers = companions.filter((member) => member.status?.loop?.final && (member.live || hasAll(member)));
+    const isEqual = await this.#copyBuffers(own, finishers);
+    await this.#relayUntilQuiet();
+    const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);
+    const lowest = Math.min(...[this.#self(), ...finishers.map(candidateOf)].map(({ loss }) => loss));
+    const bestLoss = Number.isFinite(lowest) ? lowest : null;
+    return { complete: isEqual && complete, cutOff, model: isEqual ? 'shared' : 'differs', isMain, bestLoss };
+  }
+
+  /**
+   * Copies the buffers of one peer, as DDP copies those of rank 0. That peer stays until the others have left. Returns
+   * whether all tensors outside the shared sum are now equal.
+   */
+  async #copyBuffers(own: FinalStatus, finishers: readonly Member[]): Promise<boolean> {
+    const { node, network, tensors } = this.#components;
+    const all = [own, ...finishers.map(({ status }) => status!.loop!.final!)];
+    if (own.isCompressed) return this.#haveSameStart(all);
+    const leader = this.#leader();
+    const offered = leader === network.self ? own : node.members.get(leader)!.status!.loop?.final;
+    const isEqual = this.#haveSameStart(all) && this.#haveSameChanges(all, offered?.changed);
+    if (leader === network.self) {
+      tensors.keepOffer();
+      await this.#serveUntilAlone();
+      return isEqual;
+    }
+    try {
+      if (!network.connected.has(leader)) await network.dial(node.members.get(leader)!.status!.addresses);
+      await tensors.adoptBuffers(await remoteHolder(this.#components, leader));
+      return isEqual;
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      node.reporter.warn('BUFFERS_DIFFER', `could not copy the buffers of peer ${leader}: ${error.message}`);
+      return false;
+    }
+  }
+
+  /** Warns and returns false if the peers began with different tensors. */
+  #haveSameStart(all: readonly FinalStatus[]): boolean {
+    const { reporter } = this.#components.node;
+    if (all.every(({ start }) => start === all[0]!.start)) return true;
+    const problem = 'the final models differ, because the peers began with different tensors';
+    const hint = 'start the peers together, with the same base model and the same setting for buffers';
+    reporter.warn('START_DIFFERS', `${problem}; ${hint}`);
+    return false;
+  }
+
+  /** Warns and returns false if copying the tensors that the leader offers cannot make the uncompressed models equal. */
+  #haveSameChanges(all: readonly FinalStatus[], offered: string | null | undefined): boolean {
+    const { reporter } = this.#components.node;
+    if (all.every(({ changed, isCompressed }) => isCompressed || changed === null || changed === offered)) return true;
+    const problem = 'the final models differ, because the peers changed different frozen tensors or large buffers';
+    reporter.warn('BUFFERS_DIFFER', `${problem}; change the same tensors on every peer, or do so before joining`);
+    return false;
+  }
+
+  /**
+   * Returns the finishing peer with the best model, or else the one that has published the most updates since it started,
+   * or else the one with the lowest shard. Step counts would not do, because a peer that has just restarted has the swarm's count but new buffers.
+   */
+  #leader(): PeerName {
+    const others = this.#components.node.members
+      .live()
+      .filter((member) => isFinishing(member) && !member.status?.loop?.final?.isCompressed)
+      .map(candidateOf);
+    const [leader] = [this.#self(), ...others].sort(
+      (a, b) => Number(a.loss > b.loss) - Number(a.loss < b.loss) || b.published - a.published || byShard(a, b),
+    );
+    return leader!.name;
+  }
+
+  #self(): Candidate {
+    const { node, network, tensors } = this.#components;
+    const loss = tensors.best?.loss ?? Number.POSITIVE_INFINITY;
+    return { name: network.self, published: node.exchange.published, shard: node.shard.number, loss };
+  }
+
+  /** Other peers may still be copying the buffers through this one, at the pace of its budget. */
+  async #relayUntilQuiet(): Promise<void> {
+    const { node, network, clock } = this.#components;
+    const relayed = () => network.traffic().pacedRelayBytes ?? 0;
+    for (let before = 0; before !== relayed() && node.members.live().some(isFinishing); ) {
+      before = relayed();
+      await sleep(clock, RELAY_QUIET_MS);
+    }
+  }
+
+  async #serveUntilAlone(): Promise<void> {
+    const { node, network, clock } = this.#components;
+    const idle = new Timeout(clock, drainTimeoutMs(this.#planned));
+    let served = network.traffic().sentByKind.replica;
+    while (!idle.hasElapsed && node.members.live().some(isFinishing)) {
+      const poll = new Timeout(clock, POLL_MS);
+      await firstNotified([node.members.changes, poll]);
+      poll.cancel();
+      if (network.traffic().sentByKind.replica > served) idle.restart();
+      served = network.traffic().sentByKind.replica;
+    }
+    idle.cancel();
+  }
+}
+
+interface Candidate {
+  readonly name: PeerName;
+  readonly published: number;
+  readonly shard: number;
+  /** Infinite unless the peer offers a best model. */
+  readonly loss: number;
+}
+
+function candidateOf({ name, status }: Member): Candidate {
+  const loss = status!.loop?.final?.bestLoss ?? Number.POSITIVE_INFINITY;
+  return { name, published: status!.published, shard: status!.shard ?? 0, loss };
+}
+
+function byShard(a: Candidate, b: Candidate): number {
+  return a.shard - b.shard || (a.name < b.name ? -1 : 1);
+}

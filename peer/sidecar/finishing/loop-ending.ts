@@ -1,0 +1,164 @@
+import { createHash } from 'node:crypto';
+import type { Network } from '../../../protocols/network.ts';
+import { partitionRange } from '../../../src/sum/delta.ts';
+import type { Clock } from '../../../src/support/clock.ts';
+import { runInSlices } from '../../../src/support/sliced-task.ts';
+import type { CreateSpool } from '../../../src/support/spool.ts';
+import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import type { Engine } from '../../engine/engine.ts';
+import { reportOf } from '../../engine/metrics.ts';
+import type { PeerReport } from '../../events/events.ts';
+import type { Member } from '../../membership/member.ts';
+import type { SharedTensors } from '../joining/shared-tensors.ts';
+import type { LoopStatusBoard } from '../loop-status.ts';
+import type { LoopState } from '../storage/loop-state.ts';
+import type { CompressedReplica, LoopCompression } from '../syncing/loop-compression.ts';
+import type { LoopWeights } from '../syncing/loop-weights.ts';
+import type { StreamedReplica } from '../syncing/streamed-replica.ts';
+import { awaitUpdates, missingUpdates } from './arrivals.ts';
+import type { ClosingPasses } from './closing-passes.ts';
+import type { FinalAverage } from './final-average.ts';
+import { FinalModel, type Outcome } from './final-model.ts';
+import type { TailAverage } from './tail-average.ts';
+
+/** The closing passes may take this fraction of a timeout. The rest is left for the drain and the buffers. */
+const CLOSING_SHARE = 0.5;
+
+export interface LoopEndingComponents {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly createSpool: CreateSpool;
+  readonly engine: Engine;
+  readonly replica: StreamedReplica;
+  readonly tensors: SharedTensors;
+  readonly weights: LoopWeights;
+  readonly status: LoopStatusBoard;
+  readonly average: FinalAverage;
+  readonly tail: TailAverage;
+  readonly closing: ClosingPasses;
+  readonly pause: () => Promise<void>;
+  readonly compression: LoopCompression | null;
+  readonly state: LoopState | null;
+}
+
+export interface LoopEndingInit {
+  readonly config: SwarmConfig;
+  readonly broadcastsBuffers: boolean;
+}
+
+/** How a run ended for one sidecar. */
+export interface SidecarResult {
+  readonly report: PeerReport;
+  /** Whether every peer that has not exited could be reached, and holds the same model. */
+  readonly isComplete: boolean;
+  /** See `Outcome`. */
+  readonly isMain: boolean;
+  readonly bestLoss: number | null;
+  /** Null unless the peer has finished with compressed weights. */
+  readonly compressed: CompressedReplica | null;
+}
+
+/** Ends an own loop's run: it agrees on the final model with the other peers, and reports the result. */
+export class LoopEnding {
+  readonly #components: LoopEndingComponents;
+  readonly #init: LoopEndingInit;
+
+  constructor(components: LoopEndingComponents, init: LoopEndingInit) {
+    this.#components = components;
+    this.#init = init;
+  }
+
+  /**
+   * Publishes the rest of the residual, and waits until nobody trains. The shared weights and the buffers are final
+   * afterward.
+   *
+   * @param timeoutMs The time after which `signal` will abort, or null.
+   */
+  async finishTogether(signal: AbortSignal, timeoutMs: number | null): Promise<Outcome> {
+    const { config, broadcastsBuffers } = this.#init;
+    const { network, engine, tensors, status, average, tail, closing, compression } = this.#components;
+    const { node } = engine;
+    const digests = tensors.finalDigests(network.self, broadcastsBuffers);
+    let companions: readonly Member[] = [];
+    const own = {
+      ...digests,
+      averages: average.isPending,
+      hasLoadedModel: average.hasLoadedModel,
+      isCompressed: compression !== null,
+      bestLoss: tensors.best?.loss,
+    };
+    status.final = own;
+    node.announce();
+    const deliver = () => closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), signal);
+    const settle = async () => {
+      await this.#dropRelearned(signal);
+      await deliver();
+    };
+    const afterClosing = average.isPending ? undefined : settle;
+    const afterTraining = async () => {
+      if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
+      else if (tail.isPending) await this.#averageTail(signal).then(deliver);
+      companions = node.members.live();
+    };
+    const completeness = await engine.finish({ reason: 'done', signal, afterClosing, afterTraining });
+    return new FinalModel({ ...this.#components, node }, config.peers).agree(own, companions, completeness);
+  }
+
+  /**
+   * A loop that ends more than a pass behind, as after a pause, holds steps that the others have since taken too. Its peer
+   * catches up first, so that it does not add them again.
+   */
+  async #dropRelearned(signal: AbortSignal): Promise<void> {
+    const { engine, clock, replica, weights } = this.#components;
+    const { node, rounds } = engine;
+    const { peers, layout, exchange } = this.#init.config;
+    const { passRounds } = rounds.plan;
+    const isCurrent = (member: Member) => missingUpdates(node, member) <= Math.max(passRounds, exchange.partitions);
+    if (node.members.everyLive(isCurrent)) return;
+    await awaitUpdates({ node, clock, rounds }, isCurrent, peers, signal);
+    for (let index = 0; index < exchange.partitions; index++) {
+      const range = partitionRange(index, exchange.partitions, layout.size);
+      if (!rounds.hasJump(range)) await replica.mutex.run(async () => weights.limitByLast(range));
+    }
+  }
+
+  async #averageTail(signal: AbortSignal): Promise<void> {
+    const { engine, clock, replica, tail, pause } = this.#components;
+    const { node, rounds } = engine;
+    const isCurrent = (member: Member) => missingUpdates(node, member) === 0;
+    await awaitUpdates({ node, clock, rounds }, isCurrent, this.#init.config.peers, signal);
+    if (tail.isPending) await replica.mutex.run(() => runInSlices(tail.apply(), pause));
+  }
+
+  /** Writes a checkpoint after an unexpected error. Returns false if there is no state folder, or nothing sound to save. */
+  async rescue(): Promise<boolean> {
+    const { engine, replica, state } = this.#components;
+    engine.rounds.stop();
+    return state !== null && (await replica.check()).fingerprintHolds && engine.checkpoints.saveNow();
+  }
+
+  /** Announces the departure, writes the last checkpoint, and emits the final report. */
+  async report(
+    { isMain, bestLoss, ...outcome }: Outcome & Pick<PeerReport, 'departure'>,
+    scores: Parameters<typeof reportOf>[1],
+  ): Promise<SidecarResult> {
+    const { engine, replica, tensors, closing, compression, state } = this.#components;
+    const { metrics, reporter } = engine.node;
+    engine.node.leave();
+    const sumState = await replica.check();
+    const compressed = outcome.model === 'own' ? null : ((await compression?.conclude()) ?? null);
+    if (state !== null && outcome.model !== 'own') state.isFinished = true;
+    if (sumState.fingerprintHolds) await engine.checkpoints.saveNow();
+    else engine.heal(sumState);
+    // The shared sum holds only the change, so the model's fingerprint also covers the initial weights.
+    const model = createHash('sha256').update(tensors.regions.start!.digest).update(sumState.fingerprint);
+    const fingerprint = model.digest('hex').slice(0, sumState.fingerprint.length);
+    const denseBytes = Float32Array.BYTES_PER_ELEMENT * this.#init.config.layout.size;
+    const rest = { ...outcome, file: null, replicaBytes: 0, denseBytes, invalidMessages: reporter.invalidMessages };
+    const left = outcome.model === 'own' ? {} : { unpublished: closing.unpublished };
+    const report = { ...reportOf(metrics, scores, { ...sumState, fingerprint }, rest), ...left };
+    reporter.emit({ type: 'finished', report });
+    const isComplete = outcome.complete && outcome.model === 'shared' && report.fingerprintHolds;
+    return { report, isMain, bestLoss, compressed, isComplete };
+  }
+}

@@ -1,0 +1,177 @@
+import type { PeerName } from '../../../src/sum/origin.ts';
+import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { MovingMedian } from '../../../src/support/moving-median.ts';
+import type { SwarmNode } from '../../engine/swarm-node.ts';
+import type { Member } from '../../membership/member.ts';
+import { UpdateGuard } from '../../replica/guards/update-guard.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { changeOf } from '../syncing/chunk-change.ts';
+
+/** Steps that are this many times as large as another peer's come from another learning rate, not from other data. */
+const MISMATCH_FACTOR = 40;
+/** A peer's step size is the median over this many syncs. A late joiner is checked for as long. */
+const RECENT_SYNCS = 5;
+/**
+ * A peer never announces less than this fraction of its largest step size so far. One bad batch can freeze Adam for
+ * thousands of steps, and a healthy joiner must not be scaled down to match.
+ */
+const MIN_SHARE_OF_PEAK = 0.01;
+/** Peers further apart than this may be in different phases of their schedule, so their steps are not compared. */
+const NEARBY = { share: 0.1, steps: 32 };
+/**
+ * A client that cannot measure single steps may have edited the weights. Pruning them or loading a checkpoint hardly
+ * raises their norm, so a spike counts as a bad step only if it does so by this factor.
+ */
+const GROWTH_FACTOR = 1.5;
+/** Tensors that start at zero count as having this root mean square. */
+const MIN_WEIGHT_SCALE = 0.05;
+
+/** Keeps the steps of an own loop from ruining the swarm's model. It corrects the uploaded weights in place. */
+export class StepMonitor {
+  /** Whether this peer joined a swarm that had trained already, and so defers to the step size of the others. */
+  isLate = false;
+  readonly #node: SwarmNode;
+  /** Measured steps are relative to the weights and the others are absolute, so each kind is compared with its own. */
+  readonly #guards: { readonly measured: UpdateGuard; readonly unmeasured: UpdateGuard };
+  /** The largest optimizer step of the current sync, or null if the client cannot measure it. */
+  #measured: number | null = null;
+  #rejection: MurmurError | null = null;
+  /** Whether the rejected steps have been taken out of one partition only, so that the next sync has to drop the rest. */
+  #isRejectionPartial = false;
+  /** Whether the previous sync was discarded. A spike is then its momentum, and no edit. */
+  #followsRejection = false;
+  /** The factor by which the steps of the current sync are scaled down. */
+  #scale = 1;
+  #isScaling = false;
+
+  /** For each chunk, by its offset and length, the root mean square before the last sync that was not a spike. */
+  readonly #calmNorms = new Map<string, number>();
+  /** The measured steps of the latest syncs that were not discarded. */
+  readonly #recent = new MovingMedian(RECENT_SYNCS);
+  /** The typical size of the measured steps, for the status message. Null during the first syncs. */
+  stepSize: number | null = null;
+  #peakSize = 0;
+  readonly #compared = new Set<PeerName>();
+
+  constructor(node: SwarmNode, replica: Replica) {
+    this.#node = node;
+    this.#guards = { measured: new UpdateGuard(replica, null), unmeasured: new UpdateGuard(replica, null) };
+  }
+
+  /** Whether the client does not measure its steps, and no upload has shown one yet. Any step would then be accepted. */
+  get lacksBaseline(): boolean {
+    return this.#measured === null && !this.#guards.unmeasured.hasSeenStep;
+  }
+
+  /** @param measured The largest optimizer step since the last sync. See `relativeStep`. */
+  beginSync(measured: number | null): void {
+    this.#measured = measured;
+    this.#followsRejection = this.#rejection !== null;
+    this.#rejection = this.#isRejectionPartial ? this.#rejection : null;
+    if (measured !== null && this.#rejection === null) this.#check(measured);
+    this.#scale = measured === null || this.#rejection !== null ? 1 : this.#scaleFor(measured);
+  }
+
+  /** Takes the rejected part of the steps out of a chunk. `before` is the chunk as it was handed out, `steps` steps ago. */
+  correct(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
+    if (this.#measured === null && steps > 0 && this.#rejection === null)
+      this.#checkUnmeasured(before, after, offset, steps);
+    if (this.#rejection !== null) after.set(before);
+    else if (this.#scale < 1) {
+      for (let i = 0; i < after.length; i++) after[i] = before[i]! + this.#scale * (after[i]! - before[i]!);
+    }
+  }
+
+  /** Returns whether the steps were discarded, and why unless that is known. Throws TRAINING_DIVERGED if that keeps happening. */
+  endSync(isWholeModel: boolean): { isDiscarded: boolean; problem?: string } {
+    const rejection = this.#rejection;
+    const isCounted = this.#isRejectionPartial;
+    this.#isRejectionPartial = rejection !== null && !isWholeModel;
+    if (rejection === null) {
+      this.#guard.accepted();
+      this.#record(this.#measured ?? 0);
+      return { isDiscarded: false };
+    }
+    if (isCounted) return { isDiscarded: true };
+    const { problem } = rejection.failure as { problem: string };
+    if (this.#guard.rejected(rejection)) return { isDiscarded: true, problem };
+    const field = `shard ${this.#node.shard.number}`;
+    const hint = "check this peer's data for extreme values, or clip its gradients";
+    throw new MurmurError({ code: 'TRAINING_DIVERGED', field, problem: `${problem}, and this keeps happening`, hint });
+  }
+
+  /**
+   * Warns if a member's steps are far larger than this peer's. It compares them once, when both are first known. A late
+   * joiner has not seen the larger steps of early training, on which the member's figure may rest.
+   */
+  compareWith(member: Member): void {
+    const theirs = member.status?.loop?.stepSize ?? null;
+    const { stepSize } = this;
+    if (this.isLate || theirs === null || stepSize === null || this.#compared.has(member.name)) return;
+    this.#compared.add(member.name);
+    if (theirs > MISMATCH_FACTOR * stepSize && this.#isNearby(member))
+      this.#node.reporter.largerSteps(member, theirs / stepSize);
+  }
+
+  get #guard(): UpdateGuard {
+    return this.#measured === null ? this.#guards.unmeasured : this.#guards.measured;
+  }
+
+  #record(size: number): void {
+    if (size === 0) return;
+    this.#recent.add(size);
+    if (!this.#recent.isFull) return;
+    const isFirst = this.stepSize === null;
+    const median = this.#recent.value!;
+    this.#peakSize = Math.max(this.#peakSize, median);
+    this.stepSize = Math.max(median, MIN_SHARE_OF_PEAK * this.#peakSize);
+    if (!isFirst) return;
+    this.#node.announce();
+    for (const member of this.#node.members.live()) this.compareWith(member);
+  }
+
+  #scaleFor(measured: number): number {
+    const { members, reporter, shard } = this.#node;
+    if (!this.isLate || (this.stepSize !== null && !this.#isScaling)) return 1;
+    const others = members.live().filter((member) => this.#isScaling || this.#isNearby(member));
+    const sizes = others.flatMap(({ status }) => status?.loop?.stepSize ?? []);
+    const ratio = sizes.length === 0 ? 0 : measured / Math.max(...sizes);
+    // Once the learning rate is known to be wrong, the steps are scaled even if they happen to be smaller.
+    if (ratio <= (this.#isScaling ? 1 : MISMATCH_FACTOR)) return 1;
+    if (!this.#isScaling) {
+      const problem = `shard ${shard.number} takes steps about ${Math.round(ratio)} times as large as the swarm's`;
+      reporter.warn(
+        'STEP_SIZE_DIFFERS',
+        `${problem}, so they are scaled down; use the same learning rate on every peer`,
+      );
+    }
+    this.#isScaling = true;
+    return 1 / ratio;
+  }
+
+  #isNearby({ status }: Member): boolean {
+    const { own } = this.#node.metrics.swarm;
+    return Math.abs((status?.samples ?? 0) - own) <= NEARBY.share * own + NEARBY.steps;
+  }
+
+  #checkUnmeasured(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
+    const { largest, rmsBefore, rmsAfter } = changeOf(before, after);
+    const change = largest / steps;
+    // Weights that are not finite end the loop with an error that names the tensor.
+    if (!Number.isFinite(change)) return;
+    const key = `${offset}+${after.length}`;
+    const calm = (this.#guard.isSpike(change) ? this.#calmNorms.get(key) : undefined) ?? rmsBefore;
+    this.#calmNorms.set(key, calm);
+    const hasGrown = rmsAfter > GROWTH_FACTOR * Math.max(calm, MIN_WEIGHT_SCALE);
+    this.#check(change, hasGrown || this.#followsRejection ? 0 : Number.POSITIVE_INFINITY);
+  }
+
+  #check(size: number, harmless?: number): void {
+    try {
+      this.#guard.checkStep(size, harmless);
+    } catch (error) {
+      if (!isFailure(error, 'TRAINING_DIVERGED')) throw error;
+      this.#rejection = error;
+    }
+  }
+}

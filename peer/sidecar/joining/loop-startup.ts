@@ -1,0 +1,105 @@
+import type { Launch } from '../../../protocols/tensors/messages.ts';
+import { formatCount } from '../../../src/support/format.ts';
+import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import type { Engine } from '../../engine/engine.ts';
+import type { OwnLoopRun } from '../../events/events.ts';
+import type { LoopStatusBoard } from '../loop-status.ts';
+import { discoverMembers } from './member-discovery.ts';
+import { claimShard } from './shard-claim.ts';
+import { type AgreementComponents, agreeOnStart } from './start-agreement.ts';
+
+/**
+ * Where the weights of a peer that has just joined came from: its `own` loop, that of another `shard`, its state
+ * folder's `checkpoint`, or a `swarm` that had trained already.
+ */
+export type StartSource =
+  | { readonly kind: 'own' | 'checkpoint' | 'swarm' }
+  | { readonly kind: 'shard'; readonly shard: number };
+
+export interface LoopStartupComponents extends AgreementComponents {
+  readonly engine: Engine;
+  readonly status: LoopStatusBoard;
+  /** Starts the background exchange. */
+  readonly onStarted: () => void;
+}
+
+export interface LoopStartupInit {
+  readonly config: SwarmConfig;
+  readonly launch: Launch;
+  readonly run: OwnLoopRun;
+  readonly state: string | null;
+  readonly signal: AbortSignal;
+}
+
+/** Joins the swarm, agrees on the initial weights, catches up, and sets the step count at which the loop begins. */
+export async function startLoop(components: LoopStartupComponents, init: LoopStartupInit): Promise<StartSource> {
+  const { node, engine, status, onStarted } = components;
+  const { members, metrics } = node;
+  const { config, launch, state } = init;
+  let isLate = false;
+  let sourceShard: number | null = null;
+  let isRestoring = false;
+  await engine.join(
+    {
+      onLoaded: (hasCheckpoint) => {
+        isRestoring = hasCheckpoint;
+        if (!isRestoring && status.schedule === null) metrics.swarm.recordOwn(launch.step);
+      },
+      onStarted,
+      onReady: () => {
+        isLate = members.live().some(({ status }) => status?.state === 'training' || status?.state === 'finishing');
+      },
+      onMet: async () => {
+        await discoverMembers(components, config);
+        claimShard(node, components.network.self, config.peers);
+        sourceShard = await agreeOnStart(components, launch, state ?? 'state');
+        isLate ||= status.hasMetRunningPeer;
+        if (isLate) node.exchange.catchUp.onJoinedLate();
+      },
+    },
+    init.signal,
+    { run: init.run },
+  );
+  // Updates that have arrived may not have been applied yet.
+  await engine.rounds.absorb();
+  const ownStep = metrics.swarm.own;
+  if (status.schedule !== null) {
+    status.schedule.agree(!isLate && !isRestoring && !status.hasMetResumingPeer);
+    status.advance(0);
+  } else if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
+    // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
+    metrics.swarm.recordOwn(Math.max(0, ...members.live().map(({ samples }) => samples)));
+  }
+  const source = sourceOf(components, { isLate, isRestoring, sourceShard, ownStep });
+  warnOfReplacedWeights(components, init, source);
+  return source;
+}
+
+function sourceOf(
+  { node, status }: LoopStartupComponents,
+  {
+    isLate,
+    isRestoring,
+    sourceShard,
+    ownStep,
+  }: { isLate: boolean; isRestoring: boolean; sourceShard: number | null; ownStep: number },
+): StartSource {
+  const step = status.schedule?.progress.steps ?? node.metrics.swarm.own;
+  if (isRestoring && (status.schedule === null ? step === ownStep : !isLate)) return { kind: 'checkpoint' };
+  if (step > 0 && (isLate || !node.exchange.inbox.taken.isEmpty())) return { kind: 'swarm' };
+  return sourceShard === null ? { kind: 'own' } : { kind: 'shard', shard: sourceShard };
+}
+
+function warnOfReplacedWeights(components: LoopStartupComponents, init: LoopStartupInit, source: StartSource): void {
+  const { node, status } = components;
+  const { launch, state } = init;
+  if (launch.step === 0 || source.kind === 'own') return;
+  const others = source.kind === 'checkpoint' ? [] : node.members.live().map(({ samples }) => samples);
+  const step = status.schedule?.progress.steps ?? Math.max(node.metrics.swarm.own, ...others);
+  // The latest of a loop's periodic checkpoints has over half of the run's steps, so this is an ordinary resume.
+  if (launch.step > step / 2 && step > launch.step / 2) return;
+  const loaded = `the weights of step ${formatCount(launch.step)} that this peer has loaded`;
+  const owner = source.kind === 'shard' ? `shard ${source.shard}` : source.kind === 'swarm' ? 'the swarm' : state;
+  const hint = 'to roll back, stop all peers, and start them from the same checkpoint with empty state folders';
+  node.reporter.warn('WEIGHTS_REPLACED', `${loaded} were replaced with those of ${owner}; ${hint}`);
+}

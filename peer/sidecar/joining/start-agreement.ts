@@ -1,0 +1,134 @@
+import type { Network } from '../../../protocols/network.ts';
+import {
+  type Description,
+  type Launch,
+  type Precedence,
+  precedences,
+  type RegionName,
+} from '../../../protocols/tensors/messages.ts';
+import type { PeerName } from '../../../src/sum/origin.ts';
+import { type Clock, sleep } from '../../../src/support/clock.ts';
+import { isFailure } from '../../../src/support/errors.ts';
+import type { CreateSpool } from '../../../src/support/spool.ts';
+import { stateError } from '../../checkpoint/checkpoint-store.ts';
+import type { SwarmNode } from '../../engine/swarm-node.ts';
+import { startupTimeoutMs } from '../../membership/bootstrap.ts';
+import { byCapacity, type Member } from '../../membership/member.ts';
+import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
+
+const RETRY_MS = 200;
+const MAX_TRIES = 50;
+
+export interface AgreementComponents {
+  readonly node: SwarmNode;
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly createSpool: CreateSpool;
+  readonly tensors: SharedTensors;
+}
+
+interface Candidate {
+  readonly name: PeerName;
+  readonly shard: number | null;
+  readonly precedence: Precedence;
+  readonly launch?: Launch | undefined;
+}
+
+/**
+ * Makes this peer adopt the initial weights of the swarm. They are those of a peer that is already training, or else of
+ * one that resumed from its state folder, or else of the loop with the latest checkpoint of its own, or else of the
+ * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's state folder began from other weights.
+ *
+ * @param statePlace The path of this peer's state, for use in messages.
+ * @returns The shard whose weights were adopted, or null if this peer has kept its own.
+ */
+export async function agreeOnStart(
+  components: AgreementComponents,
+  launch: Launch,
+  statePlace: string,
+): Promise<number | null> {
+  const { node, network, clock, tensors } = components;
+  const shard = node.shard.number;
+  let source: number | null = null;
+  const deadlineMs = clock.nowMs() + startupTimeoutMs(1);
+  for (let tries = 1; ; tries++) {
+    try {
+      if (tensors.precedence !== 'restored') await awaitConnection(components, deadlineMs);
+      const connected = node.members
+        .live()
+        .filter(({ name }) => network.connected.has(name))
+        .sort(byCapacity);
+      const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
+      const self = { name: network.self, shard, precedence: tensors.precedence, launch };
+      const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
+      if (leader === undefined || byPrecedence(self, leader) < 0) break;
+      // Without a connection to every peer, the best neighbor may itself be about to adopt other weights.
+      const seesAll = connected.length === node.members.live().length;
+      if (leader.precedence !== 'settled' && !seesAll && tries < MAX_TRIES) {
+        await sleep(clock, RETRY_MS);
+        continue;
+      }
+      if (tensors.precedence === 'restored' && leader.regions.start.digest !== tensors.regions.start!.digest) {
+        const problem = 'belongs to a run that began from other initial weights than this swarm';
+        throw stateError(statePlace, problem, 'use an empty state folder to join as a new peer');
+      }
+      warnOfOtherScript(node, launch, leader.launch);
+      if (leader.regions.start.digest !== tensors.regions.start!.digest) source = leader.shard;
+      tensors.differing = await tensors.adoptStart(holders.find((holder) => holdsSame(holder, leader))!);
+      warnOfConstants(node, tensors.differing);
+      break;
+    } catch (error) {
+      // The leader may have left or changed its weights, so ask again.
+      if (!isFailure(error) || error.code === 'STATE_UNUSABLE' || tries >= MAX_TRIES) throw error;
+      await sleep(clock, RETRY_MS);
+    }
+  }
+  tensors.precedence = 'settled';
+  return source;
+}
+
+/**
+ * Waits while this peer has lost all peers that it has met. If it went on with its own initial weights, its updates
+ * would ruin their model once the connection returns.
+ */
+async function awaitConnection({ node, network, clock }: AgreementComponents, untilMs: number): Promise<void> {
+  const { members } = node;
+  // Even if the only peer that this one has met has crashed, others may be training, and will dial this one.
+  const mayReturn = ({ status }: Member) => status?.state !== 'left';
+  const isCutOff = () =>
+    [...members.all()].some(mayReturn) && members.everyLive(({ name }) => !network.connected.has(name));
+  while (clock.nowMs() < untilMs && isCutOff()) await sleep(clock, RETRY_MS);
+}
+
+/** Any peer that has settled on the leader's tensors can serve them, so a joiner takes the one with the fastest uplink. */
+function holdsSame(holder: Description, leader: Description): boolean {
+  const isSame = (region: RegionName) => holder.regions[region].digest === leader.regions[region].digest;
+  return holder === leader || (holder.precedence === 'settled' && isSame('start') && isSame('constants'));
+}
+
+/** Peers may run different scripts. Without a name, though, nothing else distinguishes two experiments. */
+function warnOfOtherScript({ reporter }: SwarmNode, ours: Launch, theirs: Launch | undefined): void {
+  if (ours.name !== null || theirs === undefined || ours.script === theirs.script) return;
+  const problem = `this peer runs ${JSON.stringify(ours.script)}, but the swarm runs ${JSON.stringify(theirs.script)}`;
+  reporter.warn('SCRIPT_DIFFERS', `${problem}; give each run a name, so that different experiments cannot merge`);
+}
+
+export function warnOfConstants({ reporter }: SwarmNode, differing: readonly string[]): void {
+  if (differing.length === 0) return;
+  const problem = `${differing.length} frozen tensors, such as ${differing[0]}, differ from those of the swarm`;
+  reporter.warn(
+    'FROZEN_TENSORS_DIFFER',
+    `${problem} and are too large to copy; load the same base model on every peer`,
+  );
+}
+
+/** Orders peers by whose initial weights take precedence. */
+function byPrecedence(a: Candidate, b: Candidate): number {
+  const shardOf = ({ shard }: Candidate) => shard ?? Number.MAX_SAFE_INTEGER;
+  const precedenceOf = ({ precedence }: Candidate) => precedences.indexOf(precedence);
+  const stepOf = ({ precedence, launch }: Candidate) =>
+    precedence === 'restored' || precedence === 'settled' ? Number.MAX_SAFE_INTEGER : (launch?.step ?? 0);
+  return (
+    stepOf(b) - stepOf(a) || precedenceOf(b) - precedenceOf(a) || shardOf(a) - shardOf(b) || (a.name < b.name ? -1 : 1)
+  );
+}

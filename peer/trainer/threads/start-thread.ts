@@ -1,5 +1,0 @@
-import { enableCodeCache } from '../../machine/compile-cache.ts';
-
-// Enable the compile cache before importing any large module.
-enableCodeCache();
-await import('./replica-worker.ts');

@@ -1,0 +1,162 @@
+"""Every client pools its validation, and a run that overfits ends with its best model.
+
+Training moves one weight from 0 to 1, but the validation data of the two sites has its optimum at 0.5.
+"""
+
+import contextlib
+import os
+
+import numpy as np
+import pytest
+import torch
+import yolo_boxes
+from torch.utils.data import DataLoader
+
+import murmuration
+from support import assert_agree, in_process, places
+from test_ultralytics import tiny_detector
+
+EPOCHS, STEPS, RATE = 12, 48, 0.002
+TARGETS = [np.full((2, 1), 0.2, np.float32), np.full((6, 1), 0.6, np.float32)]
+
+
+def with_jax(place, targets, folder):
+    import jax.numpy as jnp
+
+    with murmuration.jax.join({"w": jnp.zeros(1)}, keep_best="loss", optimizer="linear", **place) as swarm:
+        params, losses = swarm.params, []
+        for _ in range(EPOCHS):
+            for _ in range(STEPS):
+                params = swarm.step({"w": params["w"] + 2 * RATE * (1 - params["w"])})
+            scores = swarm.evaluate(lambda: {"loss": jnp.mean((swarm.params["w"] - targets) ** 2)}, len(targets))
+            losses.append(scores["loss"])
+    return swarm.finish(), losses, [swarm.params["w"].item()]
+
+
+def with_mlx(place, targets, folder):
+    import mlx.core as mx
+    from mlx import nn, optimizers
+
+    model, optimizer, losses = nn.Module(), optimizers.SGD(RATE), []
+    model.w = mx.zeros(1)
+    with murmuration.mlx.join(model, optimizer, keep_best="loss", **place) as swarm:
+        for _ in range(EPOCHS):
+            for _ in range(STEPS):
+                optimizer.update(model, {"w": 2 * (model.w - 1)})
+                swarm.step()
+            scores = swarm.evaluate(lambda: {"loss": (model.w - mx.array(targets)).square().mean()}, len(targets))
+            losses.append(scores["loss"])
+    return swarm.finish(), losses, [model.w.item()]
+
+
+def with_keras(place, targets, folder):
+    os.environ["KERAS_BACKEND"] = "torch" if "join" in place else "jax"
+    import keras
+
+    model = keras.Sequential([keras.Input([1]), keras.layers.Dense(1, use_bias=False, kernel_initializer="zeros")])
+    model.compile(keras.optimizers.SGD(RATE), "mse")
+    callback, ones = murmuration.keras.SwarmCallback(keep_best="val_loss", **place), np.ones((STEPS, 1))
+    saving = keras.callbacks.ModelCheckpoint(folder / "best.keras", save_best_only=True)
+    callbacks = [keras.callbacks.EarlyStopping(patience=2), saving, callback]
+    history = model.fit(ones, ones, 1, EPOCHS, 0, callbacks, validation_data=(np.ones_like(targets), targets)).history
+    weights = [each.get_weights()[0].item() for each in (model, keras.saving.load_model(folder / "best.keras"))]
+    return callback.summary, history["val_loss"], weights
+
+
+class Scalar(torch.nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.w = torch.nn.Parameter(torch.zeros(1))
+
+    def forward(self, labels):
+        return {"loss": (self.w - labels).square().mean()}
+
+
+def with_trainer(place, targets, folder):
+    from safetensors.torch import load_file
+    from transformers import EarlyStoppingCallback, Trainer, TrainingArguments
+
+    settings = {"optim": "sgd", "learning_rate": RATE, "lr_scheduler_type": "constant", "max_grad_norm": 0}
+    settings |= {"eval_strategy": "epoch", "save_strategy": "epoch", "metric_for_best_model": "loss"}
+    # One peer also has the Trainer's own option.
+    settings |= {"load_best_model_at_end": "join" in place, "disable_tqdm": True}
+    args = TrainingArguments(folder, num_train_epochs=EPOCHS, per_device_train_batch_size=1, **settings)
+    model, callback = Scalar(), murmuration.transformers.SwarmCallback(keep_best="eval_loss", **place)
+    data = {"train_dataset": [{"labels": 1.0}] * STEPS, "eval_dataset": [{"labels": each} for each in targets]}
+    trainer = Trainer(model, args, callbacks=[callback, EarlyStoppingCallback(2)], **data)
+    trainer.train()
+    losses = [each["eval_loss"] for each in trainer.state.log_history if "eval_loss" in each]
+    saved = load_file(f"{trainer.state.best_model_checkpoint}/model.safetensors")
+    return callback.summary, losses, [model.w.item(), saved["w"].item()]
+
+
+def with_lightning(place, targets, folder):
+    import lightning
+    from lightning.pytorch.callbacks import EarlyStopping, ModelCheckpoint
+
+    class Module(Scalar, lightning.LightningModule):
+        def training_step(self, batch):
+            return self(batch)
+
+        def validation_step(self, batch):
+            self.log("val_loss", self(batch)["loss"])
+
+        def on_train_epoch_end(self):
+            losses.append(self.trainer.callback_metrics["val_loss"].item())
+
+        def configure_optimizers(self):
+            return torch.optim.SGD(self.parameters(), RATE)
+
+    model, losses, saving = Module(), [], ModelCheckpoint(folder, monitor="val_loss")
+    callback = murmuration.lightning.SwarmCallback(keep_best="val_loss", **place)
+    callbacks = [callback, saving, EarlyStopping("val_loss", patience=2)]
+    trainer = lightning.Trainer(max_epochs=EPOCHS, callbacks=callbacks, logger=False, enable_progress_bar=False)
+    trainer.fit(model, DataLoader(torch.ones(STEPS, 1)), DataLoader(targets, batch_size=4))
+    return callback.summary, losses, [model.w.item(), torch.load(saving.best_model_path)["state_dict"]["w"].item()]
+
+
+def with_ultralytics(place, targets, folder):
+    model, scores, seen = tiny_detector(folder), [], []
+    callback = murmuration.ultralytics.attach(model, keep_best="fitness", **place)
+
+    def replace_fitness(trainer):
+        get_stats = trainer.validator.get_stats
+        trainer.validator.get_stats = lambda: {**get_stats(), "fitness": 1 - abs(trainer.epoch / 4 - targets.mean())}
+
+    def record(trainer):
+        scores.append(trainer.fitness)
+        seen.append(yolo_boxes.saved_weights(trainer.last))
+
+    model.add_callback("on_train_start", replace_fitness)
+    model.add_callback("on_model_save", record)
+    yolo_boxes.fit(model, yolo_boxes.write_dataset(folder, 4 * len(targets)), folder, EPOCHS, patience=2)
+    return callback.summary, scores, [seen[2], yolo_boxes.saved_weights(model.trainer.best)]
+
+
+def run_peer(send, client, place, folder):
+    shard = place.get("shard", 0)
+    send(client(place, TARGETS[shard], folder / str(shard)))
+
+
+def run_both(client, folder):
+    with contextlib.ExitStack() as stack:
+        peers = [stack.enter_context(in_process(run_peer, client, place, folder)) for place in places(2)]
+        summaries, scores, models = zip(*(receive() for _, receive in peers))
+    assert_agree(summaries)
+    assert scores[0] == scores[1]
+    return scores[0], [*models[0], *models[1]]
+
+
+@pytest.mark.parametrize("client", [with_jax, with_mlx, with_keras, with_trainer, with_lightning])
+def test_the_final_models_and_the_best_checkpoints_have_the_lowest_pooled_loss(client, tmp_path):
+    losses, weights = run_both(client, tmp_path)
+    (weight,) = set(weights)
+    assert np.mean((weight - np.concatenate(TARGETS)) ** 2) == pytest.approx(min(losses), abs=1e-5)
+    assert losses[0] > min(losses) < losses[-1]
+
+
+def test_ultralytics_stops_by_the_pooled_fitness_and_saves_equal_best_weights(tmp_path):
+    pytest.importorskip("cv2", reason="OpenCV needs libGL", exc_type=ImportError)
+    scores, (first, *others) = run_both(with_ultralytics, tmp_path)
+    assert scores == pytest.approx([0.5, 0.725, 0.85, 0.75, 0.5])
+    assert all(all(map(np.array_equal, first, each)) for each in others)

@@ -1,0 +1,149 @@
+"""Sites that partition their model with DeepSpeed ZeRO."""
+
+import os
+
+import pytest
+import torch
+
+import murmuration
+from language_model import tiny_gpt2
+from support import assert_agree, assert_same_bits, places, state_of, streamed
+from test_sharded import STEPS, SYMBOLS, Tiny, launcher_variables, site, train_peer
+
+
+def import_deepspeed():
+    os.environ.update(DS_ACCELERATOR="cpu", **launcher_variables())
+    import deepspeed
+
+    # DeepSpeed would take minutes to compile its collectives for shared memory.
+    deepspeed.ops.__compatible_ops__["deepspeed_shm_comm"] = False
+    return deepspeed
+
+
+def train_with_zero(stage, precision, options, file):
+    deepspeed = import_deepspeed()
+    model = Tiny(seed=options.get("shard", 0))
+    optimizer = torch.optim.AdamW([each for each in model.parameters() if each.requires_grad], lr=0.02)
+    config = {"train_micro_batch_size_per_gpu": 32, "zero_optimization": {"stage": stage}}
+    config["bf16"] = {"enabled": precision == torch.bfloat16}
+    engine, *_ = deepspeed.initialize(model=model, optimizer=optimizer, config=config)
+    with murmuration.join(engine, **options) as swarm:
+        torch.manual_seed(swarm.shard)
+        for _ in range(STEPS):
+            engine.backward(engine(torch.randint(SYMBOLS, (32,))))
+            engine.step()
+            model.steps += 1
+    swarm.save(file)
+    with torch.no_grad():
+        loss = engine(torch.arange(SYMBOLS)).item()
+    with deepspeed.zero.GatheredParameters(list(model.parameters())):
+        state = {name: each.data.float().reshape(-1).numpy().tobytes() for name, each in model.named_parameters()}
+    return swarm.finish(), loss, state
+
+
+@streamed
+def test_sites_of_fsdp2_and_zero_3_and_a_plain_peer_end_with_one_model(tmp_path):
+    plain, fsdp, zero = places(3)
+    with (
+        site(3, tmp_path, train_peer, "fsdp", fsdp) as of_fsdp,
+        site(2, tmp_path, train_with_zero, 3, torch.float32, zero, tmp_path / "model.mur") as of_zero,
+    ):
+        summaries, losses, states = zip(train_peer(None, plain), *of_fsdp(), *of_zero(), strict=True)
+    assert_agree(summaries)
+    assert not any("WEIGHTS_UNCHANGED" in summary["warnings"] for summary in summaries)
+    assert all(state.items() <= states[0].items() for state in states)
+    assert max(losses) < 0.5
+
+
+def test_zero_1_and_2_sync_their_master_weights(tmp_path):
+    first, second = places(2)
+    with (
+        site(2, tmp_path, train_with_zero, 1, torch.bfloat16, first, tmp_path / "1.mur") as of_first,
+        site(2, tmp_path, train_with_zero, 2, torch.bfloat16, second, tmp_path / "2.mur") as of_second,
+    ):
+        summaries, losses, states = zip(*of_first(), *of_second(), strict=True)
+    assert_agree(summaries)
+    assert all(state == states[0] for state in states)
+    assert max(losses) < 0.5
+    murmuration.load(masters := Tiny(), tmp_path / "2.mur")
+    rounded = masters.embedding.weight.detach().bfloat16().float()
+    assert rounded.numpy().tobytes() == states[0]["embedding.weight"]
+    assert not torch.equal(rounded, masters.embedding.weight)
+
+
+def config_of(stage):
+    return {"train_micro_batch_size_per_gpu": 2, "zero_optimization": {"stage": stage}}
+
+
+def train_with_trainer(stage, options, folder):
+    deepspeed = import_deepspeed()
+    from transformers import Trainer, TrainingArguments
+
+    from murmuration.transformers import SwarmCallback
+
+    settings = {"max_steps": 8, "per_device_train_batch_size": 2, "learning_rate": 0.01, "save_steps": 4}
+    args = TrainingArguments(folder, deepspeed=config_of(stage), disable_tqdm=True, optim="adamw_torch", **settings)
+    model, callback = tiny_gpt2(), SwarmCallback(**options)
+    samples = [{"input_ids": [index] * 8, "labels": [index] * 8} for index in range(64)]
+    Trainer(model, args, train_dataset=samples, callbacks=[callback]).train()
+    return callback.summary, weights_of(deepspeed, model)
+
+
+def train_with_accelerate(stage, options, folder):
+    deepspeed = import_deepspeed()
+    from accelerate import Accelerator, DeepSpeedPlugin
+
+    accelerator = Accelerator(deepspeed_plugin=DeepSpeedPlugin(hf_ds_config=config_of(stage)))
+    module = tiny_gpt2()
+    model, optimizer = accelerator.prepare(module, torch.optim.AdamW(module.parameters(), lr=0.01))
+    with murmuration.join(model, optimizer, **options) as swarm:
+        for _ in range(8):
+            tokens = torch.randint(64, (2, 8))
+            accelerator.backward(model(tokens, labels=tokens).loss)
+            optimizer.step()
+    return swarm.finish(), weights_of(deepspeed, module)
+
+
+def weights_of(deepspeed, model):
+    with deepspeed.zero.GatheredParameters(list(model.parameters())):
+        return {name: each.data.numpy().tobytes() for name, each in model.named_parameters()}
+
+
+@pytest.mark.parametrize(
+    ("train", "stage"), [(train_with_trainer, 2), (train_with_trainer, 3), (train_with_accelerate, 3)]
+)
+def test_the_trainer_and_accelerate_run_a_site_of_zero(train, stage, tmp_path):
+    plain, group = places(2)
+    model = tiny_gpt2()
+    with site(2, tmp_path, train, stage, group, tmp_path / "out") as results:
+        summary = murmuration.join(model, **plain).finish()
+        summaries, states = zip(*results(), strict=True)
+    assert_agree([summary, *summaries])
+    assert summaries[0]["steps"] == 8
+    assert states[0] == states[1] == {name: each.data.numpy().tobytes() for name, each in model.named_parameters()}
+    assert not torch.equal(model.lm_head.weight, tiny_gpt2().lm_head.weight)
+
+
+def join_unsupported(kind):
+    deepspeed = import_deepspeed()
+    from deepspeed.moe.layer import MoE
+
+    deepspeed.init_distributed("gloo")
+    torch.manual_seed(torch.distributed.get_rank())
+    model = torch.nn.Sequential(torch.nn.Linear(4, 4))
+    if kind == "experts":
+        model.append(MoE(4, torch.nn.Linear(4, 4), num_experts=2, ep_size=2))
+    config = config_of(2) if kind == "experts" else {**config_of(0), "bf16": {"enabled": True}}
+    config["optimizer"] = {"type": "AdamW", "params": {"torch_adam": True}}
+    engine, *_ = deepspeed.initialize(model=model, model_parameters=list(model.parameters()), config=config)
+    before = state_of(model)
+    with pytest.raises(murmuration.MurmurationError) as caught:
+        murmuration.join(engine, peers=1)
+    assert_same_bits(state_of(model), before)
+    return str(caught.value)
+
+
+@pytest.mark.parametrize(("kind", "hint"), [("experts", "differs between the ranks"), ("stage 0", "ZeRO stage to 1")])
+def test_an_engine_that_cannot_be_synced_is_refused_and_keeps_its_weights(kind, hint, tmp_path):
+    with site(2, tmp_path, join_unsupported, kind) as results:
+        assert [hint in each for each in results()] == [True, True]

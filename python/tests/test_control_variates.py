@@ -1,0 +1,175 @@
+"""How the clients apply control variates. The tests of the sidecar cover when they do."""
+
+import contextlib
+import os
+import time
+
+import numpy as np
+import pytest
+import torch
+from torch import nn
+
+import murmuration
+from murmuration._torch.control_variates import ControlVariates
+from murmuration._torch.gradient_hook import GradientHook
+from support import assert_agree, in_process, places
+from test_other_optimizers import private
+
+SHAPE = (384, 352)
+
+
+@contextlib.contextmanager
+def correcting_by_one(weight):
+    """Yields a function that returns the mean gradient, as the other peers would get it."""
+    variates, rank = ControlVariates([weight]), min(weight.shape)
+    variates.factorize([rank])
+    variates.set_correction([1], bytearray(np.ones(sum(weight.shape), np.float32).tobytes()))
+
+    def announced():
+        vectors = torch.frombuffer(variates.factorize([rank]), dtype=torch.float32).view(rank, -1)
+        return vectors[:, : len(weight)].T @ vectors[:, len(weight) :]
+
+    hook = GradientHook(variates)
+    try:
+        yield announced
+    finally:
+        hook.remove()
+
+
+class Subclass(torch.optim.SGD):
+    def step(self, closure=None):
+        return super().step(closure)
+
+
+@pytest.mark.parametrize("way", ["clipping", "scaler", "fused scaler", "closure", "subclass"])
+def test_an_accumulated_gradient_is_recorded_and_corrected_once_with(way):
+    weight = nn.Parameter(torch.zeros(3, 2))
+    optimizer = (Subclass if way == "subclass" else torch.optim.SGD)([weight], 1.0, fused=way == "fused scaler")
+    scaler, expected = torch.amp.GradScaler("cpu", enabled="scaler" in way), 0.5 if way == "clipping" else 2.0
+
+    def backward():
+        for _ in range(2):
+            scaler.scale(weight.sum()).backward()
+        if way == "clipping":
+            nn.utils.clip_grad_value_(weight, 0.5)
+
+    with correcting_by_one(weight) as announced:
+        if way == "closure":
+            optimizer.step(closure=backward)
+        else:
+            backward()
+            scaler.step(optimizer)
+        torch.testing.assert_close(announced(), torch.full((3, 2), expected))
+    torch.testing.assert_close(weight.data, torch.full((3, 2), -1 - expected))
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_under_opacus_only_the_noised_gradient_is_announced():
+    model, optimizer = private()
+    weight = next(model.parameters())
+    with murmuration.join(model, optimizer) as swarm, correcting_by_one(weight) as announced:
+        swarm._counter.is_manual = True
+        before = weight.data.clone()
+        (1000 * model(torch.randn(10, 20))).sum().backward()
+        optimizer.step()
+        torch.testing.assert_close(announced(), (before - weight.data) / 0.1 - 1, atol=1e-4, rtol=0)
+        assert 0.09 < announced().std() < 0.12
+
+
+def pytorch_loop(place):
+    model = nn.ParameterDict({"w": torch.zeros(SHAPE)})
+    optimizer = torch.optim.SGD(model.parameters(), 0.01)
+
+    def step(minimum):
+        model.w.grad = model.w.data - torch.tensor(minimum)
+        optimizer.step()
+        return model.w.grad.numpy()
+
+    return murmuration.join(model, optimizer, **place), step
+
+
+def jax_loop(place, corrects=True):
+    transposed = {"w": np.zeros(SHAPE[::-1], np.float32)}
+    swarm = murmuration.jax.join(transposed, optimizer="linear", layout=lambda name, _: (name, (1, 0)), **place)
+
+    def step(minimum):
+        gradients = {"w": swarm.params["w"] - minimum.T}
+        gradients = swarm.correct(gradients) if corrects else gradients
+        swarm.step({"w": swarm.params["w"] - 0.01 * gradients["w"]})
+        return gradients["w"]
+
+    return swarm, step
+
+
+def uncorrected_loop(place):
+    return jax_loop(place, corrects=False)
+
+
+def mlx_loop(place):
+    import mlx.core as mx
+    from mlx import nn, optimizers
+
+    model, optimizer = nn.Module(), optimizers.SGD(0.01)
+    model.w = mx.zeros(SHAPE)
+    swarm = murmuration.mlx.join(model, optimizer, **place)
+
+    def step(minimum):
+        optimizer.update(model, gradients := swarm.correct({"w": model.w - mx.array(minimum)}))
+        swarm.step()
+        return np.array(gradients["w"])
+
+    return swarm, step
+
+
+def pull_apart(send, place, loop):
+    """The two peers have opposite minima, so their mean gradient vanishes halfway, where their own do not."""
+    swarm, step = loop({**place, "max_steps": 300})
+    random, norms = np.random.default_rng(0), []
+    minimum = (swarm.shard - 0.5) * np.outer(*(random.uniform(-1, 1, side) for side in SHAPE)).astype(np.float32)
+    while not swarm.done:
+        norms.append(np.linalg.norm(step(minimum)) / np.linalg.norm(minimum))
+        time.sleep(0.02)
+    send((swarm.finish(), np.median(norms[-60:])))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("other", [jax_loop, mlx_loop, uncorrected_loop])
+def test_peers_with_opposite_data_follow_their_mean_gradient_or_warn(other):
+    with contextlib.ExitStack() as stack:
+        peers = [stack.enter_context(in_process(pull_apart, *each)) for each in zip(places(2), [pytorch_loop, other])]
+        summaries, norms = zip(*(receive() for _, receive in peers))
+    assert_agree(summaries)
+    assert ("GRADIENTS_UNCORRECTED" in summaries[1]["warnings"]) == (max(norms) > 0.5) == (other is uncorrected_loop)
+
+
+def pull_apart_in_keras(send, place, backend):
+    os.environ["KERAS_BACKEND"] = backend
+    import keras
+
+    random = np.random.default_rng(0)
+    minimum = (place.get("shard", 0) - 0.5) * np.outer(*(random.uniform(-1, 1, side) for side in SHAPE))
+    model = keras.Sequential([keras.Input([SHAPE[0]], dtype="int32"), keras.layers.Embedding(*SHAPE, "zeros")])
+    # With hardly any momentum, the optimizer's state is the step that it has taken.
+    sgd, norms = keras.optimizers.SGD(0.01, momentum=1e-6), []
+    model.compile(keras.optimizers.LossScaleOptimizer(sgd), lambda y, output: keras.ops.sum((output - y) ** 2) / 2)
+
+    def record(*_):
+        norms.append(np.linalg.norm(sgd.momentums[0].numpy()) / np.linalg.norm(0.01 * minimum))
+        time.sleep(0.02)
+
+    callback = murmuration.keras.SwarmCallback(split=False, max_steps=300, **place)
+    callbacks = [callback, keras.callbacks.LambdaCallback(on_epoch_end=record)]
+    model.fit(np.arange(SHAPE[0])[None], minimum[None], epochs=600, verbose=0, callbacks=callbacks)
+    send((callback.summary, np.median(norms[-60:]), "_backend_apply_gradients" in vars(sgd)))
+
+
+@pytest.mark.integration
+def test_keras_corrects_its_gradients_on_both_backends_under_a_loss_scale():
+    with contextlib.ExitStack() as stack:
+        peers = [
+            stack.enter_context(in_process(pull_apart_in_keras, *each)) for each in zip(places(2), ["jax", "torch"])
+        ]
+        summaries, norms, hooks = zip(*(receive() for _, receive in peers))
+    assert_agree(summaries)
+    assert max(norms) < 0.5
+    assert not any(hooks)

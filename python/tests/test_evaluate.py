@@ -1,0 +1,92 @@
+"""Pooled scores and the best model in a PyTorch loop. test_keep_best.py has the other clients."""
+
+import math
+
+import pytest
+import torch
+from torch import nn
+
+import murmuration
+from support import assert_agree, assert_same_bits, in_threads, mlp, places, sgd, state_of, train, whole_and_streamed
+from test_sharded import site
+
+INPUTS = torch.randn(100, 8, generator=torch.Generator().manual_seed(0))
+
+
+@torch.no_grad()
+def validation_loss(model, inputs):
+    """Its targets are half of those of training, so a model passes its best point and then overfits."""
+    loss = nn.functional.mse_loss(model.eval()(inputs), (inputs[:, :1] - inputs[:, 1:2]) / 2)
+    model.train()
+    return loss
+
+
+@whole_and_streamed
+def test_pooled_scores_are_those_of_the_union_and_the_best_model_wins():
+    def loop(place, model, inputs):
+        optimizer, history, seen = sgd(model, 0.004), [], []
+
+        def score():
+            seen.append(state_of(model))
+            return {"loss": validation_loss(model, inputs)}
+
+        with murmuration.join(model, optimizer, keep_best="loss", **place) as swarm:
+            for _ in range(8):
+                train(model, optimizer, 60 + swarm.shard, swarm.shard)
+                replica = state_of(model)
+                history.append(swarm.evaluate(score, weight=len(inputs)))
+                assert_same_bits(state_of(model), replica)
+        return swarm.finish(), history, seen
+
+    *models, reference = (nn.Sequential(nn.BatchNorm1d(8), mlp()) for _ in range(4))
+    summaries, histories, seen = zip(*in_threads(loop, places(3), models, INPUTS.split([13, 87, 0])))
+    assert_agree(summaries)
+    assert histories[0] == histories[1] == histories[2]
+    for scores, state in zip(histories[0], seen[0], strict=True):
+        reference.load_state_dict(state)
+        assert scores["loss"] == pytest.approx(validation_loss(reference, INPUTS).item(), abs=1e-5)
+        assert (scores.shards, scores.weight) == ([0, 1], 100)
+    best = min(range(8), key=lambda index: histories[0][index]["loss"])
+    assert best < 7
+    for model in models:
+        assert_same_bits(state_of(model), seen[0][best])
+
+
+def test_an_exception_or_a_nan_on_one_peer_loses_nothing():
+    def loop(place, model):
+        optimizer = sgd(model)
+        with murmuration.join(model, optimizer, **place) as swarm:
+            for error, function in [(ZeroDivisionError, lambda: 1 / 0), (TypeError, lambda: 0.5)]:
+                train(model, optimizer, 5, swarm.shard)
+                if swarm.shard == 0:
+                    with pytest.raises(error):
+                        swarm.evaluate(function)
+                else:
+                    assert swarm.evaluate(lambda: {"loss": 2}).shards == [1]
+            assert swarm.evaluate(lambda: {"loss": [math.nan, 2][swarm.shard]}) == {"loss": 2}
+        return swarm.finish()
+
+    summaries = in_threads(loop, places(2), [mlp(), mlp()])
+    assert_agree(summaries)
+    assert [each["steps"] for each in summaries] == [10, 10]
+
+
+def overfit(wrapper, place):
+    from torch.distributed.fsdp import fully_shard
+
+    model = {"ddp": nn.parallel.DistributedDataParallel, "fsdp": fully_shard, None: nn.Identity()}[wrapper](mlp())
+    optimizer, losses = sgd(model, 0.004), []
+    with murmuration.join(model, optimizer, keep_best="loss", **place) as swarm:
+        for _ in range(12):
+            train(model, optimizer, 40, swarm.shard)
+            losses.append(swarm.evaluate(lambda: {"loss": validation_loss(model, INPUTS)})["loss"])
+    return losses, validation_loss(model, INPUTS).item()
+
+
+@pytest.mark.parametrize("wrapper", ["ddp", "fsdp"])
+def test_all_ranks_of_a_site_get_the_scores_and_the_best_model(wrapper, tmp_path):
+    plain, group = places(2)
+    with site(2, tmp_path, overfit, wrapper, group) as results:
+        losses, final = overfit(None, plain)
+        assert list(results()) == [(losses, final)] * 2
+    assert final == min(losses) < losses[-1]

@@ -1,0 +1,69 @@
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { StrategyName } from '../../../peer/strategies.ts';
+import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import { manifestDigest } from '../../../src/run-identity.ts';
+import { isFailure } from '../../../src/support/errors.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
+import { runScenario, type ScenarioComponents } from '../run-scenario.ts';
+import { type Measures, measuresOf } from './compared-run.ts';
+import { type ExternalName, externalRun } from './external/external-run.ts';
+import type { PeerHosts, SentBy } from './peer-hosts.ts';
+
+/** The specification of one run. */
+export interface Cell {
+  readonly scenario: Scenario;
+  readonly manifest: Manifest;
+  /** The folder in which the run's folder is created. */
+  readonly out: string;
+  readonly working: string;
+  readonly hosts: PeerHosts | null;
+}
+
+/** A system to compare: one of the exchange strategies, or an external trainer such as PyTorch DDP. */
+export interface Contestant {
+  readonly name: string;
+  /** The learning rate to use, or to start tuning from. */
+  learningRate(scenario: Scenario): number;
+  /** Adapts a scenario to this system. */
+  prepare(scenario: Scenario): Scenario;
+  /** Trains once. Returns the run's folder and measurements, or null if interrupted. */
+  run(
+    components: ScenarioComponents,
+    cell: Cell,
+    sentBy: SentBy | null,
+  ): Promise<{ folder: string; measures: Measures } | null>;
+}
+
+export function strategyContestant(strategy: StrategyName): Contestant {
+  return {
+    name: strategy,
+    learningRate: ({ training }) => training.learningRate,
+    prepare: (scenario) => ({ ...scenario, exchange: { ...scenario.exchange, strategy } }),
+    async run(components, { scenario, out, working, hosts }, sentBy) {
+      const places = hosts === null ? {} : { places: hosts.places };
+      const outcome = await runScenario({ ...components, ...places }, scenario, { out, working });
+      const { ending } = outcome;
+      if (ending.kind === 'interrupted') return null;
+      // A diverged run counts as a miss, not as an error.
+      if (ending.kind === 'failed' && !isFailure(ending.error, 'TRAINING_DIVERGED')) throw ending.error;
+      return { folder: outcome.folder, measures: measuresOf(outcome, sentBy) };
+    },
+  };
+}
+
+export function externalContestant(system: ExternalName): Contestant {
+  return {
+    name: system,
+    // Between averaging rounds, a hivemind peer takes hundreds of steps on its own small batches.
+    learningRate: ({ training, peers }) => training.learningRate / (system === 'hivemind' ? Math.sqrt(peers) : 1),
+    prepare: (scenario) => scenario,
+    async run(components, { manifest, out, hosts }, sentBy) {
+      const folder = join(out, `seed-${manifest.seed}-${manifestDigest(manifest).slice(0, 8)}`);
+      await mkdir(folder, { recursive: true });
+      const places = hosts?.places ?? null;
+      const measures = await externalRun(components, { system, manifest, folder, places, sentBy });
+      return measures && { folder, measures };
+    },
+  };
+}

@@ -1,0 +1,105 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { join, relative } from 'node:path';
+import * as z from 'zod';
+import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import { nodeDisk } from '../../../src/support/disk.ts';
+import { withPlainWeights } from '../../../trainer/formats/interchange/plain-weights.ts';
+import { type Container, parametersOf } from '../../../trainer/formats/mur/container.ts';
+import { openContainer } from '../../../trainer/machine/container-file.ts';
+import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
+import { runScenario, type ScenarioComponents, type ScenarioPaths } from '../run-scenario.ts';
+import { manifestFor, settingOf } from './cached-run.ts';
+
+const schema = z.strictObject({
+  /** A hash of all settings that determine the training. */
+  setting: z.string(),
+  /** The model file of median size, relative to the run's folder. */
+  file: z.string(),
+  /** The accuracy of the saved model on the whole test set, or null if the task has no accuracy. */
+  accuracy: z.number().nullable(),
+  loss: z.number().nullable(),
+  /** The multiply-adds per sample, counting only nonzero weights. */
+  multiplyAdds: z.number(),
+  seconds: z.number(),
+  /** The size of the model in float32. */
+  denseBytes: z.number(),
+});
+
+/** The results file in a run's folder. It lets an interrupted comparison resume. */
+const RESULTS_FILE = 'trained.json';
+
+export interface TrainedModel extends Omit<z.output<typeof schema>, 'setting' | 'file'> {
+  readonly container: Container;
+}
+
+/**
+ * Returns a scenario's saved model, reusing an earlier run in the folder or else training it now. Returns null if
+ * interrupted. The error of a failed run propagates.
+ */
+export async function trainedModel(
+  components: ScenarioComponents,
+  scenario: Scenario,
+  paths: ScenarioPaths,
+): Promise<TrainedModel | null> {
+  const setting = settingOf(await manifestFor(scenario, paths.working), scenario, 'network');
+  const kept = await findModel(paths.out, setting);
+  if (kept !== null) return kept;
+  const { clock } = components;
+  const fromMs = clock.nowMs();
+  const { ending, summary, folder } = await runScenario(
+    { ...components, progress: { write: () => {} } },
+    scenario,
+    paths,
+  );
+  if (ending.kind === 'interrupted') return null;
+  if (ending.kind === 'failed') throw ending.error;
+  const peers = summary.peers.toSorted((one, other) => one.replicaBytes! - other.replicaBytes!);
+  const { file, denseBytes, loss } = peers[peers.length >> 1]!;
+  const container = await openContainer(file!);
+  const measures = {
+    accuracy: summary.finalAccuracy?.median ?? null,
+    loss,
+    multiplyAdds: multiplyAddsOf(container),
+    seconds: (clock.nowMs() - fromMs) / 1000,
+    denseBytes: denseBytes!,
+  };
+  const record = { setting, file: relative(folder, file!), ...measures };
+  await nodeDisk.replace(join(folder, RESULTS_FILE), Buffer.from(JSON.stringify(record)));
+  return { container, ...measures };
+}
+
+async function findModel(out: string, setting: string): Promise<TrainedModel | null> {
+  for (const name of await readdir(out).catch(() => [])) {
+    const text = await readFile(join(out, name, RESULTS_FILE), 'utf8').catch(() => null);
+    const kept = text === null ? null : parsed(text);
+    if (kept?.setting !== setting) continue;
+    const { setting: _, file, ...measures } = kept;
+    return { container: await openContainer(join(out, name, file)), ...measures };
+  }
+  return null;
+}
+
+/** Returns null for an invalid or incompatible file, so that the model is trained again. */
+function parsed(text: string): z.output<typeof schema> | null {
+  try {
+    return schema.parse(JSON.parse(text));
+  } catch {
+    return null;
+  }
+}
+
+/** Counts multiply-adds per sample. Each nonzero weight is used once per position of its layer's output. */
+function multiplyAddsOf(container: Container): number {
+  const { topology, parameters } = withPlainWeights(container.model.topology, parametersOf(container));
+  const { nodes, layout } = modelSpecOf(topology);
+  let multiplyAdds = 0;
+  for (const { variables, outputShape } of nodes) {
+    const places = outputShape.slice(0, -1).reduce((product, side) => product * side, 1);
+    for (const variable of variables) {
+      const { role, offset, size } = layout.tensors[variable]!;
+      if (role !== 'kernel') continue;
+      for (let i = offset; i < offset + size; i++) if (parameters[i] !== 0) multiplyAdds += places;
+    }
+  }
+  return multiplyAdds;
+}

@@ -1,0 +1,56 @@
+import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
+import type { ScenarioComponents } from '../run-scenario.ts';
+import { cachedRun, manifestFor } from './cached-run.ts';
+import type { ComparedRun } from './compared-run.ts';
+import { strategyContestant } from './contestants.ts';
+import { type ExchangeTrial, exchangeTrials, fastest } from './exchange-trials.ts';
+import { RunExtrapolator } from './extrapolation.ts';
+import { Progress } from './progress.ts';
+
+export interface TuneExchangeInit {
+  readonly scenario: Scenario;
+  readonly trials: number;
+  /** The folder that holds all runs. */
+  readonly folder: string;
+  /** The base folder for a relative `data.path`. */
+  readonly working: string;
+}
+
+export interface TunedExchange {
+  /** `partial` with the scenario's settings. */
+  readonly given: ExchangeTrial;
+  readonly best: ExchangeTrial;
+  /** The scenario's own run if its strategy is `adaptive`, which has no settings to search. Otherwise null. */
+  readonly adaptive: ComparedRun | null;
+  readonly target: Manifest['target'];
+}
+
+/**
+ * Simulates a scenario with different settings of `partial` to find the fastest. Returns null if interrupted. Runs
+ * already in the folder are reused. Errors from `runScenario` and from failed runs propagate.
+ */
+export async function tuneExchange(
+  components: ScenarioComponents,
+  { scenario, trials, folder, working }: TuneExchangeInit,
+): Promise<TunedExchange | null> {
+  const isAdaptive = scenario.exchange.strategy === 'adaptive';
+  const progress = new Progress(components, (isAdaptive ? 2 : 1) + trials);
+  const context = { components, progress, learning: new RunExtrapolator(), place: folder, working, hosts: null };
+  const adaptive = isAdaptive
+    ? await cachedRun(context, strategyContestant('adaptive'), { ...scenario, control: null }, 'adaptive')
+    : null;
+  if (isAdaptive && adaptive === null) return null;
+  const contestant = strategyContestant('partial');
+  const { target } = await manifestFor(scenario, working);
+  const { localSteps, partitions, density } = scenario.exchange;
+  const search = { metric: target.metric, trials, seed: scenario.seed };
+  const made = await exchangeTrials({ localSteps, partitions, density }, search, (setting) => {
+    const cell = { ...scenario, control: null, exchange: { ...scenario.exchange, ...setting } };
+    const label = Object.entries(setting)
+      .map(([name, value]) => `${name} ${value}`)
+      .join(', ');
+    return cachedRun(context, contestant, cell, label);
+  });
+  return made && { given: made[0]!, best: fastest(made, target.metric), adaptive, target };
+}

@@ -1,0 +1,213 @@
+import { privateDataFolders } from '../../scenarios/data.ts';
+import type { Scenario } from '../../scenarios/define-scenario.ts';
+import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
+import { manifestOf, peersCounted, requireData, START_FILE } from '../../scenarios/manifest.ts';
+import { machinesOf, START_MS } from '../../scenarios/simulation.ts';
+import { startFileOf } from '../../scenarios/start.ts';
+import { withStoredNames } from '../../src/former-names.ts';
+import { perfect } from '../../src/metrics.ts';
+import { manifestDigest } from '../../src/run-identity.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { isFailure, type MurmurError } from '../../src/support/errors.ts';
+import { printable } from '../../src/support/printable.ts';
+import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import { fillDataCache } from '../../trainer/machine/data-cache.ts';
+import { type Manifest, resolveManifestPaths } from '../../trainer/manifest.ts';
+import { showDownloads } from '../local/download-bar.ts';
+import type { PeerCommand } from '../local/prepared-process.ts';
+import { folderName, RunFolder } from '../local/run-folder.ts';
+import { type PeerPlace, runSwarm, type SwarmEnding } from '../local/swarm.ts';
+import { tensorBoardFile } from '../report/tensorboard.ts';
+import type { RunEvent } from '../sinks/event-sink.ts';
+import { LiveView, type ProgressOutput } from '../sinks/live-view.ts';
+import { RunMetrics } from '../sinks/run-metrics.ts';
+import { runSinks } from '../sinks/sinks.ts';
+import { type Summary, summarize } from '../summary/summary.ts';
+import type { SimulatedSwarmComponents } from './simulator/simulate-swarm.ts';
+
+export interface ScenarioComponents {
+  readonly clock: Clock;
+  readonly peerCommand: PeerCommand;
+  readonly progress: ProgressOutput;
+  readonly interrupt: AbortSignal;
+  /** Called with every event of the run, but not those of its control run. It must not throw. */
+  readonly onEvent?: ((event: RunEvent) => void) | undefined;
+  /** Called with notes on the initial weights. By default they are printed to standard error. */
+  readonly warn?: ((line: string) => void) | undefined;
+  /** The host of each peer process. By default, all run on this host. */
+  readonly places?: readonly PeerPlace[];
+}
+
+export interface ScenarioPaths {
+  /** The parent of the run's folder. */
+  readonly out: string;
+  /** The folder that a relative `data.path` is resolved against. */
+  readonly working: string;
+}
+
+export interface ScenarioOutcome {
+  /** How the run ended, or how its control run ended if there was one. */
+  readonly ending: SwarmEnding;
+  readonly summary: Summary;
+  /** The control run: the same peers and sample count without any exchange. Null if it was not run. */
+  readonly control: Summary | null;
+  readonly folder: string;
+  readonly reportFile: string;
+  /** The metrics of the main run. */
+  readonly metrics: RunMetrics;
+  readonly startedAtMs: number;
+  /** The error that prevented a file from being written, such as a full disk. Null if the folder is complete. */
+  readonly missing: MurmurError | null;
+}
+
+/** The settings and metrics of a main run or a control run. */
+interface RunState {
+  readonly scenario: Scenario;
+  readonly manifest: Manifest;
+  /** The initial weights, shared by the main run and its control run. */
+  readonly startFile: Uint8Array | null;
+  readonly metrics: RunMetrics;
+  readonly startedAtMs: number;
+  /** The virtual clock of a simulated run, or null for a real run. */
+  readonly time: VirtualClock | null;
+}
+
+/**
+ * Runs a scenario and its optional control run. Writes `manifest.json`, `events.jsonl`, `summary.json` and
+ * `report.html` into a new folder, even if the run fails or is interrupted. Leaves no process running.
+ */
+export async function runScenario(
+  components: ScenarioComponents,
+  scenario: Scenario,
+  paths: ScenarioPaths,
+): Promise<ScenarioOutcome> {
+  const nowMs = components.clock.nowMs();
+  const state = await prepareRun(components, scenario, paths);
+  const { manifest, metrics, startedAtMs } = state;
+  // Download the data once, so that the peers do not each download it.
+  const { progress, interrupt } = components;
+  await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));
+  const notes = interrupt.aborted ? [] : await requireData(manifest);
+  for (const note of notes) progress.write(`data: ${printable(note)}\n`);
+  const warning = exchangeWarning(manifest);
+  if (warning !== null) progress.write(`${warning}\n`);
+  const folder = await RunFolder.create(paths.out, folderName(manifest, nowMs));
+  const { ending, summary } = await runInto(folder, components, state);
+  const control = ending.kind === 'finished' ? await runControl(components, state, summary, folder, paths) : null;
+  const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
+  // Imported after the run, because the charting library would delay the peers' start.
+  const { renderReport } = await import('../report/report.ts');
+  const reportFile = await folder.tryWrite(
+    'report.html',
+    renderReport({ manifest, metrics, summary, control: controlSummary, startedAtMs }),
+  );
+  return {
+    ending: control?.ending ?? ending,
+    summary,
+    control: controlSummary,
+    folder: folder.path,
+    reportFile,
+    metrics,
+    startedAtMs,
+    missing: folder.missing ?? control?.missing ?? null,
+  };
+}
+
+/**
+ * Prepares a run. Its clock starts here, before any data is read.
+ *
+ * @param start the initial weights of an earlier run, to reuse them
+ */
+async function prepareRun(
+  { clock, warn }: ScenarioComponents,
+  scenario: Scenario,
+  paths: ScenarioPaths,
+  start?: Uint8Array | null,
+): Promise<RunState> {
+  const time = scenario.mode === 'simulated' ? new VirtualClock(START_MS, clock) : null;
+  const startedAtMs = (time ?? clock).nowMs();
+  const startFile = start === undefined ? await startFileOf(scenario, paths.working, warn) : start;
+  const manifest = await manifestOf(scenario, paths.working, startFile);
+  const machines = time === null ? manifest.peers : machinesOf(scenario.simulation, manifest.peers);
+  return { scenario, manifest, startFile, time, startedAtMs, metrics: new RunMetrics(manifest, machines) };
+}
+
+interface Ended {
+  readonly ending: SwarmEnding;
+  readonly summary: Summary;
+  readonly missing: MurmurError | null;
+}
+
+async function runInto(folder: RunFolder, components: ScenarioComponents, state: RunState): Promise<Ended> {
+  const { progress, clock } = components;
+  const { scenario, manifest, startFile, metrics, startedAtMs, time } = state;
+  const view = new LiveView(progress, clock, { manifest, metrics, startedAtMs, time: time ?? clock });
+  folder.onWriteError = ({ message }) => view.print(message);
+  const sinks = runSinks({ folder, metrics, view });
+  const emit = (event: RunEvent) => {
+    sinks.event(event);
+    components.onEvent?.(event);
+  };
+  let ending: SwarmEnding;
+  try {
+    if (startFile !== null) await folder.write(START_FILE, startFile);
+    const manifestFile = await folder.writeJson('manifest.json', withStoredNames(manifest));
+    emit({ atMs: startedAtMs, peer: 'runner', type: 'run-started', manifest: manifestDigest(manifest) });
+    ending = await (time === null
+      ? runSwarm(
+          { ...components, emit },
+          {
+            manifest,
+            manifestFile,
+            processes: scenario.processes,
+            ownFolders: await privateDataFolders(manifest),
+          },
+        )
+      : simulate({ ...components, emit, folder, time, print: (line) => view.print(line) }, state));
+  } finally {
+    await sinks.end();
+  }
+  const summary = summarize(manifest, metrics, startedAtMs, scenario.mode);
+  await folder.tryWrite('summary.json', `${JSON.stringify(summary, null, 2)}\n`);
+  const curves = tensorBoardFile(manifest, metrics, startedAtMs);
+  if (curves !== null) await folder.tryWrite(curves.name, curves.content);
+  return { ending, summary, missing: folder.missing };
+}
+
+async function simulate(components: SimulatedSwarmComponents, { manifest, scenario }: RunState): Promise<SwarmEnding> {
+  // Imported lazily, because only a simulation runs peers in this process.
+  const { simulateSwarm } = await import('./simulator/simulate-swarm.ts');
+  return simulateSwarm(components, resolveManifestPaths(components.folder.path, manifest), scenario.simulation);
+}
+
+/**
+ * Trains each peer without exchange, for as many samples as the swarm needed. The results go to the subfolder
+ * `control`.
+ */
+async function runControl(
+  components: ScenarioComponents,
+  { scenario, startFile }: RunState,
+  { samplesToTarget, target }: Summary,
+  parent: RunFolder,
+  paths: ScenarioPaths,
+): Promise<Ended | null> {
+  if (scenario.control === null || samplesToTarget === null) return null;
+  const alone: Scenario = {
+    ...scenario,
+    exchange: { ...scenario.exchange, strategy: scenario.control, untrusted: false },
+    limits: { ...scenario.limits, samples: Math.ceil(samplesToTarget / peersCounted(scenario)) },
+    // An unreachable target makes the peers use all their samples.
+    target: { ...target, value: perfect[target.metric] },
+    control: null,
+  };
+  components.progress.write('\nControl run for comparison: each peer now trains alone on its own shard.\n');
+  const state = await prepareRun(components, alone, paths, startFile);
+  try {
+    return await runInto(await RunFolder.create(parent.path, 'control'), { ...components, onEvent: undefined }, state);
+  } catch (error) {
+    // A failed control run must not discard the results of the main run.
+    if (!isFailure(error)) throw error;
+    parent.missing ??= error;
+    return null;
+  }
+}

@@ -1,0 +1,41 @@
+import type { Scenario, ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import { loadScenario } from '../../scenarios/load.ts';
+import { applyOverrides, type Override, parseOverride } from '../../scenarios/overrides.ts';
+import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+
+/** The fields that have a flag of their own. These take precedence over the scenario and over `set`. */
+const DIRECT_FIELDS = ['seed', 'peers', 'processes', 'backend', 'mode'] as const;
+
+export type ScenarioOverrides = { readonly [Field in (typeof DIRECT_FIELDS)[number]]?: unknown } & {
+  /** Assignments such as `target.value=0.9`. */
+  readonly set?: readonly string[] | undefined;
+};
+
+/**
+ * Resolves a definition, a built-in name or a script path to a complete scenario with the overrides applied. Throws
+ * CONFIG_INVALID, and any error from opening a table.
+ */
+export async function scenarioOf(source: ScenarioDefinition | string, given: ScenarioOverrides): Promise<Scenario> {
+  const direct = DIRECT_FIELDS.filter((field) => given[field] !== undefined).map(
+    (field): Override => ({ path: [field], value: given[field] }),
+  );
+  const overrides = [...(given.set ?? []).map(parseOverride), ...direct];
+  const definition = typeof source === 'string' ? await loadScenario(source) : source;
+  if (typeof definition !== 'object' || definition === null) {
+    const problem = `expected a definition, a built-in name or a script path, got ${String(definition)}`;
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'scenario',
+      problem,
+      hint: 'for example, pass "quickstart"',
+    });
+  }
+  const scenario = await resolveScenarioForData(applyOverrides(definition, overrides), process.cwd());
+  // The scenario's own `processes` field is allowed, because it applies when the same scenario runs for real.
+  if (given.processes !== undefined && scenario.mode === 'simulated') {
+    const problem = 'a simulated run always uses one process';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--processes', problem, hint: 'remove this option' });
+  }
+  return scenario;
+}

@@ -1,0 +1,62 @@
+import { availableParallelism } from 'node:os';
+import { isGpu } from '../../../trainer/compute/compute.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
+import type { CreateTrainer } from '../../simulator/virtual-peer.ts';
+import { BlockingCalls } from './blocking-calls.ts';
+import { RemoteTrainer } from './remote-trainer.ts';
+import type { TrainersLoad } from './trainers-thread.ts';
+
+/** The number of threads is limited because each holds its own copy of the data set. */
+const MAX_THREADS = 8;
+
+/** A worker thread, and the IDs of its trainers that can be freed because their peers crashed. */
+interface Host {
+  readonly calls: BlockingCalls;
+  readonly forgotten: number[];
+}
+
+/**
+ * Runs the trainers of a simulation on a pool of worker threads. Results do not depend on the number of threads, but
+ * the replicas cannot be inspected from this thread.
+ */
+export class RemoteTrainers {
+  #hosts: readonly Host[] = [];
+  readonly #held = new FinalizationRegistry<readonly [Host, number]>(([{ forgotten }, number]) =>
+    forgotten.push(number),
+  );
+  #created = 0;
+
+  /** Loads the data, backend and initial weights in every thread. Must be called before `create`. */
+  async load(manifest: Manifest): Promise<void> {
+    const isOnGpu = manifest.backend !== null && isGpu(manifest.backend);
+    const processors = availableParallelism();
+    const threads = isOnGpu ? 1 : Math.min(processors, manifest.peers, MAX_THREADS);
+    // Divide the CPUs, or the native kernels of every thread would use all of them.
+    const argument: TrainersLoad = { manifest, kernelThreads: Math.floor(processors / threads) };
+    const body = new URL('./trainers-thread.js', import.meta.url);
+    this.#hosts = Array.from({ length: threads }, () => ({ calls: new BlockingCalls(body), forgotten: [] }));
+    await Promise.all(
+      this.#hosts.map(({ calls }) => calls.eventualAnswerTo(calls.ask({ method: 'load', argument, dueMs: 0 }))),
+    );
+  }
+
+  /** See `measureStepMs`. */
+  async measureStepMs(): Promise<number> {
+    const { calls } = this.#hosts[0]!;
+    return (await calls.eventualAnswerTo(calls.ask({ method: 'measure', argument: undefined, dueMs: 0 }))) as number;
+  }
+
+  readonly create: CreateTrainer = ({ shard, origin, checkpoint }, { clock }) => {
+    const number = this.#created++;
+    const host = this.#hosts[number % this.#hosts.length]!;
+    const start = { shard, origin, checkpoint, forgotten: host.forgotten.splice(0) };
+    const trainer = new RemoteTrainer({ calls: host.calls, clock }, number, start);
+    this.#held.register(trainer, [host, number]);
+    return trainer;
+  };
+
+  /** Terminates the threads. Must always be called, because they keep the process alive. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#hosts.map(({ calls }) => calls.stop()));
+  }
+}

@@ -1,0 +1,104 @@
+import { traceLine } from '../../../protocols/transports/simulated/trace.ts';
+import type { Simulation } from '../../../scenarios/simulation.ts';
+import { isFailure } from '../../../src/support/errors.ts';
+import type { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
+import type { RunFolder } from '../../local/run-folder.ts';
+import { GRACE_MS, type SwarmEnding } from '../../local/swarm.ts';
+import { faultsOf } from '../../simulator/faults.ts';
+import { virtualLinks } from '../../simulator/virtual-links.ts';
+import { peerIndex } from '../../simulator/virtual-peer.ts';
+import { runVirtualPeers } from '../../simulator/virtual-swarm.ts';
+import type { RunEvent } from '../../sinks/event-sink.ts';
+import { RemoteTrainers } from './remote-trainers.ts';
+
+export interface SimulatedSwarmComponents {
+  /** Called with every event. */
+  readonly emit: (event: RunEvent) => void;
+  /** The swarm's virtual clock. */
+  readonly time: VirtualClock;
+  /** Receives the effective simulation settings and each peer's model. */
+  readonly folder: RunFolder;
+  readonly interrupt: AbortSignal;
+  /** Prints a line for the user. */
+  print(line: string): void;
+}
+
+/** Runs all peers of a manifest in this process, on virtual time. They emit the same events as real peers. */
+export async function simulateSwarm(
+  components: SimulatedSwarmComponents,
+  manifest: Manifest,
+  simulation: Simulation,
+): Promise<SwarmEnding> {
+  const { time, interrupt, emit } = components;
+  const ending = await simulate(components, manifest, simulation).then(
+    (): SwarmEnding => ({ kind: 'finished' }),
+    (error: unknown): SwarmEnding => {
+      if (interrupt.aborted) return { kind: 'interrupted' };
+      if (isFailure(error)) return { kind: 'failed', error };
+      throw error;
+    },
+  );
+  emit({ atMs: time.nowMs(), peer: 'runner', type: 'run-ended', ending: ending.kind });
+  return ending;
+}
+
+async function simulate(
+  { time, folder, interrupt, print, emit }: SimulatedSwarmComponents,
+  manifest: Manifest,
+  simulation: Simulation,
+): Promise<void> {
+  const faults = faultsOf(simulation.faults, manifest.peers);
+  const trainers = new RemoteTrainers();
+  const modelFiles = new Map<string, Uint8Array>();
+  try {
+    await trainers.load(manifest);
+    const { ms, spread, slowness } = simulation.step;
+    const stepMs = ms === 'measured' ? await trainers.measureStepMs() : ms;
+    if (ms === 'measured') {
+      print(`measured ${stepMs} ms per gradient step; set simulation.step.ms=${stepMs} to reproduce this run`);
+    }
+    // `simulation.json` stores the faults under the key `happenings`, as `events.jsonl` does.
+    const { faults: happenings, ...rest } = simulation;
+    const settings = { ...rest, step: { ...simulation.step, ms: stepMs }, happenings };
+    await folder.write('simulation.json', `${JSON.stringify(settings, null, 2)}\n`);
+    const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
+    const startMs = time.nowMs();
+    const { survivors, replicas } = await runVirtualPeers(trainers.create, {
+      config: swarmConfigOf(manifest),
+      faults,
+      clock: time,
+      link: virtualLinks(simulation.links),
+      model: {
+        stepMs,
+        spread,
+        evaluationMs: simulation.evaluationMs,
+        slowness: typeof slowness === 'number' ? [slowness] : slowness,
+      },
+      limitMs: lastMs + 1000 * manifest.limits.seconds + GRACE_MS,
+      signal: interrupt,
+      keepsEvents: false,
+      // The path is relative to the run's folder, so that runs with the same seed write identical files.
+      saveModel: (peer, file) => {
+        const name = `replicas/${peer}.mur`;
+        modelFiles.set(name, file);
+        return name;
+      },
+      onEvent: (event) => emit({ index: peerIndex(event.peer), ...event }),
+      onFault: (index) => {
+        const { atMs: _, ...happening } = simulation.faults[index]!;
+        emit({ atMs: time.nowMs(), peer: 'runner', type: 'happened', happening });
+      },
+      ...(simulation.trace
+        ? { trace: (peer, what) => folder.trace(traceLine(time.nowMs() - startMs, peer, what)) }
+        : {}),
+    });
+    for (const [k, values] of replicas.entries()) {
+      await folder.tryWrite(`replicas/${survivors[k]}.int32`, new Uint8Array(values.buffer));
+    }
+  } finally {
+    for (const [name, file] of modelFiles) await folder.tryWrite(name, file);
+    await trainers.stop();
+  }
+}

@@ -1,0 +1,135 @@
+import '../../../src/support/polyfill.ts';
+import { workerData } from 'node:worker_threads';
+import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
+import type { EvaluationScope } from '../../../peer/learner/learner.ts';
+import type { RoundInput } from '../../../peer/learner/learner-host.ts';
+import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import { dataCacheFolder } from '../../../peer/machine/cache-folder.ts';
+import { withTransfer } from '../../../peer/machine/thread-calls.ts';
+import type { Adoption } from '../../../peer/replica/replica-host.ts';
+import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
+import { nodeDisk } from '../../../src/support/disk.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { systemClock } from '../../../src/support/system-clock.ts';
+import type { Compute } from '../../../trainer/compute/compute.ts';
+import { useKernelThreads } from '../../../trainer/compute/kernel-set.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { modelAtFault, requireMatchingShapes } from '../../../trainer/data/check-sample-shape.ts';
+import { loadDataset } from '../../../trainer/data/load.ts';
+import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
+import { dataFieldsOf, taskForData } from '../../../trainer/data/task-for-data.ts';
+import { readStart, startValues } from '../../../trainer/learner/start-values.ts';
+import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
+import { createTrainerRunner, type TrainerComponents, type TrainerInit } from '../../../trainer/learner/trainer.ts';
+import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
+import { answerCalls } from './answer-calls.ts';
+import type { CallChannel } from './call-channel.ts';
+import { measureStepMs } from './measure-step.ts';
+import { FrameUnpacker, type PackedFrames } from './packed-frames.ts';
+import { shareEvaluations } from './shared-evaluation.ts';
+
+export interface TrainersLoad {
+  readonly manifest: Manifest;
+  /** The number of threads that native kernels may use. */
+  readonly kernelThreads: number;
+}
+
+/** A call to one of this thread's trainers, identified by its number. */
+export interface TrainerCall<T> {
+  readonly trainer: number;
+  /** The virtual time. */
+  readonly atMs: number;
+  readonly argument: T;
+}
+
+export interface TrainerStart extends Omit<TrainerInit, 'manifest'> {
+  /** The trainers that are no longer used and can be freed. */
+  readonly forgotten: readonly number[];
+}
+
+export interface RoundCall {
+  readonly input: Omit<RoundInput, 'arrived'>;
+  readonly arrived: PackedFrames;
+  readonly endMs: number;
+}
+
+export interface EvaluationCall {
+  readonly scope: EvaluationScope;
+  readonly swarmSamples: number;
+}
+
+/** The default backend. Single-threaded WebAssembly gives bit-identical results on every machine. */
+const REPRODUCIBLE_BACKEND = 'wasm';
+
+/** This thread's trainers by number, each with the unpacker for its frames. */
+const hosted = new Map<number, readonly [RoundRunner, FrameUnpacker]>();
+let manifest: Manifest;
+let compute: Compute;
+let components: TrainerComponents;
+let nowMs = 0;
+
+/** Loads the components that all trainers in this thread share. They hold no per-peer state. */
+async function load({ manifest: given, kernelThreads }: TrainersLoad): Promise<void> {
+  manifest = given;
+  useKernelThreads(kernelThreads);
+  const { seed, model, evaluation } = manifest;
+  const loaded = await loadDataset(dataFieldsOf(manifest), seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
+  // All simulated peers use the same data, so there is no need to compare digests.
+  const dataset = { ...loaded, digest: null };
+  requireMatchingShapes(model.topology, dataset, modelAtFault);
+  const task = taskForData(manifest, dataset);
+  const backend = manifest.backend ?? REPRODUCIBLE_BACKEND;
+  compute = await createCompute({
+    topology: model.topology,
+    task,
+    backend,
+    tensorflowFolder: tensorflowFolder(),
+  });
+  components = {
+    dataset,
+    compute: shareEvaluations(compute),
+    samples: evaluationSamples(dataset, evaluation.samples, seededRandom(seed).fork('evaluation')),
+    start: startValues(manifest, compute.layout, await readStart(manifest)),
+    clock: { nowMs: () => nowMs },
+    reader: sharedReader(swarmConfigOf(manifest)),
+  };
+}
+
+/** Wraps a handler so that it receives the addressed trainer, with the clock set to the time of the call. */
+function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpacker) => unknown) {
+  return (call: TrainerCall<T>) => {
+    const [trainer, unpacker] = hosted.get(call.trainer)!;
+    nowMs = call.atMs;
+    return answer(trainer, call.argument, unpacker);
+  };
+}
+
+await answerCalls(workerData as CallChannel, {
+  load,
+  measure: () => measureStepMs({ ...components, compute, clock: systemClock }, manifest.training.batchSize),
+  start: ({ trainer: number, atMs, argument }: TrainerCall<TrainerStart>) => {
+    for (const former of argument.forgotten) hosted.delete(former);
+    nowMs = atMs;
+    const trainer = createTrainerRunner(components, { manifest, ...argument });
+    hosted.set(number, [trainer, new FrameUnpacker()]);
+    return trainer.info();
+  },
+  round: of(async (trainer, { input, arrived, endMs }: RoundCall, unpacker) => {
+    const end = trainer.begin({ ...input, arrived: unpacker.unpack(arrived) });
+    nowMs = endMs;
+    const output = await end();
+    return output.frame === null ? output : withTransfer(output, output.frame.bytes);
+  }),
+  absorb: of((trainer, arrived: PackedFrames, unpacker) => trainer.absorb(unpacker.unpack(arrived))),
+  evaluate: of((trainer, { scope, swarmSamples }: EvaluationCall) => trainer.evaluate(scope, swarmSamples)),
+  sumState: of((trainer) => {
+    const sumState = trainer.sumState();
+    return withTransfer(sumState, sumState.values);
+  }),
+  saveModel: of((trainer) => trainer.saveModel()),
+  rollBack: of((trainer) => trainer.rollBack()),
+  snapshot: of((trainer) => trainer.snapshot()),
+  adopt: of((trainer, adoption: Adoption) => trainer.adopt(adoption)),
+  checkpoint: of((trainer, head: CheckpointHead) => trainer.checkpoint(head)),
+});

@@ -1,0 +1,40 @@
+import { dirname, join } from 'node:path';
+import type { Scenario } from '../../scenarios/define-scenario.ts';
+import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
+import { manifestOf, requireData } from '../../scenarios/manifest.ts';
+import { startFileOf } from '../../scenarios/start.ts';
+import { withStoredNames } from '../../src/former-names.ts';
+import { isDownloaded } from '../../trainer/data/load.ts';
+import { makeKey } from '../make-key.ts';
+import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../output-files.ts';
+
+/**
+ * Writes a scenario's manifest to `out`, its initial weights next to it, and a new key unless `key` already exists.
+ *
+ * @param warn called with notes on the initial weights and the exchange settings
+ */
+export async function writePlan(
+  scenario: Scenario,
+  { out, key }: { readonly out: string; readonly key?: string | undefined },
+  warn: (line: string) => void,
+) {
+  const weights = await startFileOf(scenario, process.cwd(), warn);
+  const manifest = await manifestOf(scenario, process.cwd(), weights);
+  const warning = exchangeWarning(manifest);
+  if (warning !== null) warn(warning);
+  // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
+  const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
+  const start = weights && { ...manifest.start!, path: await writeInitialWeights(dirname(out), weights) };
+  const content = Buffer.from(`${JSON.stringify(withStoredNames({ ...manifest, start }), null, 2)}\n`);
+  const backupFile = await backUpIfChanged(out, content);
+  await writeFileAt(out, content);
+  return {
+    name: manifest.name,
+    peers: manifest.peers,
+    manifestFile: out,
+    startFile: start && join(dirname(out), start.path),
+    isNewKey: key !== undefined && (await makeKey(key)),
+    backupFile,
+    notes,
+  };
+}

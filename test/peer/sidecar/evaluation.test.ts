@@ -1,0 +1,138 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { loadBestModel } from '../../../peer/sidecar/evaluation/best-model-file.ts';
+import { isBetter } from '../../../peer/sidecar/evaluation/pooling.ts';
+import { bytesOf } from '../../../peer/sidecar/storage/region.ts';
+import type { Result } from '../../../protocols/evaluation/messages.ts';
+import { MemorySpool } from '../../../runner/simulator/memory-spool.ts';
+import { LoopWorld } from '../../support/loop-world.ts';
+import { memoryDisk } from '../../support/memory-disk.ts';
+import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
+
+type Three = [SimulatedLoop, SimulatedLoop, SimulatedLoop];
+const withState = (shard: number) => ({ state: `state${shard}` });
+
+function scenario(name: string, init: Partial<LoopInit>, body: (loops: Three, world: LoopWorld) => Promise<void>) {
+  test(name, () => {
+    const world = new LoopWorld({ latencyMs: 300, jitterMs: 300 }, { size: 600, streaming: 'always', ...init });
+    return world.run(async () => {
+      const loops = await world.joinAll(3, withState);
+      await Promise.all(loops.map((loop, shard) => loop.train(10 + shard)));
+      await body(loops as Three, world);
+    });
+  });
+}
+
+const modelOf = ({ weights, buffer }: SimulatedLoop) => [...weights, ...buffer];
+const shardsOf = ({ sites }: Result) => sites.map(({ shard }) => shard);
+
+/** Checks that the loops see one model and get one result, and returns both. */
+async function evaluateAll(
+  loops: readonly SimulatedLoop[],
+  loss = (index: number) => index,
+  timeoutMs: number | null = null,
+) {
+  const models: number[][] = [];
+  const evaluate = (loop: SimulatedLoop, index: number) => {
+    const score = () => {
+      models.push(modelOf(loop));
+      return { loss: loss(index) };
+    };
+    return loop.evaluate(score, 1 + index, timeoutMs);
+  };
+  const results = await Promise.all(loops.map(evaluate));
+  expect([models, results]).toEqual([loops.map(() => models[0]), loops.map(() => results[0])]);
+  return { model: models[0], ...results[0]! };
+}
+
+scenario('peers score the same weights and buffers, and get their replicas back', {}, async (loops) => {
+  const before = loops.map(modelOf);
+  expect((await evaluateAll(loops)).scores).toEqual({ loss: expect.closeTo(8 / 6, 12) });
+  expect(loops.map(modelOf)).toEqual(before);
+  const values = { 'pooled/loss': expect.closeTo(8 / 6), 'site/loss': 2 };
+  expect(loops[2].events.find(({ type }) => type === 'logged')).toMatchObject({ values });
+});
+
+scenario(
+  'a peer that trains on is waited for once, and the others still see one model',
+  { stepMs: 100 },
+  async (loops, world) => {
+    const training = loops[2].train(300, () => loops[2].weights.set(loops[2].weights.map((each) => each + 1e-3)));
+    expect(shardsOf(await evaluateAll(loops.slice(0, 2), undefined, 5_000))).toEqual([0, 1]);
+    const startMs = world.clock.nowMs();
+    expect(shardsOf(await evaluateAll(loops.slice(0, 2)))).toEqual([0, 1]);
+    expect(world.clock.nowMs() - startMs).toBeLessThan(10_000);
+    await training;
+    const returning = loops[2].evaluate(() => ({ loss: 0 }));
+    await world.pass(2_000);
+    expect([await evaluateAll(loops.slice(0, 2)), await returning].map(shardsOf)).toEqual([
+      [0, 1, 2],
+      [0, 1, 2],
+    ]);
+    const results = await Promise.all(loops.map((loop) => loop.finish()));
+    expect(results.every(({ isComplete }) => isComplete)).toBe(true);
+  },
+);
+
+scenario('nobody waits for a peer that has finished or crashed', {}, async ([first, second, third]) => {
+  const finishing = first.finish();
+  await second.crash();
+  expect(shardsOf(await evaluateAll([third], undefined, 1e9))).toEqual([2]);
+  await Promise.all([finishing, third.finish()]);
+});
+
+scenario('a slow evaluation is left out, and its peer gets the same result', {}, async ([slow, ...others], world) => {
+  const late = slow.evaluate(() => world.pass(100_000).then(() => ({ loss: 9 })));
+  const { model: _, ...result } = await evaluateAll(others);
+  expect([shardsOf(result), await late, slow.warnings]).toEqual([[1, 2], result, ['SAME_BATCHES', 'SCORES_LEFT_OUT']]);
+});
+
+scenario(
+  'the best model survives a restart, and reaches a peer that has lost it',
+  { keepsBest: true },
+  async (loops, world) => {
+    const models: unknown[] = [];
+    for (const loss of [2, 1, 3]) {
+      models.push((await evaluateAll(loops, () => loss)).model);
+      await Promise.all(loops.map((loop) => loop.train(8)));
+    }
+    await Promise.all(loops.map(({ sidecar }) => sidecar.leave('the test says so').then(() => sidecar.stop())));
+    const resumed = await world.joinAll(3, (shard) => (shard === 0 ? {} : withState(shard)));
+    await evaluateAll(resumed, () => 1.5);
+    await Promise.all(resumed.map((loop) => loop.finish(4)));
+    expect(resumed.map(modelOf)).toEqual([models[1], models[1], models[1]]);
+  },
+);
+
+scenario('a run without the chosen score warns, and ends with its final model', { keepsBest: true }, async (loops) => {
+  await Promise.all(loops.map((loop) => loop.evaluate(() => ({ val_loss: 1 })).then(() => loop.finish(60))));
+  expect(loops[0].warnings).toEqual(['SAME_BATCHES', 'BEST_MODEL_MISSING']);
+  expect(loops[0].error).toBeLessThan(0.05);
+});
+
+test('a lone peer evaluates its latest steps', () => {
+  const world = new LoopWorld({ latencyMs: 1 }, { streaming: 'always' });
+  return world.run(async () => {
+    const loops = await world.joinAll(1);
+    await loops[0]!.train(3);
+    expect((await evaluateAll(loops)).model).toEqual(modelOf(loops[0]!));
+  });
+});
+
+test('a model is not better just because a site with hard data was missing', () => {
+  const sites = (...losses: number[]) => losses.map((loss, shard) => ({ shard, weight: 1, loss }));
+  expect([isBetter(sites(1.1), sites(1, 5)), isBetter(sites(0.9, 5), sites(1))]).toEqual([false, true]);
+});
+
+test('a best model of version 1 opens, unless it is truncated', async () => {
+  const file = readFileSync(new URL('../../released/best-model-1/best-model', import.meta.url));
+  const load = (bytes: Uint8Array) =>
+    loadBestModel({ disk: memoryDisk({ 'best-model': bytes }), pause: async () => {} }, '/data', new MemorySpool());
+  const { sites, content } = (await load(file))!;
+  expect([sites, content.subarray(0, 99)]).toEqual([
+    [{ shard: 0, weight: 3, loss: 0.5 }],
+    bytesOf(Float32Array.of(1, 2, 3)),
+  ]);
+  for (const length of [0, 20, file.length - 1])
+    await expect(load(file.subarray(0, length))).rejects.toThrow('corrupt');
+});

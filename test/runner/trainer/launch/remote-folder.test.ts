@@ -1,0 +1,128 @@
+/** @module-tag long */
+import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { RemoteFolder } from '../../../../runner/trainer/launch/remote-folder.ts';
+import { RemoteHost } from '../../../../runner/trainer/launch/remote-host.ts';
+import { findNodeBeside, quoted, remotePath } from '../../../../runner/trainer/launch/shell-words.ts';
+import { failureOf } from '../../../support/failures.ts';
+
+const model = randomBytes(300_000);
+const files = new Map([
+  ['key', Buffer.from('secret')],
+  ['model', model],
+]);
+const SAVE = 'mkdir replicas; cp model replicas/0.mur';
+const LOGIN = 'sh -c "$4"';
+
+let home: string;
+let remote: string;
+let target: string;
+
+beforeEach(async () => {
+  home = await mkdtemp(join(tmpdir(), 'murmur-remote-'));
+  remote = join(home, "it's a \\ tmp!", 'run');
+  target = join(home, '0.mur');
+});
+afterEach(() => rm(home, { recursive: true }));
+
+/** Uses `script` as a fake ssh. It runs locally and gets the remote command as `$4`. */
+function loginWith(script: string): Promise<void> {
+  const exports = `export HOME=${quoted(home)} TMPDIR=${quoted(join(remote, '..'))}`;
+  return writeFile(join(home, 'ssh'), `${exports}\n${script}\n`);
+}
+
+async function upload(script: string): Promise<RemoteFolder> {
+  await loginWith(script);
+  return RemoteFolder.create(new RemoteHost('node1', `sh ${home}/ssh`), 'run', files);
+}
+
+async function outputOf(folder: RemoteFolder, command: string): Promise<string[]> {
+  const lines: string[] = [];
+  expect(await folder.startPeer(0, command, (line) => lines.push(line)).ended).toEqual({ status: 0, message: '' });
+  return lines;
+}
+
+async function expectRoundTrip(script: string): Promise<void> {
+  const folder = await upload(script);
+  const word = `a 'b' "c" \\\\ \\ !! $d \`e\` é`;
+  expect(await outputOf(folder, `${SAVE}; printf "%s\\n" ${quoted(word)} "$(cat key)"`)).toEqual([word, 'secret']);
+  expect(await folder.fetch(0, target, 0)).toEqual({ isFetched: true, problem: null });
+  expect(model.equals(await readFile(target))).toBe(true);
+  expect(await folder.remove()).toBeNull();
+  expect(existsSync(remote)).toBe(false);
+}
+
+for (const shell of ['dash', 'bash', 'zsh', 'tcsh', 'csh', 'fish']) {
+  const isInstalled = spawnSync(shell, ['-c', 'exit 0']).status === 0;
+  test.runIf(isInstalled)(`files and lines arrive intact under ${shell}`, () => expectRoundTrip(`${shell} -c "$4"`));
+}
+
+test.each([
+  ['prints a greeting', `echo Welcome; ${LOGIN}`],
+  ['prints no final newline', `printf Welcome; printf Hello >&2; ${LOGIN}; printf Goodbye; printf Goodbye >&2`],
+  ['prints megabytes of binary data', `head -c 3000000 /dev/urandom; ${LOGIN}; head -c 100000 /dev/urandom`],
+  ['echoes the command', `echo "$4"; ${LOGIN}`],
+  ['prints from a background job', `while printf tick; do sleep 0.001; done & ${LOGIN}; kill $!`],
+  ['reads a line', `read answer; ${LOGIN}`],
+  ['hides the exit status', `${LOGIN}; exit 1`],
+])('files and lines arrive intact if the login shell %s', (_, script) => expectRoundTrip(script));
+
+test.each([
+  ['altered', `${LOGIN} | sed '9y/ABCD/BCDA/'`, /different SHA-256/],
+  ['short of a line', `${LOGIN} | sed 9d`, /299280 of 300000 bytes arrived/],
+  ['cut off', `${LOGIN} | head -n 9`, /connection was lost/],
+  ['refused', 'echo Connection refused >&2; exit 255', /Connection refused/],
+])('a model whose transfer is %s stays on its host, and no copy appears', async (_, script, problem) => {
+  const folder = await upload(LOGIN);
+  await outputOf(folder, `${SAVE}; true`);
+  await loginWith(script);
+  expect(await folder.fetch(0, target, 0)).toEqual({ isFetched: false, problem: expect.stringMatching(problem) });
+  await loginWith(LOGIN);
+  await folder.remove();
+  expect(model.equals(await readFile(join(remote, 'replicas/0.mur')))).toBe(true);
+  expect((await readdir(home)).filter((name) => name.startsWith('0.mur'))).toEqual([]);
+});
+
+test('a damaged upload is refused and removed', async () => {
+  const { message } = await failureOf(upload(`dd bs=1 count=1000 2>/dev/null | ${LOGIN}`), 'PEER_FAILED');
+  expect(message).toMatch(/did not arrive intact/);
+  expect(existsSync(remote)).toBe(false);
+});
+
+test("a failed peer's own message is reported, and its model is fetched", async () => {
+  const folder = await upload(`${LOGIN}; echo Goodbye >&2`);
+  const peer = folder.startPeer(0, `${SAVE}; sh -c 'echo diverged >&2; exit 1'`, () => {});
+  expect(await peer.ended).toEqual({ status: 1, message: 'diverged' });
+  expect(await folder.fetch(0, target, 0)).toEqual({ isFetched: true, problem: null });
+});
+
+test('a peer that outlives its connection is stopped once, and its model is awaited', async () => {
+  const folder = await upload(LOGIN);
+  const script = `trap 'trap - TERM; sleep 2; ${SAVE}; exit' TERM; echo up; while sleep 0.1; do :; done`;
+  const peer = folder.startPeer(0, `sh -c ${quoted(script)}`, () => peer.abandon('dropped'));
+  expect(await peer.ended).toEqual({ status: null, message: 'dropped' });
+  expect(await folder.fetch(0, target, 100)).toEqual({ isFetched: true, problem: null });
+  expect(model.equals(await readFile(target))).toBe(true);
+});
+
+test('a relative path starts at the home folder', async () => {
+  const paths = ['my data', '~/data', '/data'].map(remotePath).join(' ');
+  const lines = await outputOf(await upload(LOGIN), `printf "%s\\n" ${paths}`);
+  expect(lines).toEqual([`${home}/my data`, `${home}/data`, '/data']);
+});
+
+test('node is found beside the murmur command', async () => {
+  const bin = join(home, 'my bin');
+  await mkdir(bin);
+  await symlink(process.execPath, join(bin, 'node'));
+  await writeFile(join(bin, 'murmur'), '#!/usr/bin/env node\nconsole.log(process.env.PATH)', { mode: 0o755 });
+  const command = 'nice ~/"my bin"/murmur';
+  const folder = await upload(`PATH=/nonexistent /bin/${LOGIN}`);
+  const [path] = await outputOf(folder, `${findNodeBeside(command)} ${command}`);
+  expect(path!.split(':')[0]).toBe(bin);
+});

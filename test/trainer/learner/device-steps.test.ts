@@ -1,0 +1,161 @@
+/** @module-tag long */
+import { describe, expect, test } from 'vitest';
+import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { type BackendName, isGpu } from '../../../trainer/compute/compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import type { Dataset, Split } from '../../../trainer/data/dataset.ts';
+import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
+import { createTrainerRunner } from '../../../trainer/learner/trainer.ts';
+import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
+import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
+import { type Network, network as networkOf } from '../../../trainer/models/network.ts';
+import { transformer } from '../../../trainer/models/transformer.ts';
+import { taskOf } from '../../../trainer/tasks/tasks.ts';
+import { presentBackends } from '../../support/backends.ts';
+import { savedStateOf } from '../../support/checkpoints.ts';
+import { testManifest } from '../../support/manifest.ts';
+
+const ORIGIN = 'peer-0/0000000000000000';
+const COUNT = 64;
+
+const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPooling2D, Flatten, Dense }, input) => {
+  const seen = BatchNormalization(Conv2D(input, { filters: 8, kernelSize: 3, activation: 'relu' }));
+  return Dense(Flatten(MaxPooling2D(seen)), { units: 10 });
+});
+/** The model of the `gpt-char` scenario, for GPUs. */
+const characters = transformer({ vocabulary: 65, context: 64, width: 128, heads: 4, blocks: 4 });
+const fewerCharacters = transformer({ vocabulary: 65, context: 16, width: 64, heads: 2, blocks: 1 });
+
+/** The backends to test. The CPU build of TensorFlow substitutes for the GPU build, and `cpu` is always available. */
+const backends = presentBackends.filter((name) => isGpu(name) || name === 'tensorflow' || name === 'cpu');
+
+/** Random inputs and targets for a model. */
+function noiseFor({ inputShape, outputShape }: ReturnType<typeof modelSpecOf>): Dataset {
+  const isText = inputShape.length === 1;
+  const classes = outputShape.at(-1)!;
+  const size = inputShape.reduce((product, side) => product * side, 1);
+  const split: Split = {
+    count: COUNT,
+    labels: isText ? null : Int32Array.from({ length: COUNT }, (_, index) => index % classes),
+    read(index, into, offset) {
+      const random = seededRandom(index);
+      for (let i = 0; i < size; i++) into[offset + i] = isText ? random.below(classes) : random.uniform();
+    },
+    ...(isText && {
+      readTargets(index: number, into: Float32Array, offset: number) {
+        for (let i = 0; i < size; i++) into[offset + i] = (index + i) % classes;
+      },
+    }),
+  };
+  const task = isText ? 'next-token' : 'classification';
+  const shapes = { sampleShape: inputShape, targetSize: isText ? size : 1, outputShape };
+  return { name: 'noise', task, ...shapes, preparation: null, digest: null, train: split, test: split };
+}
+
+async function trainerOn(backend: BackendName, isOnDevice: boolean, network: Network, sections: Partial<Manifest>) {
+  const spec = modelSpecOf(network.toJSON());
+  const manifest = testManifest({ ...sections, model: { name: 'noise', topology: { ...spec.topology } } });
+  const dataset = noiseFor(spec);
+  const task = taskOf({ name: dataset.task });
+  const compute = await createCompute({ topology: spec.topology, task, backend, tensorflowFolder: tensorflowFolder() });
+  const samples = evaluationSamples(dataset, 10, seededRandom(1));
+  const clock = new VirtualClock(1_790_000_000_000);
+  const init = { manifest, shard: 0, origin: ORIGIN, checkpoint: null };
+  return createTrainerRunner({ compute, dataset, samples, clock, isOnDevice }, init);
+}
+
+const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
+  trainer.round({
+    arrived: [],
+    members: 1,
+    swarmSamples: 0,
+    ownSamples: 0,
+    delayRounds: 1,
+    setting: { localSteps: 2, partitions: exchange.partitions, density: 0.9, ...setting },
+  });
+
+/** Returns the shared weights plus the residual. */
+async function latentOf(trainer: RoundRunner): Promise<Float32Array> {
+  await trainer.settle();
+  const { values } = trainer.sumState();
+  return savedStateOf(trainer).residual.map((value, i) => value + values[i]! * 2 ** -24);
+}
+
+const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit = 1) =>
+  values.reduce((most, value, i) => Math.max(most, Math.abs(value - others[i]! * unit)), 0);
+
+const { training, exchange } = testManifest();
+/** Muon equalizes all singular values, which amplifies rounding errors in the smallest ones. */
+const forTransformers = {
+  ...training,
+  batchSize: 1,
+  optimizer: 'muon',
+  momentum: 0.9,
+  weightDecay: 0.1,
+  learningRate: 0.01,
+};
+
+describe.each(backends)('a trainer with its state on %s', (backend) => {
+  test.each([
+    ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1e-5],
+    ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
+    ['a small one with Muon', fewerCharacters, forTransformers, 1e-2],
+  ])('matches a trainer on cpu: %s', async (_name, model, training, tolerance) => {
+    const sections = { training, exchange: { ...exchange, lookahead: 1 as const } };
+    const device = await trainerOn(backend, true, model, sections);
+    const oracle = await trainerOn('cpu', false, model, sections);
+    const start = oracle.sumState().values;
+    // The first round uploads the state and the second reuses it. A software adapter takes seconds per step.
+    const [rounds, localSteps] = model === pictures ? [2, 2] : [1, 1];
+    for (let n = 0; n < rounds; n++) {
+      const ours = await round(device, { localSteps });
+      const theirs = await round(oracle, { localSteps });
+      expect(ours.loss).toBeCloseTo(theirs.loss, 4);
+      expect(ours.residualShare).toBeCloseTo(theirs.residualShare!, 2);
+      const expected = await latentOf(oracle);
+      const way = farthest(expected, start, 2 ** -24);
+      const apart = farthest(await latentOf(device), expected);
+      // Native TensorFlow sums in a different order.
+      expect(apart / way).toBeLessThan(backend.startsWith('tensorflow') ? 10 * tolerance : tolerance);
+    }
+  });
+});
+
+describe.runIf(presentBackends.includes('webgpu'))('webgpu', { tags: 'webgpu' }, () => {
+  test.each([
+    ['pictures', pictures, training, 'partial', 0.1],
+    ['characters', fewerCharacters, forTransformers, 'trellis', 0.0125],
+  ])('hands back at most twice a frame a round: %s', async (_name, model, training, strategy, density) => {
+    const sections = {
+      training,
+      exchange: { ...exchange, strategy, partitions: 1, density, control: 'fixed' as const },
+    };
+    const trainer = await trainerOn('webgpu', true, model, sections);
+    const read = countReads();
+    for (let n = 0; n < 2; n++) {
+      const before = read.bytes;
+      const { frame } = await round(trainer, { localSteps: 1, partitions: 1, density });
+      expect(read.bytes - before).toBeGreaterThan(0);
+      expect(read.bytes - before).toBeLessThanOrEqual(2 * frame!.bytes.length);
+    }
+  });
+});
+
+/** Counts the bytes of all buffers that are mapped for reading from now on. */
+function countReads(): { readonly bytes: number } {
+  const { GPUBuffer, GPUMapMode } = globalThis as unknown as {
+    GPUBuffer: { prototype: { size: number; mapAsync(mode: number, ...others: number[]): Promise<void> } };
+    GPUMapMode: { READ: number };
+  };
+  const counted = { bytes: 0 };
+  const { mapAsync } = GPUBuffer.prototype;
+  GPUBuffer.prototype.mapAsync = function (mode, ...others) {
+    if (mode === GPUMapMode.READ) counted.bytes += this.size;
+    return mapAsync.call(this, mode, ...others);
+  };
+  return counted;
+}

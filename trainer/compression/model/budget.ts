@@ -1,0 +1,71 @@
+import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
+import type { Manifest } from '../../manifest.ts';
+import { modelSpecOf } from '../../models/model-spec.ts';
+import { damagePruner } from '../pruners/gradients.ts';
+import { fileGoal } from './file-goal.ts';
+import type { CompressionBudget } from './model-compressor.ts';
+
+/** The default number of distillation steps per student when the goal is an allowed drop in score. */
+const STUDENT_STEPS = 500;
+/** Distillation is off by default above this many multiply-adds per sample, because it would add minutes to the run. */
+const MAX_DISTILLED_MULTIPLY_ADDS = 2 ** 22;
+
+type Compressed = Pick<Manifest, 'compression' | 'model'>;
+
+/** Returns the budget for the peer that trains `shard`, or null if compression is disabled. Throws CONFIG_INVALID. */
+export function budgetOf({ compression, model }: Compressed, shard: number): CompressionBudget | null {
+  const forShard = <T>(value: T | readonly T[]) => (Array.isArray(value) ? value[shard % value.length] : value) as T;
+  const { enabled, goal, density, levels, pruner, quantizer, regularizer, coder, distillation } = compression;
+  if (!enabled) return null;
+  const aim = goal === undefined ? null : fileGoal(forShard(goal));
+  const best = aim === null ? {} : bestMethod(model);
+  const small = {
+    density: forShard(density),
+    levels: forShard(levels),
+    pruner: forShard(pruner) ?? best.pruner,
+    quantizer: forShard(quantizer) ?? best.quantizer,
+    regularizer: forShard(regularizer),
+    coder: forShard(coder),
+  };
+  const whole = { density: 1, levels: null, coder: small.coder };
+  // The allowed drop is measured against the uncompressed model, so train without compression.
+  if (aim !== null && 'loss' in aim) {
+    const isSized = quantizerOf(small.quantizer).round === undefined;
+    const steps = isSized ? (forShard(distillation) ?? defaultSteps({ compression, model })) : 0;
+    return { ...whole, ...aim, ...(steps > 0 && { student: { budget: small, steps } }) };
+  }
+  const budget = { ...small, ...aim };
+  const steps = forShard(distillation);
+  return steps && compresses(budget) ? { ...whole, student: { budget, steps } } : budget;
+}
+
+/** Returns whether the budget prunes or quantizes the model during training. */
+export function compresses(budget: CompressionBudget | null): budget is CompressionBudget {
+  if (budget === null) return false;
+  const { bytes, density, levels, quantizer } = budget;
+  return bytes !== undefined || density < 1 || levels !== null || quantizerOf(quantizer).round !== undefined;
+}
+
+/** Returns the largest drop in score that any peer's goal allows. */
+export function maxAllowedLoss({ compression: { enabled, goal = [] } }: Pick<Manifest, 'compression'>): number {
+  const aims = enabled ? [goal].flat().map(fileGoal) : [];
+  return Math.max(0, ...aims.map((aim) => ('loss' in aim ? aim.loss : 0)));
+}
+
+/**
+ * Returns the pruner and quantizer that were most accurate at equal file size (docs/compression.md). For color images
+ * the defaults were best, so the result is empty.
+ */
+function bestMethod({ topology }: Manifest['model']): Pick<CompressionBudget, 'pruner' | 'quantizer'> {
+  const [, , channels] = modelSpecOf(topology).inputShape;
+  return channels === 3 ? {} : { pruner: damagePruner.name, quantizer: 'clip-q' };
+}
+
+/**
+ * Returns the default number of distillation steps. It is 0 for a large model, and also if any peer has a size goal,
+ * because that peer would finish much earlier than the others.
+ */
+function defaultSteps({ compression, model }: Compressed): number {
+  const areAlike = [compression.goal ?? []].flat().every((goal) => 'loss' in fileGoal(goal));
+  return areAlike && modelSpecOf(model.topology).multiplyAdds <= MAX_DISTILLED_MULTIPLY_ADDS ? STUDENT_STEPS : 0;
+}

@@ -1,0 +1,253 @@
+import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
+import type { Quantizer } from '../../../src/compression/quantizers/quantizer.ts';
+import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
+import { hasWindows } from '../../../src/compression/quantizers/shared-windows.ts';
+import {
+  densityAt,
+  PRUNE_BELOW,
+  PRUNE_FROM,
+  PRUNE_TO,
+  QUANTIZE_FROM,
+  REFRESHES,
+  REGROWS_FROM,
+  RESTORE_ABOVE,
+} from '../../../src/compression/schedule.ts';
+import { nativeLoop } from '../../../src/compute/native-loop.ts';
+import type { UnprunedIndices } from '../../../src/compute/vectors.ts';
+import type { Layout, TensorSlot } from '../../../src/variable-layout.ts';
+import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
+import { prunerOf } from '../pruners/pruners.ts';
+import type { Regularizer } from '../regularizers.ts';
+import { penalize, regularizerOf } from '../regularizers.ts';
+import { Codebooks } from './codebooks.ts';
+import { densityFor, fileBytes } from './file-size.ts';
+import type { CompressionBudget, ModelCompressor } from './model-compressor.ts';
+
+/**
+ * Convolutions are not pruned if they make up at most this fraction of the kept weights, because each of their weights
+ * affects every position of an image.
+ */
+const CONVOLUTIONS_SHARE = 1 / 3;
+/** With a size goal, the file is measured once per `MEASURED_EVERY` refreshes, aiming `SIZE_MARGIN` below the goal. */
+const MEASURED_EVERY = 6;
+const SIZE_MARGIN = 0.02;
+/** The largest factor by which one measurement can change the density. */
+const MAX_DENSITY_CHANGE = 1.5;
+/**
+ * From this fraction of the run, a file within `MIN_SIZE_MARGIN` of its goal (or above it) is trimmed immediately, by
+ * raising the pruning cutoff in increments of `TRIMMING_STEP`.
+ */
+const TRIMMED_FROM = 0.9;
+const MIN_SIZE_MARGIN = 0.01;
+const TRIMMING_STEP = 0.02;
+
+/**
+ * Prunes and quantizes a model during training. It applies gradual pruning on a cubic schedule (Zhu and Gupta, To
+ * prune, or not to prune, 2017) with regrowth (Guo et al., Dynamic Network Surgery, 2016), followed by
+ * quantization-aware training with codebooks (Han et al., Deep Compression, 2016).
+ */
+export class CompressedModel implements ModelCompressor {
+  readonly #layout: Layout;
+  readonly #budget: CompressionBudget;
+  /** The weight tensors that may be pruned. */
+  readonly #prunable: readonly TensorSlot[];
+  /** The target density of the prunable tensors. */
+  #density: number;
+  readonly #pruner: Pruner;
+  /** Null for magnitude pruning. */
+  readonly #scorer: ImportanceScorer | null;
+  readonly #quantizer: Quantizer;
+  /** Null if codebook quantization is disabled. */
+  readonly #codebooks: Codebooks | null;
+  readonly #regularizer: Regularizer;
+  readonly #mask: Uint8Array;
+  /** For each tensor, the flat-vector indices of its unpruned weights. */
+  #kept: readonly Uint32Array[];
+  /** The uncompressed weights from the most recent `compress` call. */
+  #localWeights: Float32Array | null = null;
+  #isPruned = false;
+  #refreshedAt = -1;
+
+  constructor(layout: Layout, given: CompressionBudget) {
+    const { bytes, levels } = given;
+    const budget = bytes === undefined ? given : { ...given, density: densityFor(bytes, layout, levels) };
+    this.#layout = layout;
+    this.#budget = budget;
+    this.#pruner = prunerOf(budget.pruner);
+    this.#scorer = this.#pruner.createScorer?.(layout) ?? null;
+    this.#quantizer = quantizerOf(budget.quantizer);
+    this.#regularizer = regularizerOf(budget.regularizer);
+    const sharesWindows = (slot: TensorSlot) => this.#quantizer.sharesWindows === true && hasWindows(slot);
+    const kernels = layout.tensors.filter((slot) => slot.role === 'kernel' && !sharesWindows(slot));
+    const convolutions = kernels.filter(isConvolution);
+    const left = budget.density * entriesOf(kernels);
+    const spares = budget.density === 1 || entriesOf(convolutions) <= CONVOLUTIONS_SHARE * left;
+    const whole = spares ? convolutions : kernels.filter(isDepthwise);
+    this.#prunable = kernels.filter((kernel) => !whole.includes(kernel));
+    this.#density = Math.max(0, left - entriesOf(whole)) / Math.max(1, entriesOf(this.#prunable));
+    this.#mask = new Uint8Array(layout.size).fill(1);
+    this.#kept = this.#keptByTensor();
+    this.#codebooks = this.#createCodebooks();
+  }
+
+  get coder(): string | undefined {
+    return this.#budget.coder;
+  }
+
+  addNoise(weights: Float32Array): void {
+    this.#scorer?.addNoise?.(weights);
+  }
+
+  learn(weights: Float32Array, gradient: Float32Array): void {
+    this.#scorer?.learn(weights, gradient);
+    if (this.#localWeights !== null) this.#codebooks?.learn(this.#localWeights, gradient, this.#kept);
+  }
+
+  penalize(gradient: Float32Array, weights: Float32Array, factor: number): void {
+    penalize(this.#regularizer, gradient, weights, { layout: this.#layout, factor });
+  }
+
+  async observe(shared: Float32Array, layerInputs: GetLayerInputs): Promise<void> {
+    if (this.#budget.density < 1) await this.#scorer?.observe?.(shared, layerInputs);
+  }
+
+  isDue(progress: number): boolean {
+    return progress >= PRUNE_FROM && Math.floor(progress * REFRESHES) > this.#refreshedAt;
+  }
+
+  refresh(shared: Float32Array, progress: number): void {
+    this.#refreshedAt = Math.floor(progress * REFRESHES);
+    if (progress >= PRUNE_TO && this.#refreshedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
+    if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
+    if (progress >= QUANTIZE_FROM) this.#codebooks?.refresh(shared, this.#kept);
+    if (progress >= TRIMMED_FROM) this.#trim(shared);
+  }
+
+  compress(parameters: Float32Array, into: Float32Array): void {
+    this.#localWeights = parameters;
+    this.#restrict(parameters, into);
+    if (this.#quantizer.round) for (const tensor of this.#tensorsOf(into)) this.#quantizer.round(tensor, true);
+  }
+
+  /** Applies the pruning mask, and the codebooks if there are any. */
+  #restrict(parameters: Float32Array, into: Float32Array): void {
+    const codebooks = this.#codebooks?.isEmpty === false ? this.#codebooks : null;
+    if (!this.#isPruned && codebooks === null) {
+      into.set(parameters);
+      return;
+    }
+    into.fill(0);
+    if (codebooks !== null) codebooks.write(parameters, this.#kept, into);
+    else for (const kept of this.#kept) copyAt(into, parameters, kept);
+  }
+
+  kept(): UnprunedIndices {
+    return this.#isPruned ? this.#kept : null;
+  }
+
+  get #regrows(): boolean {
+    return this.#budget.density >= REGROWS_FROM;
+  }
+
+  trainable(): UnprunedIndices {
+    return this.#regrows ? null : this.kept();
+  }
+
+  trainableMask(): Uint8Array | null {
+    return this.#isPruned && !this.#regrows ? this.#mask : null;
+  }
+
+  tensors(parameters: Float32Array): readonly StoredTensor[] {
+    const codebooks = this.#codebooks?.isEmpty === false ? this.#codebooks : this.#createCodebooks();
+    if (codebooks !== null) {
+      if (codebooks.isEmpty) codebooks.refresh(parameters, this.#kept);
+      return codebooks.coded(parameters, this.#kept);
+    }
+    const values = new Float32Array(parameters.length);
+    this.#restrict(parameters, values);
+    const tensors = this.#tensorsOf(values);
+    for (const tensor of tensors) this.#quantizer.round?.(tensor, false);
+    return tensors;
+  }
+
+  #createCodebooks(): Codebooks | null {
+    const { levels } = this.#budget;
+    if (levels === null || this.#quantizer.round) return null;
+    return new Codebooks(this.#layout, { quantizer: this.#quantizer, levels, prunable: this.#prunable });
+  }
+
+  /** Splits a flat vector into one view per tensor. */
+  #tensorsOf(values: Float32Array): Float32Array[] {
+    return this.#layout.tensors.map(({ offset, size }) => values.subarray(offset, offset + size));
+  }
+
+  /** Measures the file size and adjusts the target density toward the size goal. */
+  #reachSize(shared: Float32Array): void {
+    const { bytes } = this.#budget;
+    if (bytes === undefined || !this.#isPruned) return;
+    const change = ((1 - SIZE_MARGIN) * bytes) / fileBytes(this.tensors(shared), this.#layout, this.coder);
+    this.#density = Math.min(1, this.#density * Math.max(1 / MAX_DENSITY_CHANGE, Math.min(MAX_DENSITY_CHANGE, change)));
+  }
+
+  /** Prunes until the file fits. Hysteresis would otherwise make the mask lag behind a reduced density. */
+  #trim(shared: Float32Array): void {
+    const { bytes } = this.#budget;
+    if (bytes === undefined || !this.#isPruned) return;
+    for (let below = PRUNE_BELOW + TRIMMING_STEP; below < RESTORE_ABOVE; below += TRIMMING_STEP) {
+      if (fileBytes(this.tensors(shared), this.#layout, this.coder) <= (1 - MIN_SIZE_MARGIN) * bytes) return;
+      this.#prune(shared, this.#density, below);
+    }
+  }
+
+  #prune(shared: Float32Array, density: number, pruneBelow = PRUNE_BELOW): void {
+    const kernels = this.#prunable;
+    const scores = this.#scoresOf(shared);
+    const values = kernels.map(({ offset, size }) => scores.subarray(offset, offset + size));
+    const thresholds = this.#pruner.thresholds(values, density);
+    for (const [k, { offset, size }] of kernels.entries()) {
+      // The first pruning uses no hysteresis, so a peer that joins late or restarts gets a mask like the others'.
+      const pruneCutoff = (this.#isPruned ? pruneBelow : 1) * thresholds[k]!;
+      const restoreCutoff = (this.#isPruned ? RESTORE_ABOVE : 1) * thresholds[k]!;
+      for (let i = offset; i < offset + size; i++) {
+        const score = Math.abs(scores[i]!);
+        if (score < pruneCutoff) this.#mask[i] = 0;
+        else if (score > restoreCutoff) this.#mask[i] = 1;
+      }
+    }
+    this.#isPruned = true;
+    this.#kept = this.#keptByTensor();
+  }
+
+  #scoresOf(shared: Float32Array): Float32Array {
+    if (this.#scorer === null) return shared;
+    const scores = new Float32Array(shared.length);
+    this.#scorer.writeScores(shared, scores);
+    return scores;
+  }
+
+  #keptByTensor(): readonly Uint32Array[] {
+    return this.#layout.tensors.map(({ offset, size }) => {
+      const kept = new Uint32Array(size);
+      let count = 0;
+      for (let i = offset; i < offset + size; i++) if (this.#mask[i] !== 0) kept[count++] = i;
+      return kept.slice(0, count);
+    });
+  }
+}
+
+const copyAt = nativeLoop('copyAt', (into: Float32Array, from: Float32Array, places: Uint32Array): void => {
+  for (let k = 0; k < places.length; k++) into[places[k]!] = from[places[k]!]!;
+});
+
+function isConvolution({ role, shape }: TensorSlot): boolean {
+  return role === 'kernel' && shape.length > 2;
+}
+
+/** Depthwise kernels are not pruned, because they have few weights, and each affects a whole channel. */
+function isDepthwise({ name }: TensorSlot): boolean {
+  return name.endsWith('/depthwise_kernel');
+}
+
+function entriesOf(kernels: readonly TensorSlot[]): number {
+  return kernels.reduce((entries, { size }) => entries + size, 0);
+}

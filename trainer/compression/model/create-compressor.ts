@@ -1,0 +1,30 @@
+import type { Layout } from '../../../src/variable-layout.ts';
+import { penalize, regularizerOf } from '../regularizers.ts';
+import { compresses } from './budget.ts';
+import { CompressedModel } from './compressed-model.ts';
+import type { CompressionBudget, ModelCompressor } from './model-compressor.ts';
+
+/** Creates the compressor for a budget. A null budget gives one that leaves the weights unchanged. */
+export function createCompressor(layout: Layout, budget: CompressionBudget | null): ModelCompressor {
+  return compresses(budget) ? new CompressedModel(layout, budget) : identityCompressor(layout, budget);
+}
+
+function identityCompressor(layout: Layout, budget: CompressionBudget | null): ModelCompressor {
+  const regularizer = regularizerOf(budget?.student?.budget.regularizer);
+  return {
+    coder: budget?.coder,
+    loss: budget?.loss,
+    student: budget?.student,
+    addNoise: () => {},
+    learn: () => {},
+    penalize: (gradient, weights, factor) => penalize(regularizer, gradient, weights, { layout, factor }),
+    observe: async () => {},
+    isDue: () => false,
+    refresh: () => {},
+    compress: (parameters, into) => into.set(parameters),
+    kept: () => null,
+    trainable: () => null,
+    trainableMask: () => null,
+    tensors: (parameters) => layout.tensors.map(({ offset, size }) => parameters.slice(offset, offset + size)),
+  };
+}

@@ -1,0 +1,38 @@
+import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
+import { codersNamed, shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
+import { sparseSignBits } from '../../../src/entropy-coding/entropy.ts';
+import type { Layout } from '../../../src/variable-layout.ts';
+
+/** Approximate bits per parameter in tensors that are never pruned, such as biases. */
+const FINE_BITS = 4;
+
+/** Approximate size of the file header, including the topology. */
+const HEAD_BYTES = 120;
+
+/** Estimates the size of a `.mur` file with these tensors. */
+export function fileBytes(tensors: readonly StoredTensor[], { tensors: slots }: Layout, coder?: string): number {
+  const coders = codersNamed(coder);
+  return tensors.reduce((sum, tensor, index) => {
+    if (tensor instanceof Float32Array) return sum + tensor.byteLength;
+    const { codes, codebook } = tensor;
+    const context = { shape: slots[index]!.shape, levels: codebook.length };
+    return sum + 2 * codebook.length + shortestCode(codes, context, coders).payload.length;
+  }, HEAD_BYTES);
+}
+
+/** Estimates, before training, the weight density at which the file will take `bytes` bytes. */
+export function densityFor(bytes: number, { tensors }: Layout, levels: number | null): number {
+  const entries = (isKernel: boolean) =>
+    tensors.reduce((sum, { role, size }) => sum + ((role === 'kernel') === isKernel ? size : 0), 0);
+  const left = 8 * (bytes - HEAD_BYTES) - FINE_BITS * entries(false);
+  const bitsOf = (density: number) =>
+    density * entries(true) * (sparseSignBits(density) - 1 + (levels === null ? 32 : Math.log2(levels)));
+  let low = 1e-5;
+  let high = 1;
+  for (let i = 0; i < 30; i++) {
+    const middle = Math.sqrt(low * high);
+    if (bitsOf(middle) < left) low = middle;
+    else high = middle;
+  }
+  return bitsOf(1) <= left ? 1 : low;
+}

@@ -1,0 +1,100 @@
+import { nativeLoop } from '../../src/compute/native-loop.ts';
+import { lookUpRegistered } from '../../src/support/registered.ts';
+import type { Layout, TensorSlot } from '../../src/variable-layout.ts';
+
+/** A sparsity penalty that pulls weights toward zero during training, so that they can be pruned. */
+export interface Regularizer {
+  readonly name: string;
+  /**
+   * Adds the penalty's gradient for one weight tensor. A single small weight gets a gradient of magnitude `factor`.
+   *
+   * @param weights the weights at which the gradient was computed; pruned weights are zero and are not penalized
+   */
+  addGradient(gradient: Float32Array, weights: Float32Array, kernel: TensorSlot, factor: number): void;
+}
+
+/** The L1 penalty, which pulls all weights toward zero equally. */
+const l1: Regularizer = {
+  name: 'l1',
+  addGradient(gradient, weights, { offset, size }, factor) {
+    addSigns(gradient.subarray(offset, offset + size), weights.subarray(offset, offset + size), factor);
+  },
+};
+
+const addSigns = nativeLoop('addSigns', (into: Float32Array, weights: Float32Array, factor: number): void => {
+  for (let i = 0; i < into.length; i++) into[i]! += factor * Math.sign(weights[i]!);
+});
+
+/**
+ * The Hoyer-Square penalty, (L1 norm / L2 norm)^2, which pushes small weights toward zero and large ones away from it
+ * (Yang, Wen and Li, DeepHoyer, ICLR 2020). Its gradient is scaled to match that of L1 near zero.
+ */
+const hoyerSquare: Regularizer = {
+  name: 'hoyer-square',
+  addGradient(gradient, weights, { offset, size }, factor) {
+    let sum = 0;
+    let squares = 0;
+    for (let i = offset; i < offset + size; i++) {
+      sum += Math.abs(weights[i]!);
+      squares += weights[i]! ** 2;
+    }
+    if (squares === 0) return;
+    for (let i = offset; i < offset + size; i++) {
+      const weight = weights[i]!;
+      gradient[i]! += factor * (Math.sign(weight) - (weight * sum) / squares);
+    }
+  },
+};
+
+/**
+ * Group lasso with one group per filter, which is a column of the weight matrix (Wen et al., Learning Structured
+ * Sparsity in Deep Neural Networks, NIPS 2016).
+ */
+const groupLasso: Regularizer = {
+  name: 'group-lasso',
+  addGradient(gradient, weights, { offset, size, shape }, factor) {
+    const columns = shape.at(-1)!;
+    const squares = new Float64Array(columns);
+    const kernel = weights.subarray(offset, offset + size);
+    addColumnSquares(squares, kernel);
+    // Scale by the square root of the group size, so that a filter of equal weights gets the same gradient as with L1.
+    const pulls = squares.map((sum) => (sum === 0 ? 0 : factor * Math.sqrt(size / columns / sum)));
+    addScaledColumns(gradient.subarray(offset, offset + size), kernel, pulls);
+  },
+};
+
+const addColumnSquares = nativeLoop('addColumnSquares', (into: Float64Array, matrix: Float32Array): void => {
+  for (let i = 0; i < matrix.length; i++) into[i % into.length]! += matrix[i]! ** 2;
+});
+
+const addScaledColumns = nativeLoop(
+  'addScaledColumns',
+  (into: Float32Array, matrix: Float32Array, factors: Float64Array): void => {
+    for (let i = 0; i < into.length; i++) into[i]! += factors[i % factors.length]! * matrix[i]!;
+  },
+);
+
+/** All regularizers, keyed by their `compression.regularizer` name. */
+export const regularizers = new Map<string, Regularizer>(
+  [l1, hoyerSquare, groupLasso].map((regularizer) => [regularizer.name, regularizer]),
+);
+
+export const DEFAULT_REGULARIZER = l1.name;
+
+/** Looks up a regularizer. Throws CONFIG_INVALID if the name is unknown. */
+export function regularizerOf(name = DEFAULT_REGULARIZER): Regularizer {
+  return lookUpRegistered(regularizers, name, 'compression.regularizer');
+}
+
+/** Adds the regularizer's gradient for every weight matrix and convolution kernel. */
+export function penalize(
+  regularizer: Regularizer,
+  gradient: Float32Array,
+  weights: Float32Array,
+  { layout, factor }: { readonly layout: Layout; readonly factor: number },
+): void {
+  if (factor === 0) return;
+  for (const slot of layout.tensors) {
+    if (slot.role === 'kernel') regularizer.addGradient(gradient, weights, slot, factor);
+  }
+}

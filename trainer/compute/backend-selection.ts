@@ -1,0 +1,49 @@
+import { MurmurError } from '../../src/support/errors.ts';
+import type { Topology } from '../models/model-spec.ts';
+import type { BackendName } from './compute.ts';
+
+/** The result of testing a backend. An `absent` backend is not installed or has no device, and is skipped silently. */
+export type Trial =
+  | { readonly outcome: 'passed' | 'absent' }
+  | { readonly outcome: 'failed'; readonly problem: string };
+
+export interface ProbeRequest {
+  readonly backend: BackendName;
+  readonly topology: Topology;
+  readonly tensorflowFolder: string | null;
+}
+
+export interface Selection {
+  readonly backend: BackendName;
+  /** One message for each preferred backend that is installed but failed its trial. */
+  readonly fallbacks: readonly string[];
+}
+
+/** Returns the first candidate that passes its trial. Throws BACKEND_UNAVAILABLE if none does. */
+export async function selectBackend(
+  candidates: readonly BackendName[],
+  tryBackend: (name: BackendName) => Promise<Trial>,
+): Promise<Selection> {
+  const failures: string[] = [];
+  for (const backend of candidates) {
+    const trial = await tryBackend(backend).catch(failedTrial);
+    if (trial.outcome === 'failed') failures.push(`${backend} failed a trial step (${trial.problem})`);
+    if (trial.outcome === 'passed') {
+      return { backend, fallbacks: failures.map((failure) => `backend ${failure}; using ${backend} instead`) };
+    }
+  }
+  throw new MurmurError({
+    code: 'BACKEND_UNAVAILABLE',
+    backend: candidates.join(', '),
+    problem: failures.join(', ') || 'none is installed',
+    hint: 'run murmur doctor',
+  });
+}
+
+/** Converts a thrown error into a failed trial with a one-line description. */
+export function failedTrial(error: unknown): Trial {
+  const message = error instanceof Error ? error.message : String(error);
+  const problem = error instanceof MurmurError && 'problem' in error.failure ? error.failure.problem : message;
+  // TensorFlow's binding puts a status code on the first line and the cause on the second.
+  return { outcome: 'failed', problem: (/^Message: (.+)/m.exec(problem)?.[1] ?? problem.split('\n')[0]!).trim() };
+}

@@ -1,0 +1,71 @@
+import * as core from '@tensorflow/tfjs-core';
+import { mixedBits } from '../../src/support/random.ts';
+import type { Minibatch } from '../data/dataset.ts';
+import type { LayerCall, Mode } from '../models/layers/layer.ts';
+import type { ModelSpec } from '../models/model-spec.ts';
+
+export interface ForwardOptions {
+  readonly mode: Mode;
+  /** Returns the minibatch's random seed. Only random layers such as dropout call it. */
+  readonly seed: () => number;
+  /** In `measure` mode, receives the value of each statistic with its layout index. */
+  readonly measured?: (tensor: number, value: core.Tensor) => void;
+  /** A hook that receives each node's index and input tensors. */
+  readonly onInputs?: (index: number, given: readonly core.Tensor[]) => void;
+}
+
+/**
+ * Runs the forward pass of a model on a minibatch. Call it inside `tidy`.
+ *
+ * @param variables One for each tensor of the model's layout.
+ */
+export function forwardPass(
+  { nodes }: ModelSpec,
+  inputs: core.Tensor,
+  variables: readonly core.Tensor[],
+  { mode, seed, measured, onInputs }: ForwardOptions,
+): core.Tensor {
+  const outputs: core.Tensor[] = [];
+  const lastUse = new Map(nodes.flatMap((node, index) => node.inputs.map((at) => [at, index] as const)));
+  for (const [index, node] of nodes.entries()) {
+    const call: LayerCall = {
+      core,
+      config: node.config,
+      variables: node.variables.map((at) => variables[at]!),
+      mode,
+      get seed() {
+        return mixedBits(seed(), index);
+      },
+      needsInputGradient: node.needsInputGradient,
+      measured: (variable, value) => measured?.(node.variables[variable]!, value),
+    };
+    const given = node.inputs.map((at) => (at === -1 ? inputs : outputs[at]!));
+    onInputs?.(index, given);
+    if (mode === 'train') {
+      outputs.push(node.layer.call(given, call));
+      continue;
+    }
+    // No backward pass follows, so free intermediate tensors early. Clone, because a layer may return its input.
+    outputs.push(core.tidy(() => core.clone(node.layer.call(given, call))));
+    for (const at of new Set(node.inputs)) if (at !== -1 && lastUse.get(at) === index) outputs[at]!.dispose();
+  }
+  return outputs.at(-1)!;
+}
+
+/** Creates a tensor for each variable. They cannot be reused, because `wasm` caches packed operands per tensor. */
+export function variablesOf({ layout }: ModelSpec, parameters: Float32Array): core.Tensor[] {
+  return layout.tensors.map(({ offset, size, shape }) =>
+    core.tensor(parameters.subarray(offset, offset + size), [...shape]),
+  );
+}
+
+/** Returns the samples in `[from, to)` as a tensor. */
+export function inputsOf(
+  { inputShape }: ModelSpec,
+  { count, inputs }: Pick<Minibatch, 'count' | 'inputs'>,
+  from: number,
+  to: number,
+): core.Tensor {
+  const entries = inputs.length / count;
+  return core.tensor(inputs.subarray(from * entries, to * entries), [to - from, ...inputShape]);
+}

@@ -1,0 +1,105 @@
+import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
+import { findBackend } from '@tensorflow/tfjs-core';
+import { loadAddon } from '../../src/compute/native-loop.ts';
+import { type NativeVectors, useNativeVectors } from '../../src/compute/vectors.ts';
+import { nodeDisk } from '../../src/support/disk.ts';
+import { WASM, type WasmBackend } from './wasm-backend.ts';
+
+/** The exports of `kernels/kernels.cc`. Pointer arguments are addresses in the `wasm` backend's heap, or 0 for null. */
+const kernelNames = [
+  'multiply',
+  'convolve',
+  'filterGradient',
+  'foldedGradient',
+  'convolveInTiles',
+  'filterGradientInTiles',
+  'gated',
+  'gatedGradient',
+  'rectified',
+  'rectifiedGradient',
+  'sumRows',
+  'poolGradient',
+  'normaliseRows',
+  'normaliseRowsGradient',
+  'normaliseColumns',
+  'normaliseColumnsGradient',
+  'attend',
+  'attendGradient',
+  'orthogonalise',
+] as const;
+export type KernelName = (typeof kernelNames)[number];
+export type KernelSet = Readonly<Record<KernelName, (...given: number[]) => void>>;
+
+/** `portable` is WebAssembly and gives identical results on every processor. `native` is compiled for the host. */
+export type KernelSetName = 'portable' | 'native';
+
+/** Stack size of the WebAssembly kernels. */
+const STACK_BYTES = 2 ** 16;
+
+const MAX_CODE_BYTES = 2 ** 20;
+
+const loaded = new Map<KernelSetName, KernelSet>();
+let current: KernelSet | null = null;
+let vectors: NativeVectors | null = null;
+let addon: NativeKernels | null = null;
+let threads = availableParallelism();
+
+/** Sets how many threads the native kernels use for this Node thread (default: one per core). Results do not change. */
+export function useKernelThreads(count: number): void {
+  threads = count;
+  addon?.useThreads(count);
+}
+
+/** Loads and selects a kernel set. The `wasm` backend must be started. Throws if the native set is not compiled. */
+export function loadKernels(name: KernelSetName): void {
+  if (!loaded.has(name)) loaded.set(name, name === 'portable' ? portable() : native());
+  useKernels(name);
+}
+
+/** Selects the kernel set for all later `wasm` operations and for the routines in `vectors.ts`. */
+export function useKernels(name: KernelSetName): void {
+  current = loaded.get(name) ?? null;
+  useNativeVectors(name === 'native' ? vectors : null);
+}
+
+/** Returns the selected kernel set. */
+export function kernels(): KernelSet {
+  return current!;
+}
+
+/** The parts of the `WebAssembly` global that are used here. Node's type declarations lack it. */
+interface Assembly {
+  readonly Module: new (code: Uint8Array) => object;
+  readonly Instance: new (module: object, imports: object) => { readonly exports: Record<string, unknown> };
+}
+
+function portable(): KernelSet {
+  const { wasm } = findBackend(WASM) as unknown as WasmBackend;
+  const { Module, Instance } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
+  const file = fileURLToPath(new URL('../../src/compute/kernels/kernels.wasm', import.meta.url));
+  const code = new Module(nodeDisk.readNow(file, MAX_CODE_BYTES)!);
+  const { exports } = new Instance(code, { env: { memory: wasm.asm.memory } });
+  const { __stack_pointer: stack, ...functions } = exports;
+  // The module shares the backend's memory, so its stack is allocated there. The top must be 16-byte aligned.
+  (stack as { value: number }).value = (wasm._malloc(STACK_BYTES) + STACK_BYTES) & ~15;
+  return functions as unknown as KernelSet;
+}
+
+/** The exports of `kernels/addon.cc`. */
+type NativeKernels = Record<KernelName, (memory: ArrayBuffer, ...given: number[]) => void> &
+  NativeVectors & { useThreads(count: number): void };
+
+function native(): KernelSet {
+  const { wasm } = findBackend(WASM) as unknown as WasmBackend;
+  const loaded = loadAddon() as NativeKernels;
+  loaded.useThreads(threads);
+  addon = loaded;
+  vectors = loaded;
+  const bound = kernelNames.map((name) => {
+    const kernel = loaded[name];
+    // Look up the buffer on every call, because it is replaced when the memory grows.
+    return [name, (...given: number[]) => kernel(wasm.asm.memory.buffer, ...given)];
+  });
+  return Object.fromEntries(bound) as KernelSet;
+}

@@ -1,0 +1,66 @@
+import { createRequire } from 'node:module';
+import util from 'node:util';
+import { findBackend } from '@tensorflow/tfjs-core';
+import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from '../../src/compute/native-builds.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { installTensorFlowKernels } from './tensorflow-kernels.ts';
+
+/** The build that this process has loaded. Two copies of the library cannot coexist in one process. */
+let loaded: NativeBackend | null = null;
+
+/**
+ * Loads native TensorFlow from npm or from the user's `folder`, and registers it as `NATIVE_ENGINE`. The GPU build also
+ * serves as the `tensorflow` backend if it is the only one installed and finds no GPU.
+ *
+ * @throws BACKEND_UNAVAILABLE
+ */
+export function loadNativeTensorFlow(name: NativeBackend, folder: string | null): void {
+  loaded ??= loadBuild(name, folder);
+  const onGpu = (findBackend(NATIVE_ENGINE) as { isUsingGpuDevice?: boolean } | null)?.isUsingGpuDevice === true;
+  if (onGpu === (name === 'tensorflow-gpu')) return;
+  if (onGpu) {
+    const hint = `use --backend tensorflow-gpu, or run: ${nativeBuilds[name].setup}`;
+    throw unavailable(name, 'the GPU build of TensorFlow is loaded and is using the GPU', hint);
+  }
+  if (loaded === name) throw new NoGpu();
+  throw unavailable(name, `this process has already loaded ${loaded}`, 'use only one TensorFlow backend per process');
+}
+
+/** Thrown if the GPU build loads but finds no GPU. */
+export class NoGpu extends MurmurError {
+  constructor() {
+    const problem = 'TensorFlow found no usable GPU';
+    const hint = 'check that nvidia-smi lists a GPU with a recent driver, or use --backend tensorflow';
+    super({ code: 'BACKEND_UNAVAILABLE', backend: 'tensorflow-gpu', problem, hint });
+  }
+}
+
+function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
+  // The tfjs-node packages call this function, which Node 22 deprecates and Node 24 removes.
+  Object.assign(util, { isNullOrUndefined: (value: unknown) => value === null || value === undefined });
+  const problem = requireBuild(name, folder);
+  if (problem === null) return name;
+  if (name === 'tensorflow' && requireBuild('tensorflow-gpu', folder) === null) return 'tensorflow-gpu';
+  throw unavailable(name, problem, `run: ${nativeBuilds[name].setup}`);
+}
+
+/** Loads a build. Returns null on success, or else a description of the problem. */
+function requireBuild(name: NativeBackend, folder: string | null): string | null {
+  const { packageName } = nativeBuilds[name];
+  let problem = 'it is not installed';
+  for (const path of locateBuild(name, folder)) {
+    try {
+      createRequire(import.meta.url)(path);
+      installTensorFlowKernels();
+      return null;
+    } catch (error) {
+      const [cause] = String(error instanceof Error ? error.message : error).split('\n');
+      problem = `${packageName} failed to load: ${cause}`;
+    }
+  }
+  return problem;
+}
+
+function unavailable(backend: NativeBackend, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
+}

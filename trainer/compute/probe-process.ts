@@ -1,0 +1,30 @@
+// The code that runs in the child process of `probeBackend`.
+import '../../src/support/polyfill.ts';
+import { failedTrial, type ProbeRequest, type Trial } from './backend-selection.ts';
+import { NoAdapter, openGpu, WEBGPU } from './webgpu/adapter.ts';
+
+/**
+ * The allowed gradient error, relative to the largest entry. It is loose enough for TF32, the NVIDIA default, which
+ * keeps about three digits.
+ */
+const MAX_GRADIENT_ERROR = 0.1;
+
+async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest): Promise<Trial> {
+  // Check for a GPU first, so that a machine without one does not wait for TensorFlow.js to load.
+  if (backend === WEBGPU) await openGpu(tensorflowFolder, false);
+  const { tryModel } = await import('./tensorflow-compute.ts');
+  const trial = await tryModel({ backend, topology, tensorflowFolder });
+  if (trial.outcome !== 'passed') return trial;
+  // A kernel that fails to launch can leave finite but meaningless numbers.
+  const { gradientError } = await import('./gradient-check.ts');
+  const error = await gradientError(backend, tensorflowFolder ?? undefined);
+  if (error <= MAX_GRADIENT_ERROR) return trial;
+  return { outcome: 'failed', problem: "its gradients do not match the cpu backend's" };
+}
+
+/** Runs a trial step and checks the backend's gradients against those of `cpu`. Never rejects. */
+export function runProbe(request: ProbeRequest): Promise<Trial> {
+  return tryBackend(request).catch((error) =>
+    error instanceof NoAdapter ? { outcome: 'absent' } : failedTrial(error),
+  );
+}

@@ -1,0 +1,148 @@
+import { MurmurError } from '../../../src/support/errors.ts';
+import {
+  type DataFields,
+  type DataSource,
+  type HoldoutOptions,
+  type SourceContext,
+  usedSamples,
+} from '../data-source.ts';
+import type { Dataset, Split } from '../dataset.ts';
+import { withDigest } from '../dataset-digest.ts';
+import { pixelDataset } from '../images/pixel-dataset.ts';
+import { unknownClass } from '../private-data.ts';
+import { holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
+import { arrayFiles } from './array-names.ts';
+import { type ArrayPair, findPairs } from './array-pairs.ts';
+import { imageLayout, pixelsOf } from './array-pixels.ts';
+import { type ArrayTargets, arrayTargets, sizeOf, targetsAsIn } from './array-targets.ts';
+import type { NpyArray } from './npy-array.ts';
+import { type NumbersPreparation, prepareNumbers, writeNumbers } from './numbers-preparation.ts';
+import { outlierWarnings } from './outlier-warnings.ts';
+
+/** The data source for samples and targets that were saved with NumPy. */
+export const arrays: DataSource = {
+  model: 'mlp-64',
+  name: 'arrays',
+  files: arrayFiles,
+  options: ['shards', 'testPath'],
+  open: openArrays,
+};
+
+/** One split: a pair of loaded arrays and the rows that belong to the split. */
+interface Part {
+  readonly samples: NpyArray;
+  readonly targets: NpyArray;
+  readonly rows: Uint32Array;
+}
+
+async function openArrays(
+  fields: DataFields,
+  { disk, findFiles, shared, ...holdout }: SourceContext,
+): Promise<Dataset> {
+  const pairs = await findPairs(disk, await findFiles());
+  const { train, test, notes } =
+    pairs.test === null
+      ? await splitWithHoldout(pairs.train, fields, holdout)
+      : {
+          train: await readPart(pairs.train, 'train', fields),
+          test: await readPart(pairs.test, 'test', fields),
+          notes: [],
+        };
+  const all = { notes: [...pairs.notes, ...notes] };
+  const targets =
+    shared === null ? arrayTargets([train.targets, test.targets], fields.task) : sharedTargets(shared, train);
+  const common = shared?.preparation?.input.kind;
+  const layout = targets.task === 'classification' && common !== 'numbers' ? imageLayout(train.samples) : null;
+  if (layout !== null && imageLayout(test.samples) !== null) {
+    const pixels = [train, test].map((part) => pixelsOf(part.samples, layout, part.rows, labelsOf(part, targets)!));
+    return { ...pixelDataset(arrays.name, layout.shape, targets.classes!, pixels[0]!, pixels[1]!), ...all };
+  }
+  const input = shared === null ? prepareNumbers(train.samples, train.rows) : sharedScaling(shared, train.samples);
+  return withDigest({
+    name: arrays.name,
+    task: targets.task,
+    sampleShape: input.shape,
+    targetSize: targets.size,
+    outputShape: [targets.outputs],
+    preparation: { input, outputs: targets.classes && [...targets.classes], scale: targets.scale },
+    ...all,
+    ...(shared !== null && { warnings: outlierWarnings(shared, input, train) }),
+    train: splitOf(train, input, targets),
+    test: splitOf(test, input, targets),
+  });
+}
+
+async function readPart(pair: ArrayPair, name: 'train' | 'test', fields: DataFields): Promise<Part> {
+  const count = usedSamples(name, fields[name], pair.samples.shape[0]!, pair.samples.name);
+  const samples = await pair.samples.read(count);
+  const targets = await pair.targets.read(count);
+  return { samples, targets, rows: Uint32Array.from({ length: count }, (_, row) => row) };
+}
+
+async function splitWithHoldout(pair: ArrayPair, fields: DataFields, holdout: HoldoutOptions) {
+  const indices = holdoutSplit(pair.samples.shape[0]!, holdout, fields);
+  for (const name of ['train', 'test'] as const)
+    usedSamples(name, fields[name], indices[name].length, pair.samples.name);
+  const count = Math.max(indices.train.at(-1) ?? 0, indices.test.at(-1) ?? 0) + 1;
+  const samples = await pair.samples.read(count);
+  const targets = await pair.targets.read(count);
+  return {
+    train: { samples, targets, rows: indices.train },
+    test: { samples, targets, rows: indices.test },
+    notes: holdout.holdsOut ? [`held out 1 in ${SAMPLES_PER_TEST} samples as the test set`] : [],
+  };
+}
+
+/**
+ * Interprets private targets like those of the shared data set. Throws DATA_CORRUPT or CONFIG_INVALID on a mismatch.
+ */
+function sharedTargets(shared: Dataset, { targets, rows }: Part): ArrayTargets {
+  const common = targetsAsIn({ task: shared.task, preparation: shared.preparation! });
+  if (common.task !== 'classification') {
+    if (sizeOf(targets) === common.size) return common;
+    throw formatMismatch(targets, 'targets', `each sample has ${sizeOf(targets)} targets instead of ${common.size}`);
+  }
+  const strange = rows.find((row) => common.read(targets, row, 0) < 0);
+  if (strange === undefined) return common;
+  throw unknownClass('data.testPath', targets.file, String(targets.values[strange]), common.classes!);
+}
+
+/** Returns the shared data set's scaling. Throws DATA_CORRUPT if the private samples have another type or shape. */
+function sharedScaling({ preparation }: Dataset, samples: NpyArray): NumbersPreparation {
+  const { input } = preparation!;
+  if (input.kind !== 'numbers') throw formatMismatch(samples, 'samples', 'the array does not hold 8-bit images');
+  const sides = samples.shape.length === 1 ? [1] : samples.shape.slice(1);
+  if (sides.join() === input.shape.join()) return input;
+  throw formatMismatch(
+    samples,
+    'samples',
+    `each sample has the shape ${sides.join(' x ')} instead of ${input.shape.join(' x ')}`,
+  );
+}
+
+function formatMismatch({ file }: NpyArray, field: string, problem: string): MurmurError {
+  const hint = 'use the same format as the shared file in data.testPath';
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
+}
+
+function labelsOf({ targets, rows }: Part, { task, read }: ArrayTargets): Int32Array | null {
+  return task === 'classification' ? Int32Array.from(rows, (row) => read(targets, row, 0)) : null;
+}
+
+function splitOf(part: Part, input: NumbersPreparation, { task, size, read }: ArrayTargets): Split {
+  const { samples, targets, rows } = part;
+  const width = samples.values.length / samples.shape[0]!;
+  const split: Split = {
+    count: rows.length,
+    labels: labelsOf(part, { task, read } as ArrayTargets),
+    read: (index, into, offset) =>
+      writeNumbers(samples.values as ArrayLike<number>, rows[index]! * width, input, into, offset),
+  };
+  if (split.labels !== null) return split;
+  return {
+    ...split,
+    readTargets(index, into, offset) {
+      for (let place = 0; place < size; place++) into[offset + place] = read(targets, rows[index]!, place);
+    },
+  };
+}

@@ -1,0 +1,172 @@
+import { join } from 'node:path';
+import type { Disk } from '../../../src/support/disk.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import { type SampleCounts, usedSamples } from '../data-source.ts';
+import { classificationFields, type Dataset, type Split } from '../dataset.ts';
+import { withDigest } from '../dataset-digest.ts';
+import type { FileSet } from '../discovery/file-sets.ts';
+import { normalizationTables } from '../images/normalization.ts';
+import { type SplitPixels, whiteLevel } from '../images/pixel-range.ts';
+
+const SIDE = 32;
+const PIXELS = SIDE * SIDE;
+const CHANNELS = 3;
+export const IMAGE_BYTES = CHANNELS * PIXELS;
+
+/**
+ * The file layout of a CIFAR data set. Each record holds the label bytes, followed by the pixels in channels-first
+ * order.
+ */
+export interface CifarLayout {
+  readonly name: string;
+  readonly classes: number;
+  /** The number of label bytes per record. The last one is the target. */
+  readonly labels: number;
+  /** The names of the training files and of the test files, in order. */
+  readonly train: readonly string[];
+  readonly test: readonly string[];
+  /** The maximum size of one file, which is its published size. */
+  readonly maxBytes: number;
+  /** The hint to show if a file is missing. */
+  readonly hint: string;
+}
+
+/**
+ * Loads a CIFAR data set (Krizhevsky, "Learning multiple layers of features from tiny images", 2009). Reads only the
+ * files that hold the requested samples, and keeps the pixels as bytes.
+ */
+export async function readCifar(disk: Disk, form: CifarLayout, found: FileSet, counts: SampleCounts): Promise<Dataset> {
+  const train = await readBatches(disk, form, found, form.train, counts.train);
+  const test = await readBatches(disk, form, found, form.test, counts.test);
+  const numbers = normalizationTables(CHANNELS, whiteLevel(splitPixels(form, train), splitPixels(form, test)));
+  const split = (name: keyof SampleCounts, batches: readonly Batch[]) => {
+    const present = batches.reduce((sum, { bytes }) => sum + bytes.length / recordBytes(form), 0);
+    const count = usedSamples(name, counts[name], present, found.folder);
+    return new RecordSplit(
+      batches.map(({ bytes }) => bytes),
+      form,
+      count,
+      numbers,
+    );
+  };
+  return withDigest({
+    name: form.name,
+    sampleShape: [SIDE, SIDE, CHANNELS],
+    ...classificationFields(form.classes),
+    train: split('train', train),
+    test: split('test', test),
+  });
+}
+
+function recordBytes({ labels }: CifarLayout): number {
+  return labels + IMAGE_BYTES;
+}
+
+interface Batch {
+  readonly file: string;
+  readonly bytes: Uint8Array;
+}
+
+/** Reads batch files in order until they hold the requested number of samples. */
+async function readBatches(
+  disk: Disk,
+  form: CifarLayout,
+  { folder, files }: FileSet,
+  parts: readonly string[],
+  requested: number | null,
+): Promise<Batch[]> {
+  const batches: Batch[] = [];
+  let present = 0;
+  for (const part of parts) {
+    if (requested !== null && present >= requested) break;
+    const file = files.get(part) ?? join(folder, `${part}.bin`);
+    const bytes = await readBatch(disk, form, file);
+    batches.push({ file, bytes });
+    present += bytes.length / recordBytes(form);
+  }
+  return batches;
+}
+
+function splitPixels(form: CifarLayout, batches: readonly Batch[]): SplitPixels {
+  return { file: batches[0]!.file, pixels: pixelsOf(form, batches) };
+}
+
+/** Yields the pixels of each record, without the labels. */
+function* pixelsOf(form: CifarLayout, batches: readonly Batch[]): Generator<Uint8Array> {
+  for (const { bytes } of batches) {
+    for (let end = recordBytes(form); end <= bytes.length; end += recordBytes(form)) {
+      yield bytes.subarray(end - IMAGE_BYTES, end);
+    }
+  }
+}
+
+async function readBatch(disk: Disk, form: CifarLayout, path: string): Promise<Uint8Array> {
+  const content = await disk.read(path, form.maxBytes);
+  if (content === null) throw await missing(disk, form, path);
+  const record = recordBytes(form);
+  if (content.length === 0 || content.length % record !== 0) {
+    throw corrupt(
+      path,
+      'size',
+      `the file has ${content.length} bytes, which is not a multiple of the record size, ${record}`,
+    );
+  }
+  for (let at = form.labels - 1; at < content.length; at += record) {
+    if (content[at]! < form.classes) continue;
+    throw corrupt(
+      path,
+      `label ${Math.floor(at / record)}`,
+      `the value is ${content[at]}, but the highest class is ${form.classes - 1}`,
+    );
+  }
+  return content;
+}
+
+async function missing(disk: Disk, { maxBytes, hint }: CifarLayout, path: string): Promise<MurmurError> {
+  const packed = await disk.read(`${path}.xz`, maxBytes);
+  const unpack = `unpack ${path}.xz and the other .xz files first, for example with "xz --decompress"`;
+  return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: packed ? unpack : hint });
+}
+
+/** A split that concatenates the records of several files. */
+class RecordSplit implements Split {
+  readonly count: number;
+  readonly labels: Int32Array;
+  /** The file index and the byte offset of each sample's pixels. */
+  readonly #batchOf: Uint8Array;
+  readonly #pixelsAt: Uint32Array;
+  readonly #batches: readonly Uint8Array[];
+  readonly #numbers: readonly Float32Array[];
+
+  constructor(batches: readonly Uint8Array[], form: CifarLayout, count: number, numbers: readonly Float32Array[]) {
+    this.count = count;
+    this.labels = new Int32Array(count);
+    this.#batchOf = new Uint8Array(count);
+    this.#pixelsAt = new Uint32Array(count);
+    this.#batches = batches;
+    this.#numbers = numbers;
+    let sample = 0;
+    batches.forEach((batch, number) => {
+      for (let at = form.labels; at < batch.length && sample < count; at += recordBytes(form), sample++) {
+        this.labels[sample] = batch[at - 1]!;
+        this.#batchOf[sample] = number;
+        this.#pixelsAt[sample] = at;
+      }
+    });
+  }
+
+  read(index: number, into: Float32Array, offset: number): void {
+    const pixels = this.#batches[this.#batchOf[index]!]!;
+    for (let channel = 0; channel < CHANNELS; channel++) {
+      const numbers = this.#numbers[channel]!;
+      const plane = this.#pixelsAt[index]! + channel * PIXELS;
+      for (let pixel = 0, to = offset + channel; pixel < PIXELS; pixel++, to += CHANNELS) {
+        into[to] = numbers[pixels[plane + pixel]!]!;
+      }
+    }
+  }
+}
+
+function corrupt(file: string, field: string, problem: string): MurmurError {
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'download the file again' });
+}

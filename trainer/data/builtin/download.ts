@@ -1,0 +1,136 @@
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import type { Disk } from '../../../src/support/disk.ts';
+import {
+  type DownloadTarget,
+  type FetchComponents,
+  fetchFile,
+  type PublishedFile,
+  rootMessage,
+} from '../../../src/support/download.ts';
+import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+
+const LOCAL_COPY_HINT = 'set data.path (or --data) to a folder that holds the files';
+const CORRUPT_HINT = `try again later, or ${LOCAL_COPY_HINT}`;
+
+export interface DownloadComponents extends FetchComponents {
+  readonly disk: Disk;
+}
+
+export interface DownloadOptions {
+  /** Base URLs, each ending in a slash. */
+  readonly mirrors: readonly string[];
+  /** Called during a download with the bytes received so far and the file's total size. */
+  readonly onProgress?: ((file: string, bytes: number, total: number) => void) | undefined;
+  /** Cancels the download. Cancellation does not throw, so the caller must check the signal. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Downloads the files that are missing or damaged in `folder`. Concurrent processes are safe, because each file is
+ * renamed into place and all processes write the same bytes.
+ *
+ * @throws DATA_MISSING if no mirror serves a file, DATA_CORRUPT if a checksum is wrong
+ */
+export async function downloadFiles(
+  components: DownloadComponents,
+  files: readonly PublishedFile[],
+  folder: string,
+  options: DownloadOptions,
+): Promise<void> {
+  for (const file of files) {
+    const path = join(folder, file.name);
+    if (await isPresent(components.disk, path, file)) continue;
+    const content = await fetchFromAny(components, file, path, options);
+    if (content === null) return;
+    await components.disk.replace(path, content);
+  }
+}
+
+/** Whether the file exists with the published size and checksum. */
+export async function isPresent(disk: Disk, path: string, file: PublishedFile): Promise<boolean> {
+  try {
+    const content = await disk.read(path, file.bytes);
+    return content !== null && matches(content, file);
+  } catch (error) {
+    // The file is larger than the published one, so treat it as damaged.
+    if (isFailure(error, 'DATA_CORRUPT')) return false;
+    throw error;
+  }
+}
+
+/**
+ * Downloads a file from the first mirror that serves it with the right checksum. Returns null if canceled.
+ *
+ * @param path the destination, for error messages
+ * @throws DATA_MISSING if no mirror serves the file, DATA_CORRUPT if its checksum is wrong
+ */
+export async function fetchFromAny(
+  components: DownloadComponents,
+  file: PublishedFile,
+  path: string,
+  options: DownloadOptions,
+): Promise<Uint8Array | null> {
+  const problems: string[] = [];
+  let corrupt: MurmurError | undefined;
+  for (const mirror of options.mirrors) {
+    const url = `${mirror}${file.name}`;
+    try {
+      const draft = new MemoryDraft(file.bytes);
+      await fetchFile(components, file, url, draft, { ...options, hint: CORRUPT_HINT });
+      return draft.content;
+    } catch (error) {
+      if (options.signal?.aborted) return null;
+      // A configuration error would be the same for every mirror.
+      if (isFailure(error, 'CONFIG_INVALID')) throw error;
+      if (isFailure(error, 'DATA_CORRUPT')) corrupt = error;
+      problems.push(`${url}: ${rootMessage(error)}`);
+    }
+  }
+  throw (
+    corrupt ??
+    new MurmurError({
+      code: 'DATA_MISSING',
+      field: 'data.path',
+      path,
+      hint: `the download failed (${problems.join(', ')}), so ${LOCAL_COPY_HINT}`,
+    })
+  );
+}
+
+/** An in-memory download buffer with the published size of the file. */
+class MemoryDraft implements DownloadTarget {
+  readonly #content: Uint8Array;
+  received = 0;
+
+  constructor(bytes: number) {
+    this.#content = new Uint8Array(bytes);
+  }
+
+  /** The bytes received so far. */
+  get content(): Uint8Array {
+    return this.#content.subarray(0, this.received);
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    this.#content.set(chunk, this.received);
+    this.received += chunk.length;
+  }
+
+  async clear(): Promise<void> {
+    this.received = 0;
+  }
+
+  async sha256(): Promise<string> {
+    return sha256(this.content);
+  }
+}
+
+/** Whether `content` has the published size and checksum. */
+export function matches(content: Uint8Array, file: PublishedFile): boolean {
+  return content.length === file.bytes && sha256(content) === file.sha256;
+}
+
+function sha256(content: Uint8Array): string {
+  return createHash('sha256').update(content).digest('hex');
+}

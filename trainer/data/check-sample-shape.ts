@@ -1,0 +1,28 @@
+import { MurmurError } from '../../src/support/errors.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+import { type Dataset, sampleSize } from './dataset.ts';
+
+/** The field and hint to report before a run, when a shape mismatch must be fixed in the model. */
+export const modelAtFault = { field: 'model', hint: "match the model's input and output shapes to the data" };
+
+/** Throws CONFIG_INVALID for `field` if the model's input or output shape does not match the data set. */
+export function requireMatchingShapes(
+  topology: unknown,
+  dataset: Dataset,
+  { field, hint }: { field: string; hint: string },
+): void {
+  const { inputShape, outputShape } = modelSpecOf(topology);
+  const modelInputs = inputShape.reduce((product, side) => product * side, 1);
+  const dataInputs = sampleSize(dataset);
+  const classes = dataset.outputShape.at(-1)!;
+  const outputs = outputShape.at(-1)!;
+  // A classifier may have more outputs than the data has classes. Other tasks need an exact match.
+  const isClassifier = ['classification', 'next-token'].includes(dataset.task);
+  const outputsFit = isClassifier ? outputs >= classes : outputs === classes;
+  const positions = (shape: readonly number[]) => shape.slice(0, -1).join('x');
+  if (modelInputs === dataInputs && outputsFit && positions(outputShape) === positions(dataset.outputShape)) return;
+  const problem =
+    `the ${dataset.name} data needs ${dataInputs} inputs and ${dataset.outputShape.join('x')} outputs, ` +
+    `but the model has ${modelInputs} inputs and ${outputShape.join('x')} outputs`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+}

@@ -1,0 +1,244 @@
+import { extname, join } from 'node:path';
+import type { Disk, FolderEntry } from '../../../src/support/disk.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import type { FoundFile } from '../discovery/folder-tree.ts';
+import { isSystemName } from '../discovery/system-files.ts';
+import {
+  imageFormat,
+  isImageName,
+  isSupportedFormat,
+  isSupportedImageName,
+  SIGNATURE_BYTES,
+  SUPPORTED_FORMATS,
+} from './image-formats.ts';
+import { type ImageFile, inOrder } from './image-order.ts';
+import { SkippedFiles } from './skipped-files.ts';
+
+/** The maximum number of files in a data set. For comparison, ImageNet has 1.3 million. */
+export const MAX_FILES = 4_000_000;
+/** How many levels of subfolders are searched within a class folder, for example for photos sorted by month. */
+const MAX_DEPTH = 4;
+/** Annotation files often accompany every image, and are skipped without being opened. */
+const SIDECAR = /\.(txt|xml|jsonl?|csv|md|ya?ml|xmp|npy|mat)$/i;
+/** Photo galleries keep small copies of a folder's images in a subfolder with such a name. */
+const THUMBNAILS = /^_*thumb(nail)?s?$/i;
+
+const named = (words: string) => new RegExp(`^(.*[^a-z])?(${words})([^a-z].*)?$`, 'is');
+const TRAINING = named('train|training');
+/** Name patterns for the test folder, in order of preference. The first folder that has class subfolders is used. */
+const HELD_OUT = [named('test|testing'), named('val|valid|validation|dev|eval|evaluation|holdout')];
+
+const HINT = 'put the images in one folder per class, optionally inside "train" and "test" folders';
+
+/** Whether any subfolder holds image files, which suggests one folder per class. */
+export function hasImages(files: readonly FoundFile[]): boolean {
+  return files.some(({ folder, name }) => folder.parent !== null && isImageName(name));
+}
+
+/** The listing of an image data set. */
+export interface ImageListing {
+  /** The class names in label order. */
+  readonly classes: readonly string[];
+  readonly train: readonly ImageFile[];
+  /** Null if the data set has no separate test split. */
+  readonly test: readonly ImageFile[] | null;
+  readonly skipped: SkippedFiles;
+  /** Loads images that are embedded in a table, so that they can be opened. Undefined for images in folders. */
+  load?(files: readonly ImageFile[]): Promise<void>;
+}
+
+interface ClassFolder {
+  readonly name: string;
+  readonly files: readonly Omit<ImageFile, 'label'>[];
+}
+
+/**
+ * Lists the images and classes of a folder, like torchvision's `ImageFolder`. No image is decoded.
+ *
+ * @throws DATA_MISSING if there are no class folders
+ */
+export async function listImageFolder(disk: Disk, place: string): Promise<ImageListing> {
+  const skipped = new SkippedFiles();
+  const lister = new Lister(disk, skipped);
+  const { path: root, folders } = await lister.descend(place);
+  const [trainFolder] = await foldersOfClasses(lister, root, folders, TRAINING);
+  if (trainFolder === undefined) return numbered(await lister.classes(root), null, skipped);
+  const train = await lister.classes(trainFolder.path);
+  const known = new Set(train.map(({ name }) => foldCase(name)));
+  const used = [trainFolder.name];
+  let test: readonly ClassFolder[] | null = null;
+  for (const pattern of HELD_OUT) {
+    for (const { name, path } of await foldersOfClasses(lister, root, folders, pattern)) {
+      // Skip a split without known classes. Keras users wrap unlabeled test images in a dummy class folder.
+      if (test !== null || !(await lister.foldersIn(path)).some((each) => known.has(foldCase(each)))) continue;
+      test = await lister.classes(path);
+      used.push(name);
+    }
+  }
+  for (const name of folders)
+    if (!used.includes(name)) skipped.add('folders outside the training and test splits', name);
+  return numbered(train, test, skipped);
+}
+
+/**
+ * Finds split folders that match `pattern` and have subfolders. A folder without subfolders is either a class that
+ * happens to have such a name or the unlabeled test set of a competition.
+ */
+async function foldersOfClasses(lister: Lister, root: string, folders: readonly string[], pattern: RegExp) {
+  const found: { name: string; path: string }[] = [];
+  for (const name of folders.filter((name) => pattern.test(name)).sort((a, b) => a.length - b.length)) {
+    const { path, folders } = await lister.descend(join(root, name));
+    if (folders.length > 0) found.push({ name, path });
+  }
+  return found;
+}
+
+function numbered(
+  train: readonly ClassFolder[],
+  test: readonly ClassFolder[] | null,
+  skipped: SkippedFiles,
+): ImageListing {
+  const own = new Set(train.map(({ name }) => name));
+  const others = new Set(test?.map(({ name }) => name));
+  /** Maps a test class to the training class that differs only in case, unless the test split has both spellings. */
+  const nameOf = (name: string) => {
+    if (own.has(name)) return name;
+    const alike = [...own].filter((each) => foldCase(each) === foldCase(name) && !others.has(each));
+    return alike.length === 1 ? alike[0]! : name;
+  };
+  const classes = [...new Set([...own, ...[...others].map(nameOf)])].sort(byName);
+  const numbers = new Map(classes.map((name, number) => [name, number]));
+  const labeled = (folders: readonly ClassFolder[]) =>
+    inOrder(folders.map(({ name, files }) => files.map((file) => ({ ...file, label: numbers.get(nameOf(name))! }))));
+  return { classes, train: labeled(train), test: test && labeled(test), skipped };
+}
+
+/** Normalizes a class name for comparison across splits. */
+function foldCase(name: string): string {
+  return name.normalize('NFKC').toLowerCase();
+}
+
+/** Sorts numeric names by value, and other names as Python does, so that class indices match torchvision's. */
+export function byName(a: string, b: string): number {
+  if (/^\d+$/.test(a) && /^\d+$/.test(b) && Number(a) !== Number(b)) return Number(a) - Number(b);
+  return a < b ? -1 : 1;
+}
+
+class Lister {
+  readonly #disk: Disk;
+  readonly #skipped: SkippedFiles;
+  /** Caches the few folders that are listed twice. */
+  readonly #seen = new Map<string, Promise<FolderEntry[]>>();
+  #left = MAX_FILES;
+  /** The first image found in an unsupported format. */
+  #unsupported: { readonly file: string; readonly format: string } | null = null;
+
+  constructor(disk: Disk, skipped: SkippedFiles) {
+    this.#disk = disk;
+    this.#skipped = skipped;
+  }
+
+  /** Skips wrapper folders that hold nothing but one subfolder, as unpacked archives often do. */
+  async descend(path: string): Promise<{ path: string; folders: string[] }> {
+    const entries = await this.#listOnce(path);
+    const folders = foldersOf(entries);
+    if (folders.length === 1 && !entries.some(({ name }) => isSupportedImageName(name))) {
+      const within = await this.descend(join(path, folders[0]!));
+      if (within.folders.length > 0) return within;
+    }
+    return { path, folders };
+  }
+
+  async foldersIn(path: string): Promise<string[]> {
+    return foldersOf(await this.#listOnce(path));
+  }
+
+  /** Lists each subfolder of `path` as a class, with all images in it or below it. */
+  async classes(path: string): Promise<ClassFolder[]> {
+    const entries = await this.#listOnce(path);
+    const classes: ClassFolder[] = [];
+    for (const { name, kind } of entries) {
+      if (kind === 'folder') {
+        const files: Omit<ImageFile, 'label'>[] = [];
+        const others = await this.#collect(join(path, name), files, 0);
+        // An empty folder is a class whose images are elsewhere. A folder with only other files is not a class.
+        if (files.length > 0 || others === 0) classes.push({ name: name.normalize('NFC'), files });
+        else this.#skipped.add('folders without a supported image', name);
+      } else this.#skipped.add(isImageName(name) ? 'images outside a class folder' : 'non-image files', name);
+    }
+    if (classes.some(({ files }) => files.length > 0)) return classes;
+    if (this.#unsupported !== null) {
+      const { file, format } = this.#unsupported;
+      const hint = `convert the images to ${SUPPORTED_FORMATS}`;
+      throw new MurmurError({
+        code: 'DATA_CORRUPT',
+        file,
+        field: 'format',
+        problem: `${format} is not supported`,
+        hint,
+      });
+    }
+    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
+  }
+
+  /** Adds the images in a folder and its subfolders to `into`. Returns the number of other files. */
+  async #collect(folder: string, into: Omit<ImageFile, 'label'>[], depth: number): Promise<number> {
+    let others = 0;
+    const entries = await this.#list(folder);
+    const hasOriginals = entries.some(({ name }) => isSupportedImageName(name));
+    for (const { name, kind } of entries) {
+      if (kind === 'folder' && hasOriginals && THUMBNAILS.test(name)) {
+        this.#skipped.add('thumbnail folders', join(folder, name));
+      } else if (kind === 'folder' && depth < MAX_DEPTH)
+        others += await this.#collect(join(folder, name), into, depth + 1);
+      else if (kind === 'file' && (isSupportedImageName(name) || (await this.#sniff(folder, name)))) {
+        into.push({ folder, name });
+      } else {
+        others++;
+        if (kind !== 'file') this.#skipped.add('linked or too deeply nested folders', name);
+      }
+    }
+    return others;
+  }
+
+  /** Whether a file is a supported image despite its extension. If not, the file is recorded as skipped. */
+  async #sniff(folder: string, name: string): Promise<boolean> {
+    const file = join(folder, name);
+    const opened = SIDECAR.test(name) ? null : await this.#disk.open(file).catch(() => null);
+    const detected = imageFormat(opened?.read(0, Math.min(opened.size, SIGNATURE_BYTES)) ?? new Uint8Array());
+    if (detected !== undefined && isSupportedFormat(detected)) return true;
+    const format = detected ?? (isImageName(name) ? extname(name).slice(1).toUpperCase() : null);
+    if (format === null) this.#skipped.add('non-image files', name);
+    else {
+      this.#unsupported ??= { file, format };
+      this.#skipped.add(`${format} images, which must be converted to ${SUPPORTED_FORMATS}`, file);
+    }
+    return false;
+  }
+
+  #listOnce(path: string): Promise<FolderEntry[]> {
+    const seen = this.#seen.get(path) ?? this.#list(path);
+    this.#seen.set(path, seen);
+    return seen;
+  }
+
+  /** Lists a folder in name order, without hidden files. */
+  async #list(path: string): Promise<FolderEntry[]> {
+    const entries = await this.#disk.list(path, this.#left + 1);
+    if (entries === null) throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
+    this.#left -= entries.length;
+    if (this.#left < 0) {
+      const problem = `the data set has more than ${MAX_FILES} files (the limit was reached in ${path})`;
+      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'use a smaller folder' });
+    }
+    const visible = entries.filter(({ name }) => {
+      if (isSystemName(name)) this.#skipped.add('hidden files', name);
+      return !isSystemName(name);
+    });
+    return visible.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+}
+
+function foldersOf(entries: readonly FolderEntry[]): string[] {
+  return entries.flatMap(({ name, kind }) => (kind === 'folder' ? [name] : []));
+}

@@ -1,0 +1,112 @@
+import { join } from 'node:path';
+import type { Disk } from '../../src/support/disk.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { DownloadComponents, DownloadOptions } from './builtin/download.ts';
+import { type DataSource, type DataSpec, trainCountForEvaluation } from './data-source.ts';
+import { dataSourceOf, dataSources } from './data-sources.ts';
+import type { Dataset } from './dataset.ts';
+import { type FileSource, findFiles } from './discovery/find-files.ts';
+import { augmented } from './images/augment.ts';
+import { type OpenData, openPrivateData } from './private-data.ts';
+
+/**
+ * Loads the data set that a manifest specifies. If there is no path, files are read from `cacheFolder`, which
+ * `fetchDataset` fills.
+ *
+ * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
+ */
+export async function loadDataset(
+  data: DataSpec,
+  seed: number,
+  { disk, cacheFolder }: { disk: Disk; cacheFolder: string },
+): Promise<Dataset> {
+  const source = dataSourceOf(data.kind);
+  const open: OpenData = (fields, { path, field, ...others }) => {
+    const place = path ?? join(cacheFolder, data.kind);
+    const search = { sources: [source].filter(hasFiles), others: fileSources(), field };
+    return source.open(fields, { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others });
+  };
+  const all = { path: data.path, field: 'data.path', holdsOut: true, shared: null };
+  const dataset = data.shards === 'own' ? await openPrivateData(data, source, open) : await open(data, all);
+  return data.augment ? augmented(dataset) : dataset;
+}
+
+/**
+ * Loads a data set in order to evaluate a model on its test split.
+ *
+ * @param place the name of a generated data set, or a file or folder
+ * @param field the flag or scenario field that `place` came from, for error messages
+ * @throws DATA_MISSING if no complete data set is found, CONFIG_INVALID if the samples cannot be scaled without the
+ * training data, DATA_CORRUPT
+ */
+export async function loadTestSet(place: string, seed: number, disk: Disk, field: string): Promise<Dataset> {
+  const kinds = await kindsAt(place, disk, field);
+  const [source] = kinds.map(dataSourceOf) as [DataSource];
+  const path = source.files === null ? null : place;
+  const counts = { train: trainCountForEvaluation(source), test: null };
+  const load = (kind: string) => loadDataset({ kind, path, ...counts }, seed, { disk, cacheFolder: '' });
+  const dataset = await firstReadable(kinds, load);
+  if (['table', 'numbers'].includes(dataset.preparation?.input.kind ?? '')) {
+    const problem = `${place} holds tabular or numeric data, which can only be scaled with the training statistics`;
+    const hint = 'murmur shrink does not support such data; use murmur evaluate or murmur predict instead';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  }
+  return dataset;
+}
+
+/**
+ * Returns the kinds of data that match the files at a path, most specific first. For example, MNIST's files match both
+ * `mnist` and `idx`.
+ *
+ * @param place the name of a generated data set, or a file or folder
+ * @param field the flag or scenario field that `place` came from, for error messages
+ * @throws DATA_MISSING if no complete data set is found, CONFIG_INVALID if several are found
+ */
+export async function kindsAt(place: string, disk: Disk, field: string): Promise<string[]> {
+  if (dataSources.get(place)?.files === null) return [place];
+  const { sources } = await findFiles(disk, place, { sources: fileSources(), others: [], field });
+  return sources.map(({ name }) => name);
+}
+
+/** Tries `load` with each kind until one can parse the files. If none can, throws the first kind's error. */
+export async function firstReadable(
+  kinds: readonly string[],
+  load: (kind: string) => Promise<Dataset>,
+): Promise<Dataset> {
+  const [kind, ...others] = kinds;
+  try {
+    return await load(kind!);
+  } catch (error) {
+    if (others.length === 0 || !isFailure(error, 'DATA_CORRUPT')) throw error;
+    return await firstReadable(others, load).catch(() => Promise.reject(error));
+  }
+}
+
+/** Whether the data set comes from a download, as opposed to being generated or supplied by the user. */
+export function isDownloaded({ kind, path }: Pick<DataSpec, 'kind' | 'path'>): boolean {
+  return path === null && dataSourceOf(kind).fetch !== undefined;
+}
+
+/**
+ * Downloads the files that are missing from the cache. Does nothing for generated data or the user's own files.
+ *
+ * @param cacheFolder keeps downloads between runs, in one subfolder per data set
+ * @param options `mirrors` defaults to the data set's official URLs
+ * @throws DATA_MISSING, DATA_CORRUPT
+ */
+export async function fetchDataset(
+  data: DataSpec,
+  cacheFolder: string,
+  components: DownloadComponents,
+  options: Partial<DownloadOptions> = {},
+): Promise<void> {
+  if (isDownloaded(data)) await dataSourceOf(data.kind).fetch!(join(cacheFolder, data.kind), components, options);
+}
+
+function fileSources(): FileSource[] {
+  return [...dataSources.values()].filter(hasFiles);
+}
+
+function hasFiles(source: DataSource): source is FileSource {
+  return source.files !== null;
+}

@@ -1,0 +1,115 @@
+import { type Compressors, type FileMetaData, parquetScan, parquetSchema, type SchemaTree } from 'hyparquet';
+import { compressors } from 'hyparquet-compressors';
+import type { LargeFile } from '../../../src/support/disk.ts';
+import { unreadable } from '../read-file.ts';
+import {
+  classNamesOf,
+  type Features,
+  isObject,
+  type RecordColumn,
+  type RecordFile,
+  type ValueType,
+} from './records.ts';
+
+/**
+ * The number of rows in the first read. Each later read is four times larger, so both short and long scans are cheap.
+ */
+const FIRST_ROWS = 4096;
+const NUMBER_TYPES = ['INT32', 'INT64', 'FLOAT', 'DOUBLE'];
+const IMAGE_NAME = /^(image|img|jpe?g|png|webp)(_?(bytes|data))?$/i;
+
+/**
+ * The decompressors, wrapped to accept the empty dictionary page of an all-null column, which the LZ4 decoder rejects.
+ */
+const codecs: Compressors = Object.fromEntries(
+  Object.entries(compressors).map(([codec, decompress]) => [
+    codec,
+    (input: Uint8Array, length: number) => (length === 0 ? new Uint8Array() : decompress(input, length)),
+  ]),
+);
+
+/** Opens a Parquet file, reading only its footer. Throws DATA_CORRUPT. */
+export function openParquet(file: LargeFile): Promise<RecordFile> {
+  return guarded(file, async () => {
+    const { metadata, ranges, readColumn } = await parquetScan({
+      file: bufferOf(file),
+      compressors: codecs,
+      utf8: false,
+    });
+    const read: RecordFile['read'] = async (names, visit) => {
+      let rows = FIRST_ROWS;
+      for (const range of ranges) {
+        for (let rowStart = range.rowStart; rowStart < range.rowEnd; rows *= 4) {
+          const rowEnd = Math.min(rowStart + rows, range.rowEnd);
+          const columns = await guarded(file, () =>
+            Promise.all(names.map(async (column) => readColumn({ column, rowStart, rowEnd }))),
+          );
+          for (let row = rowStart; row < rowEnd; row++) {
+            const values = columns.map((column) => column[row - rowStart]);
+            if (!visit(values, `row ${row + 1}`)) return;
+          }
+          rowStart = rowEnd;
+        }
+      }
+    };
+    return { path: file.path, columns: columnsOf(metadata), notes: [], read };
+  });
+}
+
+function columnsOf(metadata: FileMetaData): RecordColumn[] {
+  const { info } = metadataEntry(metadata, 'huggingface');
+  const features: Features = isObject(info) && isObject(info['features']) ? info['features'] : {};
+  const { index_columns: index } = metadataEntry(metadata, 'pandas');
+  return parquetSchema(metadata).children.map((column) => {
+    const { name } = column.element;
+    return {
+      name,
+      type: typeOf(column, features[name]),
+      classNames: classNamesOf(features[name]),
+      // Also match by name, because tools that rewrite a file keep the index column but drop the pandas metadata.
+      isIndex: (Array.isArray(index) && index.includes(name)) || /^__index_level_\d+__$/.test(name),
+    };
+  });
+}
+
+function typeOf({ element, children }: SchemaTree, feature: unknown): ValueType {
+  const declared = isObject(feature) ? feature['_type'] : undefined;
+  if (declared === 'Image') return 'image';
+  if (children.length > 0) {
+    const hasBytes = children.some((child) => child.element.name === 'bytes');
+    return hasBytes && declared === undefined && !/audio|video/i.test(element.name) ? 'image' : 'nested';
+  }
+  if (element.type !== 'BYTE_ARRAY') return NUMBER_TYPES.includes(element.type ?? '') ? 'number' : 'other';
+  if (element.converted_type !== undefined || element.logical_type !== undefined) return 'string';
+  return IMAGE_NAME.test(element.name) ? 'image' : 'binary';
+}
+
+/** Returns the JSON object that a library stored in the footer, or an empty object if it is absent or malformed. */
+function metadataEntry(metadata: FileMetaData, key: string): Record<string, unknown> {
+  try {
+    const entry: unknown = JSON.parse(metadata.key_value_metadata?.find((each) => each.key === key)?.value ?? '{}');
+    return isObject(entry) ? entry : {};
+  } catch {
+    return {};
+  }
+}
+
+function bufferOf(file: LargeFile) {
+  return {
+    byteLength: file.size,
+    slice(start: number, end = file.size): ArrayBuffer {
+      if (start < 0 || end > file.size) throw new Error('it refers to bytes outside the file');
+      const { buffer, byteOffset, byteLength } = file.read(start, end - start);
+      return buffer.slice(byteOffset, byteOffset + byteLength) as ArrayBuffer;
+    },
+  };
+}
+
+async function guarded<T>(file: LargeFile, read: () => Promise<T>): Promise<T> {
+  try {
+    return await read();
+  } catch (error) {
+    if (!(error instanceof Error) || 'failure' in error) throw error;
+    throw unreadable(file.path, 'Parquet', `the file cannot be read (${error.message})`, 'download or copy it again');
+  }
+}

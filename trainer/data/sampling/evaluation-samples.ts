@@ -1,0 +1,75 @@
+import type { Random } from '../../../src/support/random.ts';
+import { type Dataset, type Minibatch, readTargets, sampleSize } from '../dataset.ts';
+
+/**
+ * The whole test set, and a fixed random subset for evaluation during a run. Simulated peers share one instance. Both
+ * are read lazily, so that loading them does not delay the first training step.
+ */
+export interface EvaluationSamples {
+  readonly whole: Minibatch;
+  readonly subset: Minibatch;
+}
+
+/** The number of calibration samples. With this many, batch norm statistics barely depend on which ones are drawn. */
+const CALIBRATION_SAMPLES = 1024;
+
+/**
+ * Returns training samples for calibrating batch norm statistics. One sample is drawn at random from each equal slice
+ * of the data. A fixed stride could hit only one class if the classes alternate.
+ */
+export function calibrationSamples(dataset: Dataset, random: Random): Pick<Minibatch, 'count' | 'inputs'> {
+  const { measured: train = dataset.train } = dataset;
+  const size = sampleSize(dataset);
+  const count = Math.min(CALIBRATION_SAMPLES, train.count);
+  const inputs = new Float32Array(count * size);
+  for (let row = 0; row < count; row++) {
+    train.read(Math.floor(((row + random.uniform()) * train.count) / count), inputs, row * size);
+  }
+  return { count, inputs };
+}
+
+/** Shuffles the test set with `random`, and uses its first samples as the evaluation subset. */
+export function evaluationSamples(dataset: Dataset, subsetSize: number, random: Random): EvaluationSamples {
+  const { count } = dataset.test;
+  const order = random.shuffle(Uint32Array.from({ length: count }, (_, index) => index));
+  let subset: Minibatch | null = null;
+  let whole: Minibatch | null = null;
+  return {
+    get subset() {
+      subset ??= subsetSize < count ? testSamples(dataset, order.subarray(0, subsetSize)) : this.whole;
+      return subset;
+    },
+    get whole() {
+      whole ??= testSamples(dataset, order);
+      return whole;
+    },
+  };
+}
+
+/** Returns a copy of the samples at the given indices. */
+export function pickSamples({ count, inputs, targets }: Minibatch, places: Uint32Array): Minibatch {
+  const size = inputs.length / count;
+  const targetSize = targets.length / count;
+  const some = {
+    count: places.length,
+    inputs: new Float32Array(places.length * size),
+    targets: new Float32Array(places.length * targetSize),
+  };
+  places.forEach((place, row) => {
+    some.inputs.set(inputs.subarray(place * size, (place + 1) * size), row * size);
+    some.targets.set(targets.subarray(place * targetSize, (place + 1) * targetSize), row * targetSize);
+  });
+  return some;
+}
+
+export function testSamples(dataset: Dataset, indices: Uint32Array): Minibatch {
+  const { test, targetSize } = dataset;
+  const size = sampleSize(dataset);
+  const inputs = new Float32Array(indices.length * size);
+  const targets = new Float32Array(indices.length * targetSize);
+  indices.forEach((index, row) => {
+    test.read(index, inputs, row * size);
+    readTargets(test, index, targets, row * targetSize);
+  });
+  return { count: indices.length, inputs, targets };
+}

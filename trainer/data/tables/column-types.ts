@@ -1,0 +1,73 @@
+import * as z from 'zod';
+import { MurmurError } from '../../../src/support/errors.ts';
+
+/** The schema of `data.columns`, which overrides the inferred column types. */
+export const columnTypesSchema = z.record(
+  z.string().min(1).max(1000),
+  z.enum(['number', 'category', 'case-sensitive-category', 'drop']),
+);
+
+export type ColumnTypes = Readonly<z.infer<typeof columnTypesSchema>>;
+export type ColumnType = ColumnTypes[string];
+
+/** How one column of a table is used, as `murmur data` lists it. */
+export interface ColumnSummary {
+  readonly name: string;
+  readonly type: 'number' | 'date' | 'category' | 'text' | 'index' | 'empty' | 'unparsed';
+  readonly role: 'input' | 'target' | 'dropped';
+  /** The number of model inputs that the column becomes. */
+  readonly inputs: number;
+  /** The column's statistics or categories, or the reason that it is dropped. */
+  readonly detail: string;
+}
+
+const MAX_NAMES_SHOWN = 40;
+
+/**
+ * Returns a function that finds a column by name, or null. An exact match wins. Otherwise case, Unicode form, spaces
+ * and punctuation are ignored, provided that only one column matches.
+ */
+export function columnFinder<T extends { readonly name: string }>(columns: readonly T[]): (name: string) => T | null {
+  const exact = new Map<string, T>();
+  for (const column of columns) if (!exact.has(column.name)) exact.set(column.name, column);
+  let similar: Map<string, T | null> | undefined;
+  return (name) => {
+    const found = exact.get(name);
+    if (found !== undefined) return found;
+    if (similar === undefined) {
+      similar = new Map();
+      for (const column of columns) {
+        const key = nameKey(column.name);
+        similar.set(key, similar.has(key) ? null : column);
+      }
+    }
+    return similar.get(nameKey(name)) ?? null;
+  };
+}
+
+/**
+ * Maps column positions to the types in `data.columns`. Throws CONFIG_INVALID for a name that the table does not have.
+ */
+export function resolveColumnTypes(names: readonly string[], types: ColumnTypes = {}): Map<number, ColumnType> {
+  const find = columnFinder(names.map((name, index) => ({ name, index })));
+  return new Map(
+    Object.entries(types).map(([name, type]) => {
+      const column = find(name);
+      if (column === null) throw unknownColumn('data.columns', name, names);
+      return [column.index, type];
+    }),
+  );
+}
+
+export function unknownColumn(field: string, name: string, names: readonly string[]): MurmurError {
+  const shown = names.slice(0, MAX_NAMES_SHOWN).join(', ') + (names.length > MAX_NAMES_SHOWN ? ', ...' : '');
+  const problem = `there is no column ${JSON.stringify(name)}`;
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: `use one of ${shown}` });
+}
+
+function nameKey(name: string): string {
+  return name
+    .normalize('NFC')
+    .toLowerCase()
+    .replace(/[\s_.-]+/g, '');
+}

@@ -1,0 +1,119 @@
+import type { Disk } from '../../../src/support/disk.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import { type DataFields, type SourceContext, usedSamples } from '../data-source.ts';
+import { missingShardsNote } from '../records/shards.ts';
+import { holdoutSelector, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
+import { openShards } from './open-rows.ts';
+import { labelColumnOfImages } from './pixel-table.ts';
+import { readColumns } from './read-columns.ts';
+import { splitsOf } from './table-files.ts';
+import type { TableRows } from './table-rows.ts';
+import { columnNamed } from './table-samples.ts';
+import { type LabeledRows, targetColumn } from './table-target.ts';
+
+export interface TrainAndTest {
+  readonly train: LabeledRows;
+  readonly test: LabeledRows;
+  readonly notes: readonly string[];
+}
+
+/**
+ * Reads the requested number of training and test rows. Test rows come from a separate file if there is one. Otherwise
+ * they are held out evenly across the training file, so that a file sorted by class has every class in both splits.
+ *
+ * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
+ */
+export async function readTrainAndTest(fields: DataFields, context: SourceContext): Promise<TrainAndTest> {
+  const found = await context.findFiles();
+  const splits = splitsOf(found);
+  const path = splits.train[0]!;
+  const rows = await openShards(context.disk, splits.train);
+  requireNoImages(path, rows, fields.target);
+  const { index, note } = targetOf(rows, fields);
+  const name = rows.names[index]!;
+  const notes = [...note];
+  let test: LabeledRows | null = null;
+  for (const shards of [splits.test, splits.validation].filter(({ length }) => length > 0)) {
+    if (test !== null) {
+      notes.push(`ignored ${shards[0]} because there is a test split`);
+      continue;
+    }
+    test = await readTest(context.disk, shards, name, fields.test);
+    notes.push(
+      ...(test === null
+        ? [`ignored ${shards[0]} because it has no values for the target ${name}`]
+        : missingShardsNote(shards)),
+    );
+  }
+
+  const holdsOut = context.holdsOut && test === null;
+  const isForBoth = !context.holdsOut && test === null;
+  const most = fields.train === null || fields.test === null ? null : Math.max(fields.train, fields.test);
+  const wanted = { train: isForBoth ? most : fields.train, test: holdsOut ? fields.test : 0 };
+  const isHeldOut = holdsOut ? holdoutSelector(context.seed) : () => false;
+  const read = await readColumns(path, rows, { target: index, wanted, next: () => (isHeldOut() ? 'test' : 'train') });
+  const column = read.columns[index]!;
+  const rowsFor = (part: 'train' | 'test') =>
+    isForBoth ? read.rows.train.subarray(0, fields[part] ?? undefined) : read.rows[part];
+  if (read.withoutTarget > 0)
+    notes.push(`skipped ${read.withoutTarget} rows that have no value for the target ${name}`);
+  if (holdsOut) notes.push(`held out 1 in ${SAMPLES_PER_TEST} rows as the test set`);
+  const parts = {
+    train: { table: read, column, rows: rowsFor('train'), classOrder: rows.classNames?.get(name) },
+    test: test ?? { table: read, column, rows: rowsFor('test') },
+  };
+  for (const part of ['train', 'test'] as const) {
+    const { length } = parts[part].rows;
+    usedSamples(part, fields[part], length, parts[part].table.file);
+    if (length === 0) throw tooFew(part, parts[part].table.file, name);
+  }
+  return { ...parts, notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes] };
+}
+
+/** A file with an image column is read as a table only if `data.target` is set and there are other input columns. */
+function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, target: string | undefined): void {
+  if (imageColumns.length === 0 || (target !== undefined && names.length > 1)) return;
+  const problem = `the kind is table, but the column ${imageColumns[0]} of ${path} holds images`;
+  const hint = 'set data.kind=images, or set data.target to train on the other columns only';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.kind', problem, hint });
+}
+
+function targetOf(rows: TableRows, fields: DataFields): { index: number; note: string[] } {
+  const labelColumn = rows.headed || fields.target !== undefined ? null : labelColumnOfImages(rows.head);
+  if (labelColumn !== null)
+    return {
+      index: labelColumn,
+      note: [`using column ${labelColumn + 1} as the target and the other columns as pixels`],
+    };
+  const { index, note } = targetColumn(rows, fields);
+  return { index, note: note === null ? [] : [note] };
+}
+
+/** Reads a test file. Returns null if it has no targets, as is usual in competitions. */
+async function readTest(
+  disk: Disk,
+  shards: readonly string[],
+  name: string,
+  count: number | null,
+): Promise<LabeledRows | null> {
+  const path = shards[0]!;
+  const rows = await openShards(disk, shards);
+  const target = columnNamed(
+    rows.names.map((name) => ({ name })),
+    name,
+  );
+  if (target === null) return null;
+  const index = rows.names.indexOf(target.name);
+  const read = await readColumns(path, rows, { target: index, wanted: { train: 0, test: count }, next: () => 'test' });
+  return read.rows.test.length === 0 ? null : { table: read, column: read.columns[index]!, rows: read.rows.test };
+}
+
+function tooFew(part: 'train' | 'test', file: string, name: string): MurmurError {
+  const problem = `${file} has no ${part === 'train' ? 'training' : 'test'} rows with a value for the target ${name}`;
+  return new MurmurError({
+    code: 'CONFIG_INVALID',
+    field: `data.${part}`,
+    problem,
+    hint: 'use a file with more labeled rows, or choose another column with data.target',
+  });
+}

@@ -1,0 +1,166 @@
+import type { MurmurError } from '../../../src/support/errors.ts';
+import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
+import type { Dataset, Split } from '../dataset.ts';
+import { withDigest } from '../dataset-digest.ts';
+import { pixelDataset } from '../images/pixel-dataset.ts';
+import { unreadable } from '../read-file.ts';
+import type { Column } from './column.ts';
+import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
+import { majorityFormat, unitOf } from './infer-format.ts';
+import { readTrainAndTest, type TrainAndTest } from './labeled-rows.ts';
+import { imageSide, pixelsOf } from './pixel-table.ts';
+import { inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
+import { isNamedIndex } from './row-index.ts';
+import { clipLimit, clipped, spreadOf } from './spread.ts';
+import { tableFiles } from './table-files.ts';
+import type { NumberColumn, TablePreparation } from './table-preparation.ts';
+import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';
+import { type LabeledRows, type Target, targetAsIn, targetOf, targetReader } from './table-target.ts';
+import { targetWarnings, valueWarnings } from './value-warnings.ts';
+import { examples, quoted, statistics } from './wording.ts';
+
+/** The data source for tables (CSV, TSV, Parquet, JSON or .xlsx). The model predicts one column from the others. */
+export const table: DataSource = {
+  model: 'mlp-64',
+  name: 'table',
+  files: tableFiles,
+  options: ['target', 'columns', 'shards', 'testPath'],
+  open: openTable,
+};
+
+async function openTable(fields: DataFields, context: SourceContext): Promise<Dataset> {
+  const { shared } = context;
+  const sharedInput = shared?.preparation?.input;
+  const name = fields.target ?? (sharedInput?.kind === 'table' ? sharedInput.target : undefined);
+  const { train, test, notes } = await readTrainAndTest({ ...fields, target: name }, context);
+  // A private table is preprocessed like the shared table, so it may omit the columns that are dropped there.
+  const names = train.table.columns.map((column) => column.name);
+  const types = resolveColumnTypes(names, sharedInput?.kind === 'table' ? {} : fields.columns);
+  const options = { task: fields.task, type: types.get(names.indexOf(train.column.name)), isNamed: name !== undefined };
+  const target = shared === null ? targetOf([train, test], train.rows, options) : targetAsIn(shared, train);
+  const merged = target.merged ? [`column ${quoted(train.column.name)}: ${target.merged}`] : [];
+  const dropped = new Set(names.filter((_, at) => types.get(at) === 'drop'));
+  const side =
+    target.classes === null || sharedInput?.kind === 'table' ? null : imageSide(pixelColumns(train, dropped));
+  if (side !== null) return imageDataset({ train, test, notes: [...notes, ...merged] }, target, side, dropped);
+  if (sharedInput?.kind === 'pictures') throw notImages(train);
+
+  const prepared =
+    sharedInput?.kind === 'table'
+      ? sharedColumns(train, sharedInput)
+      : prepareColumns(train.table, train.column, train.rows, types);
+  const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
+  const numeric = target.scale === null ? null : (shared?.numericTarget ?? numericTarget(train, target.scale));
+  const limit = clipLimit(numeric?.maxDeviations);
+  const writeTrain = rowWriter(train.table, input);
+  const writeTest = test.table === train.table ? writeTrain : rowWriter(test.table, input);
+  const warnings = distinctFiles(train, test).flatMap(({ table, column, rows }) => [
+    ...(numeric === null ? [] : targetWarnings(table, column, numeric, rows)),
+    ...valueWarnings(table, input, rows),
+  ]);
+  const summary = targetSummary(train.column.name, target, numeric);
+  return withDigest({
+    name: table.name,
+    task: target.classes === null ? 'regression' : 'classification',
+    sampleShape: [inputsOf(input)],
+    targetSize: 1,
+    outputShape: [target.classes?.length ?? 1],
+    preparation: {
+      input,
+      outputs: target.classes ?? [train.column.name],
+      scale: target.scale === null ? [] : [target.scale],
+    },
+    notes: [...notes, ...merged, ...prepared.notes],
+    warnings,
+    ...(numeric !== null && { numericTarget: numeric }),
+    columns: prepared.summaries.toSpliced(train.table.columns.indexOf(train.column), 0, summary),
+    train: rowSplit(train, writeTrain, target, limit),
+    test: rowSplit(test, writeTest, target, limit),
+  });
+}
+
+/** Returns the columns of a private table, which uses the preprocessing of the shared table. */
+function sharedColumns({ table, column: target }: LabeledRows, { columns }: TablePreparation): PreparedColumns {
+  const find = columnFinder(table.columns);
+  const inputs = new Map(columns.map((prepared) => [find(prepared.name), prepared]));
+  const summaries = table.columns.flatMap((column): ColumnSummary[] => {
+    if (column === target) return [];
+    const prepared = inputs.get(column);
+    const detail = 'is not an input in the shared table (data.testPath)';
+    return [
+      prepared ? inputSummary(prepared) : { name: column.name, type: 'unparsed', role: 'dropped', inputs: 0, detail },
+    ];
+  });
+  return { columns, summaries, notes: [] };
+}
+
+/** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
+function numericTarget({ table, column, rows }: LabeledRows, scale: NonNullable<Target['scale']>): NumberColumn {
+  const format = majorityFormat(column, table)!;
+  const { maxDeviations } = spreadOf(column.numbers(format), rows)!;
+  return { kind: 'number', name: column.name, ...scale, missing: false, maxDeviations, unit: unitOf(column, format) };
+}
+
+function targetSummary(name: string, { classes }: Target, numeric: NumberColumn | null): ColumnSummary {
+  if (numeric === null) return { name, type: 'category', role: 'target', inputs: 0, detail: examples(classes!) };
+  return {
+    name,
+    type: numeric.unit === 'date' ? 'date' : 'number',
+    role: 'target',
+    inputs: 0,
+    detail: statistics(numeric),
+  };
+}
+
+/** Returns the rows to check, with one entry per file. Held-out rows are checked as part of the training file. */
+function distinctFiles(train: LabeledRows, test: LabeledRows): LabeledRows[] {
+  if (train.table !== test.table) return [train, test];
+  return [{ ...train, rows: new Uint32Array(train.column.count).map((_, row) => row) }];
+}
+
+function imageDataset(
+  { train, test, notes }: TrainAndTest,
+  target: Target,
+  side: number,
+  dropped: ReadonlySet<string>,
+): Dataset {
+  const partOf = (part: LabeledRows) => {
+    const labelIn = targetReader(part.table, part.column, target);
+    return {
+      file: part.table.file,
+      pixels: pixelsOf(pixelColumns(part, dropped), part.rows),
+      labels: Int32Array.from(part.rows, labelIn),
+    };
+  };
+  const note = `reading each row as an image of ${side} x ${side} pixels`;
+  return {
+    ...pixelDataset(table.name, [side, side], target.classes!, partOf(train), partOf(test)),
+    notes: [...notes, note],
+  };
+}
+
+function notImages({ table: { file } }: LabeledRows): MurmurError {
+  const problem = 'the shared file in data.testPath holds images, but these columns are not pixels';
+  return unreadable(file, 'columns', problem, 'write each pixel as an integer from 0 to 255');
+}
+
+/** The columns that may be pixels. A table of images can have an index or an ID too. */
+function pixelColumns({ table, column }: LabeledRows, dropped: ReadonlySet<string>): Column[] {
+  return table.columns.filter((each) => each !== column && !dropped.has(each.name) && !isNamedIndex(each));
+}
+
+function rowSplit({ table, column, rows: all }: LabeledRows, write: RowWriter, target: Target, limit: number): Split {
+  const valueIn = targetReader(table, column, target);
+  // Skip rows whose target cannot be parsed, such as "unknown" in a numeric column.
+  const rows = all.filter((row) => !Number.isNaN(valueIn(row)));
+  const read: Split['read'] = (index, into, offset) => write(rows[index]!, into, offset);
+  if (target.classes !== null) return { count: rows.length, labels: Int32Array.from(rows, valueIn), read };
+  return {
+    count: rows.length,
+    labels: null,
+    read,
+    readTargets: (index, into, offset) => {
+      into[offset] = clipped(valueIn(rows[index]!), limit);
+    },
+  };
+}

@@ -1,0 +1,132 @@
+import { dirname, join, resolve } from 'node:path';
+import { decodeText } from '../../../src/support/decode-text.ts';
+import type { Disk } from '../../../src/support/disk.ts';
+import type { PublishedFile } from '../../../src/support/download.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import { downloadFiles } from '../builtin/download.ts';
+import type { DataFields, DataSource } from '../data-source.ts';
+import type { Dataset } from '../dataset.ts';
+import { withDigest } from '../dataset-digest.ts';
+import { charactersOf } from './characters.ts';
+import { type Passage, passagesOf } from './passage.ts';
+import { findText, TOKENIZER_NAME } from './text-files.ts';
+import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokenizerOf } from './tokens.ts';
+import { windowsOf } from './windows.ts';
+
+/** The context length that nanoGPT uses for small models. */
+const DEFAULT_CONTEXT = 64;
+/** The number of distinct characters in Tiny Shakespeare. */
+const SHAKESPEARE_CHARACTERS = 65;
+/** The largest text that is read into memory. Loading it takes about a second, and twice its size in memory. */
+const MAX_IN_MEMORY_BYTES = 2 ** 26;
+/** The in-memory limit for text that is tokenized with a tokenizer.json, which is a hundred times slower. */
+const MAX_TOKENIZED_BYTES = 2 ** 22;
+/** The size of each piece that is sampled from a long text to build its character vocabulary (4 MB in total). */
+const PIECE_BYTES = 2 ** 14;
+
+/** The extensions that are detected as text. Other files are read as text only with data.kind=text. */
+const TEXT_NAME = /\.(txt|text|md|rst|tex|tokens|log|html?|py|[cm]?[jt]sx?|c|h|cpp|java|go|rs)$/i;
+
+/** The official location of Tiny Shakespeare, in the char-rnn repository. */
+const shakespeareMirrors: readonly string[] = [
+  'https://raw.githubusercontent.com/karpathy/char-rnn/master/data/tinyshakespeare/',
+];
+
+const shakespeareFiles: readonly PublishedFile[] = [
+  {
+    name: 'input.txt',
+    bytes: 1_115_394,
+    sha256: '86c4e6aa9db7c042ec79f339dcb96d42b0075e16b8fc2e86bf0ca57e2dc565ed',
+  },
+];
+
+/** The data source for next-token prediction. Without a path, it uses Tiny Shakespeare. */
+export const text: DataSource = {
+  model: 'gpt-char',
+  name: 'text',
+  task: 'next-token',
+  files: {
+    description: 'text files',
+    partOf: () => null,
+    needed: {},
+    accepts: (files) => 2 * files.filter(({ name }) => TEXT_NAME.test(name)).length > files.length,
+    hint: 'give the path of a text file, or of a folder of text files',
+  },
+  options: ['target', 'context', 'tokens', 'shards', 'testPath'],
+  shapes({ context = DEFAULT_CONTEXT, tokens = 'characters' }, isPublished) {
+    if (!isPublished) return null;
+    const vocabulary = tokens === 'characters' ? SHAKESPEARE_CHARACTERS : tokens === 'bytes' ? 256 : null;
+    return vocabulary && { sampleShape: [context], outputShape: [context, vocabulary] };
+  },
+  fetch: (folder, components, options) =>
+    downloadFiles(components, shakespeareFiles, folder, { mirrors: shakespeareMirrors, ...options }),
+  open: (fields, { disk, place }) => openText(fields, place, disk),
+};
+
+async function openText(fields: DataFields, place: string, disk: Disk): Promise<Dataset> {
+  const { tokens: requested = 'characters', context = DEFAULT_CONTEXT } = fields;
+  if (fields.shards === 'own' && requested === 'characters') {
+    const problem = 'with private text, each peer would build a different character vocabulary';
+    const hint = 'set data.tokens to "bytes", or to a tokenizer.json that every peer has';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
+  }
+  const isSimple = requested === 'characters' || requested === 'bytes';
+  const maxBytes = isSimple ? MAX_IN_MEMORY_BYTES : MAX_TOKENIZED_BYTES;
+  const found = await findText(disk, place, 'data.path', fields.target);
+  const passages = passagesOf(found, maxBytes);
+  const tokens = await tokensOf(requested, passages, place, disk);
+  const tokenizer = tokenizerOf(tokens);
+  const windows = (split: 'train' | 'test', passage: Passage) =>
+    windowsOf(passage, { tokenizer, context, split, requested: fields[split], place });
+  return withDigest({
+    name: text.name,
+    task: 'next-token',
+    sampleShape: [context],
+    targetSize: context,
+    outputShape: [context, tokenizer.vocabulary],
+    preparation: { input: { kind: 'text', tokens }, outputs: null },
+    notes: found.notes,
+    train: windows('train', passages[0]),
+    test: windows('test', passages[1]),
+  });
+}
+
+async function tokensOf(requested: string, passages: readonly Passage[], place: string, disk: Disk): Promise<Tokens> {
+  if (requested === 'bytes') return { kind: 'bytes' };
+  if (requested !== 'characters') return { kind: 'tokenizer', json: await readTokenizer(requested, place, disk) };
+  const whole = passages.every((passage) => typeof passage === 'string');
+  const characters = charactersOf(piecesOf(passages), whole, MAX_CHARACTERS);
+  return { kind: 'characters', characters };
+}
+
+function* piecesOf(passages: readonly Passage[]): Generator<string> {
+  for (const passage of passages) {
+    if (typeof passage === 'string') yield passage;
+    else yield* passage.pieces(PIECE_BYTES);
+  }
+}
+
+/**
+ * Returns the files in which a tokenizer is looked for, in order. A relative path may also be relative to the data in
+ * `place`, so that the same name works on every machine.
+ */
+export function tokenizerCandidates(path: string, place: string): string[] {
+  return [path, join(path, TOKENIZER_NAME), resolve(place, path), resolve(dirname(place), path)];
+}
+
+/** Reads a tokenizer.json and returns it minified. */
+async function readTokenizer(path: string, place: string, disk: Disk): Promise<string> {
+  let bytes: Uint8Array | null = null;
+  for (const candidate of tokenizerCandidates(path, place)) bytes ??= await disk.read(candidate, MAX_TOKENIZER_BYTES);
+  if (bytes === null) {
+    const hint = 'use "characters", "bytes" or the path of a tokenizer.json';
+    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.tokens', path, hint });
+  }
+  try {
+    return JSON.stringify(JSON.parse(decodeText(bytes) ?? ''));
+  } catch {
+    const problem = `${path} is not valid JSON`;
+    const hint = "use a tokenizer.json that was saved by Hugging Face's tokenizers library";
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
+  }
+}

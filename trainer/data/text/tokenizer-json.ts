@@ -1,0 +1,55 @@
+import { Tokenizer as HubTokenizer } from '@huggingface/tokenizers';
+import { MurmurError } from '../../../src/support/errors.ts';
+import type { Tokenizer } from './tokenizer.ts';
+import { correctTokenizer } from './tokenizer-corrections.ts';
+
+/** Creates a tokenizer from the content of a Hugging Face `tokenizer.json`. Throws CONFIG_INVALID. */
+export function jsonTokenizer(json: string): Tokenizer {
+  const tokenizer = read(json);
+  let last = 0;
+  for (const token of tokenizer.get_vocab(true).values()) last = Math.max(last, token);
+  return {
+    vocabulary: last + 1,
+    encode: (text) => (text === '' ? [] : encode(tokenizer, text)),
+    decode(tokens) {
+      // A model can output IDs that are not in the vocabulary.
+      const known = Array.from(tokens).filter((token) => tokenizer.id_to_token(token) !== undefined);
+      return known.length === 0 ? '' : tokenizer.decode(known, { clean_up_tokenization_spaces: false });
+    },
+    // Every character counts as encodable: nearly all tokenizers fall back to bytes, and the rest have an unknown token
+    // that is visible in the output.
+    knows: () => true,
+    joinsCharacters: true,
+  };
+}
+
+/** Throws CONFIG_INVALID, as Python does, if the text needs an unknown token and the vocabulary has none. */
+function encode(tokenizer: HubTokenizer, text: string): number[] {
+  const { ids, tokens } = tokenizer.encode(text, { add_special_tokens: false });
+  const missing = ids.findIndex((id: unknown) => typeof id !== 'number');
+  if (missing < 0) return ids;
+  const token = JSON.stringify(tokens[missing]?.slice(0, 40));
+  throw new MurmurError({
+    code: 'CONFIG_INVALID',
+    field: 'data.tokens',
+    problem: `the text needs the token ${token}, which is not in the vocabulary of the tokenizer.json`,
+    hint: 'save the tokenizer with an unknown token (unk_token) that is in its vocabulary',
+  });
+}
+
+function read(json: string): HubTokenizer {
+  try {
+    const config = JSON.parse(json);
+    const tokenizer = new HubTokenizer(config, {});
+    correctTokenizer(tokenizer, config);
+    tokenizer.encode('a b');
+    return tokenizer;
+  } catch (error) {
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'data.tokens',
+      problem: `the tokenizer.json cannot be used (${error instanceof Error ? error.message : error})`,
+      hint: `use "characters", "bytes" or a file that was saved by Hugging Face's tokenizers library`,
+    });
+  }
+}

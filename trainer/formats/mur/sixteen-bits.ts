@@ -1,0 +1,52 @@
+import { invalidContainer } from '../../../src/formats/mur/format.ts';
+
+/** Smaller tensors would save little, so they stay in float32, which every release can read. */
+const MIN_ENTRIES = 256;
+const MAX_INT16 = 2 ** 15 - 1;
+const MANTISSA_BITS = 23;
+const EXPONENT_BIAS = 127;
+const HEAD_BYTES = 1;
+
+/** Returns the size in bytes of a tensor stored in 16-bit fixed point. */
+export function fixed16Bytes(entries: number): number {
+  return HEAD_BYTES + 2 * entries;
+}
+
+/**
+ * Encodes a tensor losslessly in 16-bit fixed point: a shared exponent, then one little-endian int16 per entry. Returns
+ * null if the tensor is too small to benefit or cannot be represented exactly.
+ */
+export function encodeFixed16(tensor: Float32Array): Uint8Array | null {
+  if (tensor.length < MIN_ENTRIES) return null;
+  let most = 0;
+  let exponent = Number.POSITIVE_INFINITY;
+  for (const value of tensor) {
+    if (value === 0) continue;
+    most = Math.max(most, Math.abs(value));
+    exponent = Math.min(exponent, lowestBit(value));
+    if (most > MAX_INT16 * 2 ** exponent) return null;
+  }
+  if (most === 0 || exponent < -128) return null;
+  const view = new DataView(new ArrayBuffer(fixed16Bytes(tensor.length)));
+  view.setInt8(0, exponent);
+  tensor.forEach((value, i) => view.setInt16(HEAD_BYTES + 2 * i, value / 2 ** exponent, true));
+  return new Uint8Array(view.buffer);
+}
+
+/** Decodes a 16-bit fixed-point tensor. Throws MESSAGE_INVALID if an entry overflows float32. */
+export function decodeFixed16(bytes: Uint8Array): Float32Array {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const unit = 2 ** view.getInt8(0);
+  const entries = new Float32Array((bytes.length - HEAD_BYTES) / 2);
+  for (let i = 0; i < entries.length; i++) entries[i] = unit * view.getInt16(HEAD_BYTES + 2 * i, true);
+  if (!entries.every(Number.isFinite)) throw invalidContainer('values', 'contains NaN or infinity');
+  return entries;
+}
+
+/** Returns the exponent of the lowest set bit of a float32. */
+function lowestBit(value: number): number {
+  const bits = new Uint32Array(Float32Array.of(value).buffer)[0]!;
+  const exponent = (bits >>> MANTISSA_BITS) & 0xff;
+  const mantissa = (bits & (2 ** MANTISSA_BITS - 1)) | (exponent > 0 ? 2 ** MANTISSA_BITS : 0);
+  return Math.max(1, exponent) - EXPONENT_BIAS - MANTISSA_BITS + 31 - Math.clz32(mantissa & -mantissa);
+}

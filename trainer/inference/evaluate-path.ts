@@ -1,0 +1,99 @@
+import { storedDataKind } from '../../src/former-names.ts';
+import type { Scores } from '../../src/metrics.ts';
+import { nodeDisk } from '../../src/support/disk.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import type { BackendName } from '../compute/compute.ts';
+import type { Dataset } from '../data/dataset.ts';
+import { findImageColumn } from '../data/images/image-metadata.ts';
+import { loadTestSet } from '../data/load.ts';
+import { openRecords } from '../data/records/open-records.ts';
+import type { Container } from '../formats/mur/container.ts';
+import type { Usage } from '../formats/mur/usage.ts';
+import type { TaskName } from '../tasks/task.ts';
+import { scoreContainer } from './evaluate.ts';
+import { predict } from './predict.ts';
+import type { OpenCompute } from './predict-samples.ts';
+import { usageOf } from './usage-of.ts';
+
+/** A model's metrics on a test set, as `murmur evaluate --json` prints them. */
+export interface Evaluation extends Scores {
+  /** The number of samples that were scored. */
+  readonly samples: number;
+  /** The compute backend that was used. */
+  readonly backend: BackendName;
+  /** The kind of data, such as `table`. */
+  readonly data: string;
+  /** Warnings about values that do not fit the training data. */
+  readonly warnings?: readonly string[];
+}
+
+export interface EvaluateInit {
+  /** A file, a folder, or `digits`. */
+  readonly path: string;
+  /** The seed from which the digits data set is generated. */
+  readonly seed: number;
+  readonly openCompute: OpenCompute;
+  /** Called with notes and warnings about the data, even if the evaluation then fails. */
+  readonly onRemarks: (remarks: { notes: readonly string[]; warnings: readonly string[] }) => void;
+}
+
+export type TaskEvaluation = Evaluation & { readonly task: TaskName };
+
+/**
+ * Evaluates a model on the data at a path. Tables, numeric arrays and single tables of images are scored row by row.
+ * Other data sets are scored on their test split.
+ */
+export async function evaluatePath(container: Container, init: EvaluateInit): Promise<TaskEvaluation> {
+  const usage = usageOf(container);
+  const { kind } = usage.preparation.input;
+  const isTabular = container.usage !== undefined && (kind === 'table' || kind === 'numbers');
+  const isByRow = isTabular || (kind === 'pictures' && (await hasImageColumn(init.path)));
+  return isByRow ? evaluateRows(container, usage, init) : evaluateTestSet(container, init);
+}
+
+/** Whether the path is a Parquet or JSON Lines file of images. */
+async function hasImageColumn(path: string): Promise<boolean> {
+  const file = await nodeDisk.open(path);
+  const records = file && (await openRecords(file));
+  return records !== null && findImageColumn(records) !== undefined;
+}
+
+async function evaluateTestSet(container: Container, init: EvaluateInit): Promise<TaskEvaluation> {
+  const dataset = await loadTestSet(init.path, init.seed, nodeDisk, '--data');
+  const score = await scoreContainer(container, { dataset, openCompute: init.openCompute });
+  const warnings = [...(dataset.warnings ?? []), ...decodingWarnings(container.usage, dataset)];
+  init.onRemarks({ notes: [], warnings });
+  return { ...score, data: storedDataKind(dataset.name), task: dataset.task, ...(warnings.length > 0 && { warnings }) };
+}
+
+/** An image data set chooses its own bit depth and background, which may differ from the model's. */
+function decodingWarnings(usage: Usage | undefined, { preparation }: Dataset): string[] {
+  const trained = usage?.preparation.input;
+  const given = preparation?.input;
+  if (trained?.kind !== 'pictures' || given?.kind !== 'pictures') return [];
+  if (trained.bitDepth === given.bitDepth && trained.background === given.background) return [];
+  const problem = 'the images are decoded with another bit depth or background than in training';
+  return [`${problem}; murmur predict uses the model's settings`];
+}
+
+/** Scores every row that has a target, scaled and encoded with the statistics that the model file stores. */
+async function evaluateRows(
+  container: Container,
+  { task, preparation: { input } }: Usage,
+  { path, openCompute, onRemarks }: EvaluateInit,
+): Promise<TaskEvaluation> {
+  const { scored, notes, warnings, loss, backend, ...scores } = await predict(container, path, openCompute, () => {});
+  onRemarks({ notes, warnings });
+  if (loss === undefined) {
+    const problem = 'no sample has a valid target for this model';
+    throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'targets', problem, hint: targetHint(input) });
+  }
+  const data = input.kind === 'numbers' ? 'arrays' : input.kind;
+  return { loss, ...scores, samples: scored, backend, data, warnings, task };
+}
+
+function targetHint(input: Usage['preparation']['input']): string {
+  if (input.kind === 'table') return `pass a table with values in the column ${input.target}`;
+  if (input.kind === 'pictures') return "pass a table whose label column contains the model's classes";
+  return 'pass an .npz file with x and y, or put y_test.npy next to x_test.npy';
+}

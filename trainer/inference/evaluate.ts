@@ -1,0 +1,121 @@
+import { type MetricName, merit, type Scores } from '../../src/metrics.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import type { TensorSlot } from '../../src/variable-layout.ts';
+import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
+import type { BackendName, Compute } from '../compute/compute.ts';
+import { requireMatchingShapes } from '../data/check-sample-shape.ts';
+import type { Dataset, Minibatch } from '../data/dataset.ts';
+import { type EvaluationSamples, evaluationSamples } from '../data/sampling/evaluation-samples.ts';
+import { taskForData } from '../data/task-for-data.ts';
+import { type Container, parametersOf } from '../formats/mur/container.ts';
+import { elementCount } from '../models/layers/layer.ts';
+import { modelSpecOf, type Topology } from '../models/model-spec.ts';
+import type { Task } from '../tasks/task.ts';
+import type { OpenCompute } from './predict-samples.ts';
+
+export interface EvaluationComponents {
+  readonly dataset: Dataset;
+  readonly openCompute: OpenCompute;
+}
+
+/** The maximum number of activations recorded for one layer, summed over all samples. */
+const MAX_ACTIVATIONS = 2 ** 25;
+
+/** A model's metrics on a whole test set. */
+export interface ContainerScore extends Scores {
+  readonly samples: number;
+  readonly backend: BackendName;
+}
+
+/** Evaluates a model file on the test set. Throws CONFIG_INVALID if the data do not fit the model. */
+export function scoreContainer(container: Container, components: EvaluationComponents): Promise<ContainerScore> {
+  return withTestSet(container.model.topology, components, async (compute, { whole }) => {
+    const scores = await compute.evaluate(parametersOf(container), whole);
+    return { ...scores, samples: whole.count, backend: compute.backend };
+  });
+}
+
+export interface Shrunk {
+  readonly container: Container;
+  /** The number of held-out samples on which both scores are measured. */
+  readonly samples: number;
+  /** The task's primary metric. */
+  readonly metric: MetricName;
+  readonly scoreBefore: number;
+  readonly score: number;
+}
+
+/**
+ * Compresses a model with `shrink`. Half of the test set guides the compression, and the other half measures its cost.
+ *
+ * @param loss the allowed drop in accuracy, as a fraction; for other tasks, the allowed increase in loss or error
+ */
+export function shrinkContainer(
+  container: Container,
+  { loss, search }: Pick<ShrinkInit, 'loss' | 'search'>,
+  components: EvaluationComponents,
+): Promise<Shrunk> {
+  const { topology } = container.model;
+  return withTestSet(topology, components, async (compute, samples, { metrics: [metric] }) => {
+    const scoreOn = async (parameters: Float32Array, by: Minibatch) =>
+      (await compute.evaluate(parameters, by))[metric]!;
+    const accuracyOf = async (parameters: Float32Array) => merit(await scoreOn(parameters, samples.subset), metric);
+    const { layout, multiplyAdds } = modelSpecOf(topology);
+    const trained = parametersOf(container);
+    const seen = firstOf(samples.subset, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
+    const layerInputs = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
+    const trialCost = multiplyAdds * samples.subset.count;
+    const curvature = { model: compute, samples: samples.subset, layerInputs };
+    const tensors = await shrink(container.tensors, { ...curvature, layout, loss, accuracyOf, trialCost, search });
+    const smaller = { ...container, tensors };
+    const rest = otherHalf(samples);
+    return {
+      container: smaller,
+      samples: rest.count,
+      metric,
+      scoreBefore: await scoreOn(parametersOf(container), rest),
+      score: await scoreOn(parametersOf(smaller), rest),
+    };
+  });
+}
+
+/**
+ * Calls `use` with a compute backend and the test samples, half of which form the evaluation subset. Throws
+ * CONFIG_INVALID if the data do not fit the model.
+ */
+async function withTestSet<T>(
+  topology: Topology,
+  { dataset, openCompute }: EvaluationComponents,
+  use: (compute: Compute, samples: EvaluationSamples, task: Task) => Promise<T>,
+): Promise<T> {
+  requireMatchingShapes(topology, dataset, {
+    field: '--data',
+    hint: 'use data of the kind that the model was trained on',
+  });
+  const task = taskForData({}, dataset);
+  const compute = await openCompute(topology, task);
+  try {
+    return await use(compute, evaluationSamples(dataset, dataset.test.count >> 1, seededRandom(0)), task);
+  } finally {
+    compute.dispose();
+  }
+}
+
+/** Returns the number of activations per sample in the largest layer. */
+function largestLayer(topology: Topology): number {
+  const { nodes, inputShape } = modelSpecOf(topology);
+  return Math.max(...[inputShape, ...nodes.map(({ outputShape }) => outputShape)].map(elementCount));
+}
+
+function firstOf({ count, inputs }: Minibatch, most: number): Pick<Minibatch, 'count' | 'inputs'> {
+  const taken = Math.min(most, count);
+  return { count: taken, inputs: inputs.subarray(0, (taken * inputs.length) / count) };
+}
+
+function otherHalf({ whole, subset }: EvaluationSamples): Minibatch {
+  return {
+    count: whole.count - subset.count,
+    inputs: whole.inputs.subarray(subset.inputs.length),
+    targets: whole.targets.subarray(subset.targets.length),
+  };
+}

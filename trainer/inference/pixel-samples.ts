@@ -1,0 +1,128 @@
+import type { Disk } from '../../src/support/disk.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import type { NpyArray } from '../data/arrays/npy-array.ts';
+import { MAX_IDX_BYTES, parseIdx } from '../data/builtin/idx.ts';
+import { openShards } from '../data/tables/open-rows.ts';
+import { labelColumnOfImages } from '../data/tables/pixel-table.ts';
+import { readColumns } from '../data/tables/read-columns.ts';
+import { targetReader } from '../data/tables/table-target.ts';
+import type { Usage } from '../formats/mur/usage.ts';
+import { arrayTargets, openSampleArray } from './array-samples.ts';
+import { type ImageInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
+import { withRowIds } from './row-ids.ts';
+import type { InputSamples } from './samples.ts';
+
+const LABEL_NAMES = /^(label|target|class|y|digit)$/i;
+const POINT = { kind: 'number', decimal: '.' } as const;
+const BRIGHTEST = 255;
+
+/** Decoded images, stored contiguously. */
+interface Pixels {
+  readonly file: string;
+  readonly values: ArrayLike<number>;
+  /** The shape of one image. */
+  readonly shape: readonly number[];
+  readonly right: InputSamples['right'];
+  readonly notes: readonly string[];
+}
+
+/** Opens images in a NumPy file. */
+export async function pixelsInArray(usage: Usage, input: ImageInput, path: string, disk: Disk): Promise<InputSamples> {
+  const { samples, targets, notes } = await openSampleArray(path, disk, input.shape);
+  const { shape, values } = samples;
+  const right = arrayTargets(targets, usage);
+  return samplesOf(input, {
+    file: path,
+    values: values as NpyArray['values'] & ArrayLike<number>,
+    shape: shape.slice(1),
+    right,
+    notes,
+  });
+}
+
+/** Opens images in an IDX file. */
+export async function pixelsInIdx(input: ImageInput, path: string, disk: Disk): Promise<InputSamples> {
+  const { shape, bytes } = parseIdx(path, (await disk.read(path, MAX_IDX_BYTES))!, 3);
+  return samplesOf(input, { file: path, values: bytes, shape: shape.slice(1), right: () => null, notes: [] });
+}
+
+/** Opens images in a table with one column per pixel and an optional label column. */
+export async function pixelsInTable(
+  usage: Usage,
+  input: ImageInput,
+  files: readonly string[],
+  disk: Disk,
+): Promise<InputSamples> {
+  const path = files[0]!;
+  const { rows, ids } = withRowIds(await openShards(disk, files), () => false);
+  const size = input.shape.reduce((product, side) => product * side, 1);
+  const table = await readColumns(path, rows, {
+    target: null,
+    wanted: { train: 0, test: null },
+    next: () => 'test',
+  });
+  const { names, headed, head } = rows;
+  const labelAt = headed ? names.findIndex((name) => LABEL_NAMES.test(name)) : (labelColumnOfImages(head) ?? -1);
+  const rowIds = ids();
+  const isPixel = (name: string, at: number) =>
+    at !== labelAt && name !== rowIds?.name && !rows.indexColumns?.includes(at);
+  const pixels = table.columns.filter(({ name }, at) => isPixel(name, at));
+  if (pixels.length !== size) {
+    const problem = `the table has ${names.length} columns, but the model expects images of ${input.shape.join(' x ')}`;
+    throw unfit(path, 'columns', problem, `provide one column for each of the ${size} pixels, or pass PNG files`);
+  }
+  const { length: count } = table.rows.test;
+  const values = new Float32Array(count * size);
+  for (const [at, column] of pixels.entries()) {
+    const numberIn = column.numbers(POINT);
+    for (let row = 0; row < count; row++) values[row * size + at] = numberIn(row);
+  }
+  const blank = new Set<number>();
+  for (let row = 0; row < count; row++) {
+    const sample = values.subarray(row * size, (row + 1) * size);
+    if (!sample.every(Number.isNaN)) continue;
+    blank.add(row);
+    sample.fill(0);
+  }
+  const label = table.columns[labelAt];
+  const classes = [...(usage.preparation.outputs ?? [])];
+  const placeIn = label && targetReader(table, label, { classes, scale: null });
+  const right = (row: number) => (placeIn && placeIn(row) >= 0 ? [placeIn(row)] : null);
+  const notes = [
+    ...rows.notes,
+    ...(blank.size > 0 ? [`skipped ${blank.size} empty ${blank.size === 1 ? 'row' : 'rows'}`] : []),
+  ];
+  const samples = samplesOf(input, { file: path, values, shape: [size], right, notes });
+  return { ...samples, ids: rowIds, read: (row, into, offset) => !blank.has(row) && samples.read(row, into, offset) };
+}
+
+function samplesOf(input: ImageInput, { file, values, shape, right, notes }: Pixels): InputSamples {
+  const [height, width, channels] = input.shape;
+  const size = height * width * channels;
+  const fits = [[height, width, channels], [size], ...(channels === 1 ? [[height, width]] : [])];
+  const isPlanar = shape.join() === [channels, height, width].join();
+  if (!isPlanar && !fits.some((each) => each.join() === shape.join())) {
+    const problem = `the images are ${shape.join(' x ')}, but the model expects ${input.shape.join(' x ')}`;
+    throw unfit(file, 'images', problem, 'resize them, or pass PNG files, which are resized automatically');
+  }
+  for (let at = 0; at < values.length; at++) {
+    if (values[at]! >= 0 && values[at]! <= BRIGHTEST) continue;
+    const hint = `scale the pixels from 0 (black) to either 1 or ${BRIGHTEST} (white)`;
+    throw unfit(file, 'pixels', `the value ${values[at]} is out of range`, hint);
+  }
+  const write = pixelWriter(input, whiteLevel([values]), isPlanar && channels > 1);
+  return {
+    count: values.length / size,
+    name: (index) => `${index + 1}`,
+    read(index, into, offset) {
+      write(values, index * size, into, offset);
+      return true;
+    },
+    right,
+    notes,
+  };
+}
+
+function unfit(file: string, field: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
+}

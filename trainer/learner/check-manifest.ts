@@ -1,0 +1,78 @@
+import { MAX_WATCHED } from '../../peer/replica/guards/poisoning-detector.ts';
+import { strategyOf } from '../../peer/strategies.ts';
+import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
+import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { lookUpRegistered } from '../../src/support/registered.ts';
+import { budgetOf } from '../compression/model/budget.ts';
+import { fileGoal } from '../compression/model/file-goal.ts';
+import { prunerOf } from '../compression/pruners/pruners.ts';
+import { regularizerOf } from '../compression/regularizers.ts';
+import { requireKnownOptions } from '../data/data-sources.ts';
+import type { Manifest } from '../manifest.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+import { optimizerOf } from '../optimizers/optimizers.ts';
+import { tasks } from '../tasks/tasks.ts';
+
+/** Throws CONFIG_INVALID if a manifest or scenario names an unknown task, optimizer, strategy or compression method. */
+export function requireKnownParts({
+  peers,
+  data,
+  training,
+  exchange,
+  compression,
+  task,
+}: Pick<Manifest, 'peers' | 'data' | 'training' | 'exchange' | 'compression'> & {
+  readonly task?: { readonly name: string | null } | undefined;
+}): void {
+  if (task?.name) lookUpRegistered(tasks, task.name, 'task.name');
+  requireKnownOptions(data);
+  optimizerOf(training);
+  for (const goal of [compression.goal ?? []].flat()) fileGoal(goal);
+  for (const name of [compression.pruner].flat()) prunerOf(name);
+  for (const name of [compression.quantizer].flat()) quantizerOf(name);
+  for (const name of [compression.regularizer].flat()) regularizerOf(name);
+  for (const name of [compression.coder].flat()) codersNamed(name);
+  const { isAdjustable } = strategyOf(exchange);
+  if (!exchange.untrusted) return;
+  const field = 'exchange.untrusted';
+  if (!isAdjustable) {
+    const hint = 'set exchange.strategy to adaptive, partial or trellis';
+    const problem = `is not supported by the ${exchange.strategy} strategy`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  }
+  if (peers > MAX_WATCHED) {
+    const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
+    const hint = 'use fewer peers, or set exchange.untrusted to false';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  }
+}
+
+/** Throws CONFIG_INVALID if a pruner or quantizer is incompatible with the model or with the other settings. */
+export function requirePrunable({
+  peers,
+  model,
+  compression,
+}: Pick<Manifest, 'peers' | 'model' | 'compression'>): void {
+  if (!compression.enabled) return;
+  for (let shard = 0; shard < peers; shard++) {
+    const budget = budgetOf({ compression, model }, shard)!;
+    const { bytes, density, quantizer } = budget.student?.budget ?? budget;
+    if (!quantizerOf(quantizer).round || (density === 1 && bytes === undefined)) continue;
+    const problem = `${quantizer} cannot be combined with pruning`;
+    const hint = 'set compression.density to 1 and remove compression.goal, or choose another quantizer';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.quantizer', problem, hint });
+  }
+  const { pruner, quantizer } = compression;
+  const parts = [
+    ...[pruner].flat().map((name) => ({ kind: 'pruner', part: prunerOf(name) })),
+    ...[quantizer].flat().map((name) => ({ kind: 'quantizer', part: quantizerOf(name) })),
+  ];
+  for (const { kind, part } of parts) {
+    const lacking = part.unmetRequirement?.(modelSpecOf(model.topology).layout) ?? null;
+    if (lacking === null) continue;
+    const problem = `${part.name} needs ${lacking}, which ${model.name} does not have`;
+    const hint = `choose another ${kind} or another model`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: `compression.${kind}`, problem, hint });
+  }
+}

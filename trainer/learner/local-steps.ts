@@ -1,0 +1,99 @@
+import type { LookaheadBuffer } from '../../peer/learner/lookahead-buffer.ts';
+import { writeLocalWeights } from '../../peer/learner/lookahead-buffer.ts';
+import type { Replica } from '../../peer/replica/replica.ts';
+import type { UnprunedIndices } from '../../src/compute/vectors.ts';
+import { squares } from '../../src/compute/vectors.ts';
+import type { Delta } from '../../src/sum/delta.ts';
+import { MovingAverage } from '../../src/support/moving-average.ts';
+import type { ModelCompressor } from '../compression/model/model-compressor.ts';
+import type { Compute } from '../compute/compute.ts';
+import type { Minibatches } from '../data/sampling/minibatches.ts';
+import type { Optimizer } from '../optimizers/optimizer.ts';
+
+export interface LocalStepsComponents {
+  readonly model: Pick<Compute, 'layout' | 'gradient'>;
+  readonly minibatches: Minibatches;
+  readonly replica: Replica;
+  readonly compressor: ModelCompressor;
+  readonly optimizer: Optimizer;
+  readonly lookahead: LookaheadBuffer;
+}
+
+export interface LocalStepsInit {
+  readonly localSteps: number;
+  /** Learning rate, including the contribution factor. */
+  readonly rate: number;
+  /** Coefficient of the sparsity penalty on weight matrices. */
+  readonly l1: number;
+  /** Maximum gradient norm. Null disables clipping. */
+  readonly clipNorm: number | null;
+}
+
+/** The weight of each step in the average clipping factor, and the average below which clipping sets the step length. */
+const CLIP_SMOOTHING = 0.1;
+const NORMALIZING_CLIP = 0.5;
+
+/** The training loop of one round: draws a minibatch, computes the gradient and steps the optimizer, several times. */
+export class LocalSteps {
+  readonly #components: LocalStepsComponents;
+  readonly #localWeights: Float32Array;
+  readonly #gradient: Float32Array;
+  readonly #clip = new MovingAverage(CLIP_SMOOTHING);
+
+  constructor(components: LocalStepsComponents) {
+    this.#components = components;
+    this.#localWeights = new Float32Array(components.replica.size);
+    this.#gradient = new Float32Array(components.replica.size);
+  }
+
+  /** Whether recent gradients were so far above `clipNorm` that clipping has in effect normalized them. */
+  get isNormalizing(): boolean {
+    return (this.#clip.value ?? 1) < NORMALIZING_CLIP;
+  }
+
+  /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
+  async run({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
+    const { model, minibatches, replica, compressor, optimizer, lookahead } = this.#components;
+    const gradient = this.#gradient;
+    const learning = compressor.trainable();
+    let loss = 0;
+    for (let step = 0; step < localSteps; step++) {
+      this.writeWeights(weights);
+      compressor.addNoise(weights);
+      loss += await model.gradient(weights, minibatches.next(), gradient);
+      compressor.learn(weights, gradient);
+      compressor.penalize(gradient, weights, l1);
+      const clip = clipFactor(gradient, learning, clipNorm);
+      this.#clip.add(clip);
+      replica.applyStep(optimizer, { gradient, clip, weights, rate }, learning);
+      lookahead.onStep(optimizer.latest);
+    }
+    return loss / localSteps;
+  }
+
+  /**
+   * Called after `delta` has been moved out of the residual. `isSparse` means that most of the partition was not sent.
+   */
+  async published(delta: Delta, isSparse: boolean): Promise<void> {
+    const { optimizer, lookahead } = this.#components;
+    if (isSparse && lookahead.masksMomentum) optimizer.published(delta);
+  }
+
+  /** Writes the training weights to `into`: the shared weights plus the lookahead, pruned and quantized if enabled. */
+  writeWeights(into: Float32Array): void {
+    const { replica, compressor, lookahead } = this.#components;
+    writeLocalWeights(replica, lookahead, this.#localWeights, compressor.kept());
+    compressor.compress(this.#localWeights, into);
+  }
+}
+
+/**
+ * Returns the factor that clips the Euclidean norm of a gradient's unpruned entries to `maxNorm`, or 1 if `maxNorm` is
+ * null. Clipping keeps one outlier minibatch from undoing training (Pascanu, Mikolov and Bengio, "On the difficulty of
+ * training recurrent neural networks", ICML 2013).
+ */
+export function clipFactor(gradient: Float32Array, kept: UnprunedIndices, maxNorm: number | null): number {
+  if (maxNorm === null) return 1;
+  const sum = (kept ?? [null]).reduce((sum, places) => sum + squares(gradient, places), 0);
+  return sum > maxNorm ** 2 ? maxNorm / Math.sqrt(sum) : 1;
+}

@@ -1,0 +1,161 @@
+import type { Replica } from '../../peer/replica/replica.ts';
+import { restoreTensors, type StoredTensor } from '../../src/compression/coded-tensor.ts';
+import { merit } from '../../src/metrics.ts';
+import { formatFingerprint } from '../../src/sum/fingerprint.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { isTrainable, type TensorSlot } from '../../src/variable-layout.ts';
+import { distill } from '../compression/model/distillation.ts';
+import { fileBytes } from '../compression/model/file-size.ts';
+import { foldNorms } from '../compression/model/fold-norms.ts';
+import type { ModelCompressor, Student } from '../compression/model/model-compressor.ts';
+import { shrink } from '../compression/model/shrink.ts';
+import { smallestStudent } from '../compression/model/smallest-student.ts';
+import type { Dataset, Minibatch } from '../data/dataset.ts';
+import type { EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
+import { Minibatches } from '../data/sampling/minibatches.ts';
+import { encodeContainer } from '../formats/mur/encode-container.ts';
+import type { Manifest } from '../manifest.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+import type { SharedModel } from './shared-model.ts';
+
+export interface ModelExportComponents {
+  readonly replica: Replica;
+  readonly compressor: ModelCompressor;
+  readonly model: SharedModel;
+  readonly dataset: Dataset;
+  /** Indices of the samples in this peer's shard. */
+  readonly shard: Uint32Array;
+}
+
+/** Turns the current shared weights into this peer's compressed model and its model file. */
+export class ModelExport {
+  readonly #components: ModelExportComponents;
+  readonly #manifest: Manifest;
+  readonly #shared: Float32Array;
+  readonly #restored: Float32Array;
+  /** The last result of post-training compression, and the fingerprint of the weights that it was made from. */
+  #smallest: { readonly of: string; readonly tensors: readonly StoredTensor[] } | null = null;
+  /** Fingerprint of the weights that were last exported. */
+  #exported: string | null = null;
+
+  constructor(components: ModelExportComponents, manifest: Manifest) {
+    this.#components = components;
+    this.#manifest = manifest;
+    this.#shared = new Float32Array(components.replica.size);
+    this.#restored = new Float32Array(components.replica.size);
+  }
+
+  /**
+   * Recomputes pruning masks and codebooks if they are due. `progress` is the completed fraction of the run. Returns
+   * the new mask (0 for entries that no longer train), or null if nothing was updated or every entry still trains.
+   */
+  async updateMasks(progress: number): Promise<Uint8Array | null> {
+    const { compressor, model } = this.#components;
+    if (!compressor.isDue(progress)) return null;
+    const shared = this.#values();
+    await compressor.observe(shared, (tensor) => model.layerInputs(tensor, shared));
+    compressor.refresh(shared, progress);
+    return compressor.trainableMask();
+  }
+
+  /** Applies post-training compression if the peer's budget calls for it. `samples` measure the drop in score. */
+  async shrink(samples: EvaluationSamples): Promise<void> {
+    const { loss, student } = this.#components.compressor;
+    const of = this.#fingerprint();
+    if (this.#smallest?.of === of || this.#exported === of) return;
+    if (loss !== undefined) this.#smallest = { of, tensors: await this.#smallestWithin(loss, samples) };
+    else if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
+  }
+
+  /**
+   * Returns the smallest model whose score drops by at most `loss`: either the compressed weights or a distilled
+   * student. Students differ from the original on more samples, so they are evaluated on the whole test set.
+   */
+  async #smallestWithin(loss: number, samples: EvaluationSamples): Promise<readonly StoredTensor[]> {
+    const { student, coder } = this.#components.compressor;
+    const { layout } = this.#components.model;
+    const shrunk = await this.#shrunk(loss, samples.subset);
+    if (student === undefined) return shrunk;
+    const own = await this.#meritOf(this.#values(), samples.whole);
+    const target = merit(this.#manifest.target.value, this.#manifest.target.metric);
+    // If the model has reached the target, a student must reach it too.
+    const least = own >= target ? Math.max(target, own - loss) : own - loss;
+    const toBeat = fileBytes(shrunk, layout, coder);
+    const smallest = await smallestStudent(toBeat, async (bytes) => {
+      const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } });
+      restoreTensors(tensors, layout, this.#restored);
+      return (await this.#meritOf(this.#restored, samples.whole)) >= least ? tensors : null;
+    });
+    return smallest !== null && fileBytes(smallest, layout, coder) < toBeat ? smallest : shrunk;
+  }
+
+  async #meritOf(parameters: Float32Array, samples: Minibatch): Promise<number> {
+    const { metric } = this.#manifest.target;
+    return merit((await this.#components.model.evaluate(parameters, samples))[metric]!, metric);
+  }
+
+  async #distilled(student: Student): Promise<readonly StoredTensor[]> {
+    const { model, dataset, shard } = this.#components;
+    const { training, seed } = this.#manifest;
+    const minibatches = new Minibatches(dataset, shard, training.batchSize, seededRandom(seed).fork('distillation'));
+    const shared = this.#values();
+    const teach = await model.teacher(shared);
+    return distill({ model, nextBatch: () => teach(minibatches.next()) }, shared, student);
+  }
+
+  #shrunk(loss: number, samples: Minibatch): Promise<readonly StoredTensor[]> {
+    const { compressor, model } = this.#components;
+    const accuracyOf = (parameters: Float32Array) => this.#meritOf(parameters, samples);
+    const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * samples.count;
+    const shared = this.#values();
+    const layerInputs = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
+    const whole = compressor.tensors(shared);
+    return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, layerInputs });
+  }
+
+  /** Writes the weights to `into` exactly as a reader of the model file would decode them. */
+  restore(into: Float32Array): void {
+    restoreTensors(this.#tensors(), this.#components.model.layout, into);
+  }
+
+  /** Returns the `.mur` file. These weights are not compressed any further, so later scores describe this file. */
+  exportFile(): Promise<Uint8Array> {
+    this.#exported = this.#fingerprint();
+    return this.#file();
+  }
+
+  async bytes(): Promise<number> {
+    return (await this.#file()).length;
+  }
+
+  async #file(): Promise<Uint8Array> {
+    const { compressor, model, dataset } = this.#components;
+    const { task, preparation } = dataset;
+    const fingerprint = this.#fingerprint();
+    const learned = [...this.#tensors()];
+    restoreTensors(learned, model.layout, this.#restored);
+    const all = await model.complete(this.#restored);
+    const { topology, layout } = modelSpecOf(this.#manifest.model.topology);
+    const tensors = layout.tensors.map((slot) =>
+      isTrainable(slot) ? learned.shift()! : all.slice(slot.offset, slot.offset + slot.size),
+    );
+    const folded = foldNorms({ topology, tensors });
+    const named = { name: this.#manifest.model.name, topology: folded.topology };
+    const usage = preparation && { usage: { task, preparation } };
+    return encodeContainer({ model: named, fingerprint, tensors: folded.tensors, ...usage }, compressor.coder);
+  }
+
+  #tensors(): readonly StoredTensor[] {
+    if (this.#smallest?.of === this.#fingerprint()) return this.#smallest.tensors;
+    return this.#components.compressor.tensors(this.#values());
+  }
+
+  #fingerprint(): string {
+    return formatFingerprint(this.#components.replica.sum.fingerprint());
+  }
+
+  #values(): Float32Array {
+    this.#components.replica.readShared(this.#shared);
+    return this.#shared;
+  }
+}

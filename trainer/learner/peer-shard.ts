@@ -1,0 +1,23 @@
+import { type Random, seededRandom } from '../../src/support/random.ts';
+import { peerRandom } from '../../src/swarm-config.ts';
+import type { Dataset } from '../data/dataset.ts';
+import { type Shard, shardOf } from '../data/sampling/split-shards.ts';
+import type { Manifest } from '../manifest.ts';
+
+/** The manifest fields that determine how samples are split among peers. */
+export type ShardingConfig = Pick<Manifest, 'seed' | 'peers' | 'data'>;
+
+/** Returns the samples that a peer trains on. Throws CONFIG_INVALID if its shard would be empty. */
+export function peerShard(
+  dataset: Pick<Dataset, 'train' | 'outputShape'>,
+  { seed, peers, data }: ShardingConfig,
+  peer: number,
+): Shard {
+  const { labelsPerPeer, shards } = data;
+  return shardOf(dataset, shards === 'own' ? shards : { peers, peer, labelsPerPeer, random: seededRandom(seed) });
+}
+
+/** Returns the random generator that determines a peer's sample order. */
+export function sampleRandom(seed: number, peer: number): Random {
+  return peerRandom(seed, peer).fork('minibatches');
+}

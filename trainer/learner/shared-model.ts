@@ -1,0 +1,145 @@
+import type { Scores } from '../../src/metrics.ts';
+import { isTrainable, type Layout, type TensorSlot, trainableLayout } from '../../src/variable-layout.ts';
+import type { Compute, LayerInputs } from '../compute/compute.ts';
+import { DeviceLearner } from '../compute/device-learner.ts';
+import type { Minibatch } from '../data/dataset.ts';
+import type { Manifest } from '../manifest.ts';
+import { optimizerOf } from '../optimizers/optimizers.ts';
+
+/** Number of calibration samples used to record layer inputs. */
+const CALIBRATION_SAMPLES = 64;
+
+export interface SharedModelInit {
+  /** Initial values of all tensors, in fixed point. */
+  readonly start: Int32Array;
+  readonly unit: number;
+  /** Returns the samples for batch norm statistics. They are the same on all peers, so all export the same model. */
+  readonly samples: () => Pick<Minibatch, 'count' | 'inputs'>;
+}
+
+/**
+ * Presents a model as a vector of its trainable parameters, which is all that peers exchange. Each peer derives the
+ * other tensors locally: frozen tensors keep their initial values, and batch norm statistics are recomputed before
+ * evaluation and export.
+ */
+export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evaluate'> {
+  /** Layout of the trainable tensors. Every `parameters` argument below uses this layout. */
+  readonly layout: Layout;
+  /** Initial values of the trainable tensors. */
+  readonly start: Int32Array;
+  readonly #compute: Compute;
+  readonly #samples: SharedModelInit['samples'];
+  #measuredOn: Pick<Minibatch, 'count' | 'inputs'> | null = null;
+  #calibration: Pick<Minibatch, 'count' | 'inputs'> | null = null;
+  /** All tensors, including those that are not trainable, as of the last call. */
+  readonly #all: Float32Array;
+  readonly #gradient: Float32Array;
+  /** Whether the batch norm statistics in `#all` are up to date with its weights. */
+  #isMeasured = false;
+
+  constructor(compute: Compute, { start, unit, samples }: SharedModelInit) {
+    this.#compute = compute;
+    this.layout = trainableLayout(compute.layout);
+    this.#samples = samples;
+    this.start = this.#isAllTrainable ? start : new Int32Array(this.layout.size);
+    this.#all = this.#isAllTrainable ? new Float32Array(0) : Float32Array.from(start, (value) => value * unit);
+    this.#gradient = new Float32Array(this.#all.length);
+    if (this.#isAllTrainable) return;
+    for (const [{ offset, size }, from] of this.#trainableOffsets())
+      this.start.set(start.subarray(from, from + size), offset);
+  }
+
+  get #isAllTrainable(): boolean {
+    return this.layout === this.#compute.layout;
+  }
+
+  async gradient(parameters: Float32Array, batch: Minibatch, into: Float32Array): Promise<number> {
+    if (this.#isAllTrainable) return this.#compute.gradient(parameters, batch, into);
+    this.#setParameters(parameters);
+    const loss = await this.#compute.gradient(this.#all, batch, this.#gradient);
+    for (const [{ offset, size }, from] of this.#trainableOffsets()) {
+      into.set(this.#gradient.subarray(from, from + size), offset);
+    }
+    return loss;
+  }
+
+  /** Returns the inputs of a tensor's layer on the calibration samples, which are the same on all peers. */
+  async layerInputs(tensor: TensorSlot, parameters: Float32Array): Promise<LayerInputs> {
+    const place = this.#compute.layout.tensors.findIndex(({ name }) => name === tensor.name);
+    this.#calibration ??= calibrationSubset(this.#samples());
+    return this.#compute.layerInputs(place, await this.complete(parameters), this.#calibration);
+  }
+
+  /** Returns a function that adds this model's outputs to a minibatch, as teacher targets for distillation. */
+  async teacher(parameters: Float32Array): Promise<(batch: Minibatch) => Promise<Minibatch>> {
+    const all = (await this.complete(parameters)).slice();
+    return async (batch) => ({ ...batch, taught: await this.#compute.outputs(all, batch) });
+  }
+
+  /** Returns the mean loss without computing a gradient. */
+  loss(parameters: Float32Array, batch: Minibatch): Promise<number> {
+    if (!this.#isAllTrainable) this.#setParameters(parameters);
+    return this.#compute.loss(this.#isAllTrainable ? parameters : this.#all, batch);
+  }
+
+  /** Returns a learner that keeps its state on the compute device, or null if the backend or optimizer cannot do so. */
+  deviceLearner({ training }: Pick<Manifest, 'training'>): DeviceLearner | null {
+    const { backend, layout, differentiate } = this.#compute;
+    const { onDevice } = optimizerOf(training);
+    if (differentiate === undefined || onDevice === undefined) return null;
+    return new DeviceLearner({
+      compute: { backend, layout, differentiate },
+      parameters: this.#all,
+      layout: this.layout,
+      optimizer: onDevice(this.layout, training),
+    });
+  }
+
+  async evaluate(parameters: Float32Array, samples: Minibatch, losses?: Float32Array): Promise<Scores> {
+    return this.#compute.evaluate(await this.complete(parameters), samples, losses);
+  }
+
+  /** Returns all tensors of the model, including frozen ones and statistics. The array is valid until the next call. */
+  async complete(parameters: Float32Array): Promise<Float32Array> {
+    if (this.#isAllTrainable) return parameters;
+    this.#setParameters(parameters);
+    if (!this.#isMeasured && this.#compute.layout.tensors.some(({ role }) => role === 'statistic')) {
+      this.#measuredOn ??= this.#samples();
+      await this.#compute.measure(this.#all, this.#measuredOn);
+      this.#isMeasured = true;
+    }
+    return this.#all;
+  }
+
+  /** Copies the trainable parameters into `#all`, and marks the statistics as stale if any of them changed. */
+  #setParameters(parameters: Float32Array): void {
+    for (const [{ offset, size }, to] of this.#trainableOffsets()) {
+      for (let i = 0; i < size; i++) {
+        if (this.#all[to + i] === parameters[offset + i]) continue;
+        this.#all[to + i] = parameters[offset + i]!;
+        this.#isMeasured = false;
+      }
+    }
+  }
+
+  /** Pairs each trainable tensor with its offset in the full parameter vector. */
+  #trainableOffsets() {
+    const offsets = this.#compute.layout.tensors.filter(isTrainable).map(({ offset }) => offset);
+    return this.layout.tensors.map((slot, index) => [slot, offsets[index]!] as const);
+  }
+}
+
+/** Returns up to `CALIBRATION_SAMPLES` evenly spaced samples. */
+function calibrationSubset({
+  count,
+  inputs,
+}: Pick<Minibatch, 'count' | 'inputs'>): Pick<Minibatch, 'count' | 'inputs'> {
+  const size = inputs.length / count;
+  const taken = Math.min(CALIBRATION_SAMPLES, count);
+  const some = new Float32Array(taken * size);
+  for (let row = 0; row < taken; row++) {
+    const from = Math.floor((row * count) / taken) * size;
+    some.set(inputs.subarray(from, from + size), row * size);
+  }
+  return { count: taken, inputs: some };
+}

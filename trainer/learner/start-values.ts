@@ -1,0 +1,119 @@
+import { createHash } from 'node:crypto';
+import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import type { Layout } from '../../src/variable-layout.ts';
+import { type Container, parametersOf } from '../formats/mur/container.ts';
+import { openContainer } from '../machine/container-file.ts';
+import type { Manifest } from '../manifest.ts';
+import { initialParameters } from '../models/initial-parameters.ts';
+import { modelDifference } from '../models/model-difference.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+
+/** The manifest fields that determine a run's initial weights. */
+export type InitialWeights = Pick<Manifest, 'model' | 'seed' | 'start'> & Pick<Startable, 'exchange'>;
+
+/**
+ * Returns the initial value of the shared sum. It depends only on the manifest and its start file, so it is identical
+ * on all peers.
+ *
+ * @param given The result of `readStart` for this manifest.
+ */
+export function startValues(manifest: InitialWeights, layout: Layout, given: Float32Array | null): Int32Array {
+  // A caller that skipped `readStart` would train from different weights than all other peers.
+  if ((manifest.start === null) !== (given === null)) {
+    throw new Error('the given initial weights do not match manifest.start');
+  }
+  const parameters = given ?? initialParameters(layout, seededRandom(manifest.seed).fork('start'));
+  return toFixedPoint(parameters, fixedPointUnit(manifest.exchange.latticeBits));
+}
+
+/**
+ * Reads the weights in the run's start file. Returns null if the run starts from random weights.
+ *
+ * @throws FILE_INVALID if the file is missing or has the wrong checksum.
+ * @throws CONFIG_INVALID if its weights do not fit the run's model.
+ */
+export async function readStart(manifest: InitialWeights): Promise<Float32Array | null> {
+  const { start } = manifest;
+  if (start === null) return null;
+  const hash = createHash('sha256');
+  const container = await openContainer(start.path, hash).catch((error) => {
+    throw isFailure(error) && 'problem' in error.failure ? invalidStart(start.path, error.failure.problem) : error;
+  });
+  if (hash.digest('hex') !== start.sha256) {
+    throw invalidStart(start.path, 'does not match the checksum in the manifest');
+  }
+  return startParameters(container, manifest);
+}
+
+/** The settings that initial weights must be compatible with: the model and the fixed-point range. */
+export interface Startable {
+  readonly model: { readonly topology: unknown };
+  readonly exchange: Pick<Manifest['exchange'], 'latticeBits'>;
+  /** Seed for initializing LoRA adapters that the start file lacks. May be omitted when only validating. */
+  readonly seed?: number;
+}
+
+/**
+ * Returns a model file's weights for use as a run's initial weights. Throws CONFIG_INVALID if the file's model differs
+ * from the run's, or if a weight is outside the fixed-point range.
+ */
+export function startParameters(container: Container, { model, exchange, seed = 0 }: Startable): Float32Array {
+  const { layout } = modelSpecOf(model.topology);
+  const given = modelSpecOf(container.model.topology).layout;
+  if (hasNorms(layout) && !hasNorms(given)) {
+    const problem =
+      "lacks the batch norm layers of the run's model, because they are folded into other layers on export";
+    throw incompatibleStart(problem, FOLDED_HINT);
+  }
+  const adapts = isAdapted(layout) && !isAdapted(given);
+  const difference = modelDifference(
+    [container.model.topology, adapts ? withoutAdapters(model.topology) : model.topology],
+    ['in the start file', "in the run's model"],
+  );
+  if (difference !== null) throw incompatibleStart(difference, 'use the same model in both, or set start to null');
+  let parameters = parametersOf(container);
+  if (adapts) {
+    const weights = new Map(
+      given.tensors.map(({ name, offset, size }) => [name, parameters.slice(offset, offset + size)]),
+    );
+    parameters = initialParameters(layout, seededRandom(seed).fork('start'));
+    for (const { name, offset } of layout.tensors) parameters.set(weights.get(name) ?? [], offset);
+  }
+  const largest = MAX_FIXED_POINT_VALUE * fixedPointUnit(exchange.latticeBits);
+  const tooLarge = parameters.find((value) => !(Math.abs(value) <= largest));
+  if (tooLarge !== undefined) {
+    throw incompatibleStart(
+      `contains a weight of ${tooLarge}, but exchange.latticeBits allows at most ${largest}`,
+      'lower exchange.latticeBits',
+    );
+  }
+  return parameters;
+}
+
+const FOLDED_HINT =
+  'to train the folded model, convert the file with murmur export --to tfjs ' +
+  'and use the resulting model.json as both model and start';
+
+function hasNorms({ tensors }: Layout): boolean {
+  return tensors.some(({ role }) => role === 'statistic');
+}
+
+function isAdapted({ tensors }: Layout): boolean {
+  return tensors.some(({ name }) => name.includes('/lora_'));
+}
+
+/** Removes the LoRA adapters from a topology. Untrained adapters do not change the model's output. */
+function withoutAdapters(topology: unknown): unknown {
+  return JSON.parse(JSON.stringify(topology, (key, value) => (key === 'lora_rank' ? undefined : value)));
+}
+
+function invalidStart(file: string, problem: string): MurmurError {
+  const hint = 'copy the start file that was saved next to the original manifest';
+  return new MurmurError({ code: 'FILE_INVALID', file, field: 'start', problem, hint });
+}
+
+function incompatibleStart(problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
+}

@@ -1,0 +1,175 @@
+import '../../../src/support/polyfill.ts';
+import { constants, getPriority, setPriority } from 'node:os';
+import { resolve } from 'node:path';
+import { parentPort } from 'node:worker_threads';
+import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
+import type { EvaluationScope } from '../../../peer/learner/learner.ts';
+import type { RoundInput, SavedModel } from '../../../peer/learner/learner-host.ts';
+import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import { serve, withTransfer } from '../../../peer/machine/thread-calls.ts';
+import type { Adoption, ArrivedFrame, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
+import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
+import type { OriginKey } from '../../../src/sum/origin.ts';
+import { nodeDisk } from '../../../src/support/disk.ts';
+import { isFailure } from '../../../src/support/errors.ts';
+import { seededRandom } from '../../../src/support/random.ts';
+import { systemClock } from '../../../src/support/system-clock.ts';
+import { type BackendName, isGpu } from '../../compute/compute.ts';
+import { useKernelThreads } from '../../compute/kernel-set.ts';
+import { createCompute } from '../../compute/tensorflow-compute.ts';
+import { modelAtFault, requireMatchingShapes } from '../../data/check-sample-shape.ts';
+import { loadDataset } from '../../data/load.ts';
+import { evaluationSamples } from '../../data/sampling/evaluation-samples.ts';
+import { dataFieldsOf, taskForData } from '../../data/task-for-data.ts';
+import { probeBackend } from '../../machine/tensorflow-home.ts';
+import type { Manifest } from '../../manifest.ts';
+import { readStart, startValues } from '../start-values.ts';
+import { swarmConfigOf } from '../swarm-config-of.ts';
+import { createTrainerRunner, type TrainerComponents } from '../trainer.ts';
+
+/** Settings shared by all replicas of a worker thread. */
+export interface ReplicaThreadInit {
+  readonly manifest: Manifest;
+  /** Whether the process has several replicas, which can then share decoded updates. */
+  readonly isShared: boolean;
+  /** Number of threads that each compute kernel may use. */
+  readonly kernelThreads: number;
+  readonly cacheFolder: string;
+  readonly tensorflowFolder: string;
+  /** Directory for the model files, named `<shard>.mur`. If null, no model is saved. */
+  readonly modelFolder: string | null;
+}
+
+/** The arguments that start one replica. */
+export interface ReplicaStart {
+  readonly shard: number;
+  readonly origin: OriginKey;
+  readonly checkpoint: Uint8Array | null;
+}
+
+/** A call addressed to one of the thread's replicas by its index. */
+export interface ReplicaCall<T> {
+  readonly replica: number;
+  readonly argument: T;
+}
+
+/**
+ * Added to the nice value of a thread with several replicas, so that status messages and relayed updates go first. With
+ * 64 peers on two cores at equal priority, the network thread lagged by a second and updates by 14 rounds.
+ */
+const NICENESS = 10;
+
+// The worker thread builds one trainer per peer and serves the network thread's calls in order of arrival.
+// That order is fair, because a peer rarely has more than one call in flight.
+let init: ReplicaThreadInit;
+const trainers = new Map<number, RoundRunner>();
+const shards = new Map<number, number>();
+const backendFallbacks: string[] = [];
+let components: Promise<TrainerComponents> | null = null;
+
+/** Lowers this thread's priority. Linux only, because other systems apply a priority to the whole process. */
+function lowerPriority(): void {
+  if (process.platform !== 'linux') return;
+  try {
+    setPriority(Math.min(constants.priority.PRIORITY_LOW, getPriority() + NICENESS));
+  } catch {
+    // Some sandboxes forbid changing the priority. Keep the default then.
+  }
+}
+
+/** Loads the data set and the compute backend, which all replicas of the thread share. */
+async function loadComponents(): Promise<TrainerComponents> {
+  const { manifest, isShared, cacheFolder, tensorflowFolder } = init;
+  const dataset = await loadDataset(dataFieldsOf(manifest), manifest.seed, { disk: nodeDisk, cacheFolder });
+  const { model, backend } = manifest;
+  requireMatchingShapes(model.topology, dataset, modelAtFault);
+  const compute = await createCompute({
+    topology: model.topology,
+    task: taskForData(manifest, dataset),
+    backend,
+    tensorflowFolder,
+    probe: probeBackend,
+    onFallback: (message) => backendFallbacks.push(message),
+  });
+  const random = seededRandom(manifest.seed).fork('evaluation');
+  const samples = evaluationSamples(dataset, manifest.evaluation.samples, random);
+  const start = startValues(manifest, compute.layout, await readStart(manifest));
+  return {
+    compute,
+    dataset,
+    samples,
+    clock: systemClock,
+    start,
+    ...(isShared && { reader: sharedReader(swarmConfigOf(manifest)) }),
+    isOnDevice: isGpu(compute.backend),
+  };
+}
+
+/** Creates a call handler that looks up the addressed replica, which must have been started. */
+function forReplica<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
+  return async ({ replica, argument }: ReplicaCall<T>) => answer(trainers.get(replica)!, argument);
+}
+
+/** Like `forReplica`, but first copies the training state from the device to host memory. */
+function forSettledReplica<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
+  return forReplica(async (trainer, argument: T) => {
+    await trainer.settle();
+    return answer(trainer, argument);
+  });
+}
+
+serve(parentPort!, {
+  begin: async (given: ReplicaThreadInit): Promise<void> => {
+    init = given;
+    if (init.isShared) lowerPriority();
+    useKernelThreads(init.kernelThreads);
+  },
+  prepare: async (): Promise<BackendName> => {
+    components ??= loadComponents();
+    return (await components).compute.backend;
+  },
+  start: async ({ replica, argument }: ReplicaCall<ReplicaStart>): Promise<ReplicaInfo> => {
+    components ??= loadComponents();
+    const trainer = createTrainerRunner(await components, { manifest: init.manifest, ...argument });
+    trainers.set(replica, trainer);
+    shards.set(replica, argument.shard);
+    const { warnings = [], ...info } = trainer.info();
+    const fallbacks = backendFallbacks.splice(0).map((message) => ({ code: 'BACKEND_FALLBACK', message }));
+    return { ...info, warnings: [...fallbacks, ...warnings] };
+  },
+  round: forReplica(async (trainer, input: RoundInput) => {
+    const output = await trainer.round(input);
+    return output.frame === null ? output : withTransfer(output, output.frame.bytes);
+  }),
+  absorb: forSettledReplica((trainer, arrived: readonly ArrivedFrame[]) => trainer.absorb(arrived)),
+  evaluate: forReplica((trainer, { scope, swarmSamples }: { scope: EvaluationScope; swarmSamples: number }) =>
+    trainer.evaluate(scope, swarmSamples),
+  ),
+  sumState: forReplica((trainer) => {
+    const sumState = trainer.sumState();
+    return withTransfer(sumState, sumState.values);
+  }),
+  saveModel: async ({ replica }: ReplicaCall<undefined>): Promise<SavedModel> => {
+    const bytes = await trainers.get(replica)!.saveModel();
+    const replicaBytes = bytes.length;
+    const file = init.modelFolder && resolve(init.modelFolder, `${shards.get(replica)}.mur`);
+    try {
+      if (file !== null) await nodeDisk.replace(file, bytes);
+      return { file, replicaBytes };
+    } catch (error) {
+      // Report the write error instead of throwing, so that the run's results are not lost.
+      if (!isFailure(error)) throw error;
+      return { file: null, replicaBytes, problem: `cannot write ${file}` };
+    }
+  },
+  rollBack: forReplica((trainer) => trainer.rollBack()),
+  snapshot: forReplica((trainer) => {
+    const snapshot = trainer.snapshot();
+    return withTransfer(snapshot, snapshot.bytes);
+  }),
+  adopt: forSettledReplica((trainer, adoption: Adoption) => trainer.adopt(adoption)),
+  checkpoint: forSettledReplica((trainer, head: CheckpointHead) => {
+    const checkpoint = trainer.checkpoint(head);
+    return withTransfer(checkpoint, checkpoint);
+  }),
+});

@@ -1,0 +1,200 @@
+import type { EvaluationScope, Learner, LearnerScores, LocalRound } from '../../peer/learner/learner.ts';
+import type { LocalWeights } from '../../peer/learner/local-weights.ts';
+import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../../peer/learner/round-runner.ts';
+import type { LossProbe } from '../../peer/replica/guards/loss-probe.ts';
+import type { LearnerInfo } from '../../peer/replica/replica-host.ts';
+import type { StepScaling } from '../../peer/replica/step-scaling.ts';
+import { strategyOf } from '../../peer/strategies.ts';
+import type { Delta } from '../../src/sum/delta.ts';
+import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import { seededRandom } from '../../src/support/random.ts';
+import { budgetOf, compresses } from '../compression/model/budget.ts';
+import { createCompressor } from '../compression/model/create-compressor.ts';
+import type { ModelCompressor } from '../compression/model/model-compressor.ts';
+import type { Compute } from '../compute/compute.ts';
+import type { Dataset } from '../data/dataset.ts';
+import { calibrationSamples, type EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
+import { Minibatches } from '../data/sampling/minibatches.ts';
+import type { Manifest } from '../manifest.ts';
+import type { Optimizer } from '../optimizers/optimizer.ts';
+import { optimizerOf } from '../optimizers/optimizers.ts';
+import { DeviceSteps } from './device-steps.ts';
+import { Evaluator } from './evaluator.ts';
+import { Schedule } from './learning-rate.ts';
+import { LocalSteps } from './local-steps.ts';
+import { lossProbe } from './loss-probe.ts';
+import { ModelExport } from './model-export.ts';
+import { peerShard, sampleRandom } from './peer-shard.ts';
+import { SharedModel } from './shared-model.ts';
+import { startValues } from './start-values.ts';
+import { swarmConfigOf } from './swarm-config-of.ts';
+
+export interface TrainerComponents extends RunnerEnvironment {
+  readonly compute: Compute;
+  readonly dataset: Dataset;
+  readonly samples: EvaluationSamples;
+  /**
+   * The result of `startValues`, if precomputed for many peers. Defaults to random weights from the manifest's seed.
+   */
+  readonly start?: Int32Array;
+  /** Whether to keep the residual and the optimizer state on the compute device if possible. */
+  readonly isOnDevice?: boolean;
+}
+
+export interface TrainerInit extends RoundRunnerInit {
+  readonly manifest: Manifest;
+}
+
+/** Creates the round runner of a peer that uses the built-in trainer. */
+export function createTrainerRunner(components: TrainerComponents, { manifest, ...init }: TrainerInit): RoundRunner {
+  const { compute, dataset } = components;
+  const model = new SharedModel(compute, {
+    start: components.start ?? startValues(manifest, compute.layout, null),
+    unit: fixedPointUnit(manifest.exchange.latticeBits),
+    samples: () => calibrationSamples(dataset, seededRandom(manifest.seed).fork('statistics')),
+  });
+  return new RoundRunner(
+    {
+      ...components,
+      config: swarmConfigOf(manifest),
+      strategy: strategyOf(manifest.exchange),
+      start: model.start,
+      createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
+    },
+    init,
+  );
+}
+
+interface TrainerParts extends TrainerComponents {
+  readonly model: SharedModel;
+  readonly weights: LocalWeights;
+}
+
+/** The built-in learner: a TensorFlow.js model, a data set, an optimizer, and optional pruning and quantization. */
+class Trainer implements Learner {
+  readonly info: LearnerInfo;
+  readonly labelSkew: number;
+  readonly lossProbe: LossProbe;
+  readonly deviceResidual: DeviceSteps | undefined;
+  readonly #manifest: Manifest;
+  readonly #model: SharedModel;
+  readonly #samples: EvaluationSamples;
+  readonly #minibatches: Minibatches;
+  readonly #optimizer: Optimizer;
+  readonly #schedule: Schedule;
+  readonly #compressor: ModelCompressor;
+  readonly #export: ModelExport;
+  readonly #evaluator: Evaluator;
+  readonly #steps: LocalSteps;
+  /** The weights that the model currently trains or evaluates with. */
+  readonly #scratch: Float32Array;
+
+  constructor(parts: TrainerParts, manifest: Manifest, shard: number) {
+    const { model, dataset, samples } = parts;
+    const { replica, lookahead } = parts.weights;
+    const { training, seed } = manifest;
+    const { indices, skew } = peerShard(dataset, manifest, shard);
+    const budget = budgetOf(manifest, shard);
+    const compressor = createCompressor(model.layout, budget);
+    const optimizer = optimizerOf(training).create(model.layout, training);
+    const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
+    const stepParts = { model, replica, lookahead, compressor, optimizer, minibatches };
+    // Pruning, the poisoning detector and the default lookahead work on the residual in host memory.
+    const { untrusted } = manifest.exchange;
+    const isOnDevice =
+      parts.isOnDevice && !compresses(budget) && !untrusted && strategyOf(manifest.exchange).lookahead !== 'in-flight';
+    const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
+
+    this.info = describe(parts, manifest, shard, indices.length);
+    this.labelSkew = skew;
+    this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
+    this.deviceResidual = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
+    this.#manifest = manifest;
+    this.#model = model;
+    this.#samples = samples;
+    this.#minibatches = minibatches;
+    this.#optimizer = optimizer;
+    this.#schedule = new Schedule(manifest);
+    this.#compressor = compressor;
+    this.#export = new ModelExport({ replica, compressor, model, dataset, shard: indices }, manifest);
+    this.#evaluator = new Evaluator(model, samples, manifest.target);
+    this.#steps = this.deviceResidual ?? new LocalSteps(stepParts);
+    this.#scratch = new Float32Array(model.layout.size);
+  }
+
+  get stepScaling(): StepScaling {
+    return optimizerOf(this.#manifest.training).isNormalized || this.#steps.isNormalizing ? 'adaptive' : 'linear';
+  }
+
+  get optimizerState(): readonly Float32Array[] {
+    return this.#optimizer.state;
+  }
+
+  async train({ steps, learningRateScale, swarmSamples }: LocalRound): Promise<number> {
+    await this.#updateMasks(swarmSamples);
+    const rate = this.#schedule.rate(swarmSamples) * learningRateScale;
+    const l1 = this.#schedule.l1(swarmSamples);
+    const { clipNorm } = this.#manifest.training;
+    return this.#steps.run({ localSteps: steps, rate, l1, clipNorm }, this.#scratch);
+  }
+
+  /** Scores the model as it would be saved, after pruning and quantization. */
+  async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<LearnerScores> {
+    await this.#updateMasks(swarmSamples);
+    if (scope === 'final') await this.#export.shrink(this.#samples);
+    this.#export.restore(this.#scratch);
+    const { scores, whole } = await this.#evaluator[scope](this.#scratch);
+    const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
+    const latentAccuracy = scope === 'final' ? await this.#localAccuracy() : null;
+    return { ...scores, whole, replicaBytes, latentAccuracy };
+  }
+
+  save(): Promise<Uint8Array> {
+    return this.#export.exportFile();
+  }
+
+  skipSamples(count: number): void {
+    this.#minibatches.advance(count);
+  }
+
+  resetOptimizer(): void {
+    this.#optimizer.reset();
+  }
+
+  pruningMask(): Uint8Array | null {
+    return this.#compressor.trainableMask();
+  }
+
+  onPublished(delta: Delta, isSparse: boolean): Promise<void> {
+    return this.#steps.published(delta, isSparse);
+  }
+
+  async #localAccuracy(): Promise<number | null> {
+    await this.deviceResidual?.syncToHost();
+    this.#steps.writeWeights(this.#scratch);
+    return (await this.#model.evaluate(this.#scratch, this.#samples.whole)).accuracy ?? null;
+  }
+
+  /** Recomputes pruning masks and codebooks when they are due. */
+  async #updateMasks(swarmSamples: number): Promise<void> {
+    const mask = await this.#export.updateMasks(this.#schedule.progress(swarmSamples));
+    if (mask !== null) this.#optimizer.clearPruned(mask);
+  }
+}
+
+function describe(
+  { compute, dataset }: TrainerParts,
+  { data }: Manifest,
+  shard: number,
+  shardSamples: number,
+): LearnerInfo {
+  // Only the first peer warns about data that all peers share.
+  const messages = shard === 0 || data.shards === 'own' ? (dataset.warnings ?? []) : [];
+  return {
+    backend: compute.backend,
+    shardSamples,
+    testSamples: dataset.test.count,
+    dataDigest: dataset.digest,
+    warnings: messages.map((message) => ({ code: 'DATA_VALUES', message })),
+  };
+}

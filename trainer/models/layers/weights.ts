@@ -1,0 +1,75 @@
+import * as z from 'zod';
+import { type VariableSpec, zeros } from '../../../src/variable-layout.ts';
+import { activationSchema } from './activation.ts';
+import { elementCount } from './layer.ts';
+
+// Per-layer regularizers and constraints are rejected rather than silently ignored.
+const absent = z.null('per-layer regularizers and constraints are not supported (see training.weightDecay)').optional();
+
+/** Settings of every layer with trainable weights. Both parse to undefined if they have their default value. */
+export const learningSettings = {
+  trainable: z
+    .boolean()
+    .optional()
+    .transform((trains) => (trains === false ? false : undefined)),
+  /** Standard deviation of the initial weights. By default it is derived from the fan-in. */
+  deviation: z.number().positive().max(10).optional(),
+};
+
+/** Settings of dense and convolution layers. */
+export const weightSettings = {
+  activation: activationSchema.default('linear'),
+  use_bias: z.boolean().default(true),
+  kernel_regularizer: absent,
+  bias_regularizer: absent,
+  activity_regularizer: absent,
+  kernel_constraint: absent,
+  bias_constraint: absent,
+  ...learningSettings,
+};
+
+interface KernelSettings {
+  readonly activation?: unknown;
+  readonly use_bias: boolean;
+  readonly trainable?: false | undefined;
+  readonly deviation?: number | undefined;
+}
+
+/** Returns the settings to store in the canonical topology. Optional ones are omitted if they have their default. */
+export function storedSettings({
+  activation,
+  use_bias,
+  trainable,
+  deviation,
+}: KernelSettings): Record<string, unknown> {
+  return {
+    activation,
+    use_bias,
+    ...(trainable === false && { trainable }),
+    ...(deviation !== undefined && { deviation }),
+  };
+}
+
+/**
+ * Returns the specs of a weight tensor and its optional bias. Weights are initialized from a normal distribution with
+ * variance `gain / fanIn`. A convolution's fan-in is its kernel size times its input channels.
+ *
+ * @param gain Use 2 before a ReLU (He et al., ICCV 2015, section 2.2), and 1 if no nonlinearity follows (LeCun et al.,
+ * "Efficient BackProp", 1998, section 4.6).
+ */
+export function weightVariables(shape: readonly number[], gain: number, settings: KernelSettings): VariableSpec[] {
+  const outputs = shape.at(-1)!;
+  const fanIn = elementCount(shape) / outputs;
+  const initializer = { mean: 0, deviation: settings.deviation ?? Math.sqrt(gain / fanIn) };
+  const kernel: VariableSpec = { name: 'kernel', shape, role: 'kernel', initializer };
+  const variables = settings.use_bias ? [kernel, biasOf(outputs)] : [kernel];
+  return frozenIf(settings.trainable === false, variables);
+}
+
+export function biasOf(size: number): VariableSpec {
+  return { name: 'bias', shape: [size], role: 'bias', initializer: zeros };
+}
+
+export function frozenIf(frozen: boolean, variables: readonly VariableSpec[]): VariableSpec[] {
+  return variables.map((variable) => (frozen ? { ...variable, frozen } : variable));
+}

@@ -1,0 +1,116 @@
+import type * as core from '@tensorflow/tfjs-core';
+import type { Scores } from '../../src/metrics.ts';
+import type { TargetMismatch, Task, TaskKind, TaskSettings } from './task.ts';
+
+/** Single-label classification. Each target is a class index, and the model outputs one logit per class. */
+export const classification: TaskKind = {
+  settings: ['labelSmoothing', 'classWeights'],
+
+  create(settings): Task {
+    return {
+      name: 'classification',
+      metrics: ['accuracy', 'loss', 'error'],
+      loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
+      lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
+      scores: scoreClasses,
+      checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'class'),
+    };
+  },
+};
+
+/** Next-token prediction (language modeling). The model outputs logits over the vocabulary at every position. */
+export const nextToken: TaskKind = {
+  settings: ['labelSmoothing'],
+
+  create(settings): Task {
+    return {
+      name: 'next-token',
+      metrics: ['loss', 'accuracy', 'error'],
+      loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
+      lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
+      scores: scoreClasses,
+      checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'token'),
+    };
+  },
+};
+
+/** Describes the first target that is not a valid class index, or returns null if all are valid. */
+function findInvalidClass(targets: Float32Array, outputs: number, name: string): TargetMismatch | null {
+  const classes = outputs / targets.length;
+  for (let row = 0; row < targets.length; row++) {
+    const target = targets[row]!;
+    if (target >= 0 && target < classes && Number.isInteger(target)) continue;
+    const problem = `${name} ${target} is out of range for a model with ${classes} outputs`;
+    return { problem, hint: `use a model with one output for each ${name} of the data set` };
+  }
+  return null;
+}
+
+/**
+ * Returns the mean softmax cross-entropy in nats. If `gradient` is given, fills it with (softmax - target) / count,
+ * using one-hot targets with label smoothing.
+ */
+export function softmaxCrossEntropy(
+  logits: Float32Array,
+  targets: Float32Array,
+  { labelSmoothing = 0, classWeights }: TaskSettings,
+  gradient?: Float32Array,
+): number {
+  const count = targets.length;
+  const classes = logits.length / count;
+  const certain = 1 - labelSmoothing;
+  const spread = labelSmoothing / classes;
+  let loss = 0;
+  for (let row = 0; row < count; row++) {
+    const from = row * classes;
+    const target = from + targets[row]!;
+    const weight = classWeights === undefined ? 1 : classWeights[targets[row]!]!;
+    let peak = -Infinity;
+    for (let i = from; i < from + classes; i++) peak = Math.max(peak, logits[i]!);
+    let total = 0;
+    for (let i = from; i < from + classes; i++) total += Math.exp(logits[i]! - peak);
+    let wanted = logits[target]!;
+    if (spread > 0) {
+      let sum = 0;
+      for (let i = from; i < from + classes; i++) sum += logits[i]!;
+      wanted = certain * wanted + spread * sum;
+    }
+    loss += weight * (Math.log(total) + peak - wanted);
+    if (!gradient) continue;
+    const scale = weight / (total * count);
+    const rest = (weight * spread) / count;
+    for (let i = from; i < from + classes; i++) gradient[i] = Math.exp(logits[i]! - peak) * scale - rest;
+    gradient[target] = gradient[target]! - (weight * certain) / count;
+  }
+  return loss / count;
+}
+
+/** Computes `softmaxCrossEntropy` with TensorFlow.js operations. */
+function crossEntropyOn(
+  tensorflow: typeof core,
+  logits: core.Tensor,
+  targets: core.Tensor1D,
+  { labelSmoothing = 0, classWeights }: TaskSettings,
+): core.Tensor {
+  const { add, cast, equal, gather, logSoftmax, mean, mul, neg, range, reshape, sum, tensor1d } = tensorflow;
+  const numbers = cast(targets, 'int32');
+  const classes = logits.size / targets.size;
+  const certain = cast(equal(reshape(numbers, [-1, 1]), range(0, classes, 1, 'int32')), 'float32');
+  const wanted = labelSmoothing === 0 ? certain : add(mul(certain, 1 - labelSmoothing), labelSmoothing / classes);
+  const losses = neg(sum(mul(wanted, logSoftmax(reshape(logits, [-1, classes]))), 1));
+  return mean(classWeights === undefined ? losses : mul(losses, gather(tensor1d([...classWeights]), numbers)));
+}
+
+/** Sums the loss and counts correct and incorrect argmax predictions. Ties go to the lowest class index. */
+export function scoreClasses(logits: Float32Array, targets: Float32Array): Required<Scores> {
+  const classes = logits.length / targets.length;
+  let correct = 0;
+  for (let row = 0; row < targets.length; row++) {
+    const from = row * classes;
+    let best = from;
+    for (let i = from + 1; i < from + classes; i++) if (logits[i]! > logits[best]!) best = i;
+    if (best === from + targets[row]!) correct++;
+  }
+  const loss = softmaxCrossEntropy(logits, targets, {}) * targets.length;
+  return { loss, accuracy: correct, error: targets.length - correct };
+}
