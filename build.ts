@@ -16,6 +16,8 @@ const staging = 'node_modules/.cache/murmuration';
 const made = join(staging, 'dist');
 const kernels = 'src/compute/kernels';
 const shared = 'shared';
+/** Node prints the source line of an uncaught error, which would otherwise be a whole chunk. */
+const LINE_LIMIT = 120;
 
 /**
  * The modules that are executed or imported by file name. Everything else is bundled with its dependencies, because
@@ -125,6 +127,7 @@ async function sharedCode(text: string): Promise<string> {
       platform: 'node',
       target: 'node20',
       minifyWhitespace: true,
+      lineLimit: LINE_LIMIT,
       define: { 'import.meta.url': 'ownUrl' },
       logOverride: { 'commonjs-variable-in-esm': 'silent' },
     },
