@@ -66,11 +66,12 @@ export class LinkEstimate implements Link {
   /** The moving average of the size of a delivered round. */
   #bytes: number | null = null;
   #lastTransferMs = 0;
-  /** The times of the latest round, receipt, measurement and probe. */
+  /** The times of the latest round, receipt, measurement, probe and fall of the estimate. */
   #sentMs = Number.NEGATIVE_INFINITY;
   #receiptMs = Number.NEGATIVE_INFINITY;
   #measuredMs = Number.NEGATIVE_INFINITY;
   #probedMs = Number.NEGATIVE_INFINITY;
+  #loweredMs = Number.NEGATIVE_INFINITY;
 
   /** @param signal Ends the measurements. */
   constructor(components: LinkEstimateComponents, signal?: AbortSignal) {
@@ -161,14 +162,16 @@ export class LinkEstimate implements Link {
       this.#late.clear();
       // The latency includes the time that the first round took on the link.
       const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
-      this.bandwidth = Math.max(this.bandwidth, proven);
+      // A token bucket passes a short burst at any speed, so an estimate that has recently fallen rises in steps.
+      const most = nowMs - this.#loweredMs < FORGET_AFTER_MS ? STARTUP_GAIN * this.bandwidth : proven;
+      this.bandwidth = Math.max(this.bandwidth, Math.min(most, proven));
       // That proves nothing for a smaller round, and an estimate that is far too low allows only those.
       if (proven <= 0) this.bandwidth = Math.max(this.bandwidth, round.bytes / (nowMs - round.atMs + noiseMs));
       if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;
     } else if (isGrowing && !this.isMeasured && (!round.isAppLimited || this.bandwidth === FIRST_BYTES_PER_MS)) {
       // The estimate was a guess, and the first large round says more.
-      this.bandwidth = Math.min(this.bandwidth, bytes / busyMs);
+      this.#lowerTo(bytes / busyMs, nowMs);
     } else {
       const verdict = this.#late.add(
         { bytes, busyMs, transferMs, isAppLimited: delivered[0]!.isAppLimited },
@@ -176,10 +179,20 @@ export class LinkEstimate implements Link {
         noiseMs,
       );
       if (verdict === null) return;
-      this.bandwidth = verdict.bandwidth;
-      if (verdict.addedLatencyMs > 0) this.#delay.lengthen(verdict.addedLatencyMs);
-      else this.#measuredMs = nowMs;
+      if (verdict.addedLatencyMs > 0) {
+        this.bandwidth = verdict.bandwidth;
+        this.#delay.lengthen(verdict.addedLatencyMs);
+      } else {
+        this.#lowerTo(verdict.bandwidth, nowMs);
+        this.#measuredMs = nowMs;
+      }
     }
+  }
+
+  #lowerTo(bandwidth: number, nowMs: number): void {
+    if (bandwidth >= this.bandwidth) return;
+    this.bandwidth = bandwidth;
+    this.#loweredMs = nowMs;
   }
 
   /** A round that takes too little time cannot prove a higher bandwidth, so the estimate has to try one. */

@@ -15,6 +15,10 @@ class Sender {
   wantedBytes = Number.POSITIVE_INFINITY;
   /** The receiver confirms nothing before this time. */
   pausedUntilMs = 0;
+  /** The size of a token bucket, whose bytes cross the link at once. */
+  burstBytes = 0;
+  /** The longest time that a round has spent on the link. */
+  longestQueueMs = 0;
   readonly link: LinkEstimate;
   readonly clock = new VirtualClock();
   readonly #receipts = new Notifier();
@@ -60,7 +64,9 @@ class Sender {
     const sequence = ++this.#sequence;
     const pathMs = () => this.latencyMs + this.#jitterMs * this.#random.uniform();
     this.#freeMs = Math.max(this.#freeMs, nowMs) + bytes / this.bytesPerMs;
-    this.#receiptMs = Math.max(this.#receiptMs, Math.max(this.pausedUntilMs, this.#freeMs + pathMs()) + pathMs());
+    const sentMs = Math.max(nowMs, this.#freeMs - this.burstBytes / this.bytesPerMs);
+    this.longestQueueMs = Math.max(this.longestQueueMs, sentMs - nowMs);
+    this.#receiptMs = Math.max(this.#receiptMs, Math.max(this.pausedUntilMs, sentMs + pathMs()) + pathMs());
     link.sent(sequence, bytes, nowMs);
     clock.after(this.#receiptMs - nowMs, () => {
       this.#confirmed = Math.max(this.#confirmed, sequence);
@@ -141,4 +147,19 @@ test('small updates on a busy machine neither measure the link nor lower the est
   }
   expect(sender.link.isMeasured).toBe(false);
   expect(sender.link.bandwidth).toBeGreaterThanOrEqual(bandwidth);
+});
+
+test.each([
+  { mbits: 0.2, burstBytes: 8_000, roundMs: 100 },
+  { mbits: 0.2, burstBytes: 8_000, roundMs: 400 },
+  { mbits: 0.2, burstBytes: 16_000, roundMs: 400 },
+  { mbits: 20, burstBytes: 1_000_000, roundMs: 200 },
+])('the burst of a shaped link is not taken for its rate (%o)', async ({ mbits, burstBytes, roundMs }) => {
+  const sender = new Sender(mbits, roundMs, 2);
+  sender.burstBytes = burstBytes;
+  sender.wantedBytes = 20 * burstBytes;
+  await sender.send(40);
+  sender.longestQueueMs = 0;
+  expect(mean(await sender.send(120))).toBeGreaterThanOrEqual(0.7);
+  expect(sender.longestQueueMs).toBeLessThan(2_000);
 });
