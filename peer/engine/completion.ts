@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/support/clock.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
 import type { PeerEvent } from '../events/events.ts';
-import type { Member } from '../membership/member.ts';
+import { contributes, type Member } from '../membership/member.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { shutDownGracefully } from './graceful-shutdown.ts';
 import type { RoundDriver } from './round-driver.ts';
@@ -51,37 +51,19 @@ export class Completion {
   /** Publishes the closing rounds, and waits until all peers in reach have the same updates. */
   async finish({ reason, signal, overtime, afterTraining, afterClosing }: FinishOptions): Promise<Completeness> {
     const { node, rounds } = this.#components;
-    const { members, split } = node;
     // The votes on a target are for the model as it is.
     if (reason !== 'target') await rounds.close(signal);
     await afterClosing?.();
-    let isCovered: boolean;
-    if (afterTraining === undefined) {
-      this.#begin(reason);
-      this.isStopped = true;
-      node.enter('finishing');
-      const end = overtime === undefined ? signal : AbortSignal.any([signal, overtime]);
-      do isCovered = await this.#drain({ alone: false, awaits: () => true, signal });
-      while (await split.awaitReunion(end));
-    } else {
-      signal.throwIfAborted();
-      this.#begin(reason);
-      node.enter('finishing');
-      await this.#waitForTrainers(signal);
-      await afterTraining();
-      signal.throwIfAborted();
-      this.isStopped = true;
-      node.announce();
-      // Another peer may still be waiting for a joiner that this one has not met yet.
-      const hasStopped = (member: Member) => !isFinishing(member) || Boolean(member.status?.applied);
-      await waitUntil(() => members.everyLive(hasStopped), members.changes, signal);
-      signal.throwIfAborted();
-      isCovered = await this.#drain({ alone: false, awaits: isFinishing, signal });
-      signal.throwIfAborted();
-    }
+    if (afterTraining !== undefined) signal.throwIfAborted();
+    this.#begin(reason);
+    const companions = node.members.live();
+    const isCovered = await (afterTraining === undefined
+      ? this.#stopNow(signal, overtime)
+      : this.#stopAfterOthers(signal, afterTraining));
     // The updates of a peer that joins from now on would reach only some of the finishing peers.
     rounds.stop();
-    return this.#conclude(isCovered);
+    const completeness = this.#conclude(isCovered);
+    return completeness.complete ? { ...completeness, complete: this.#agreesWithDeparted(companions) } : completeness;
   }
 
   /**
@@ -115,11 +97,54 @@ export class Completion {
     this.#hasBegun = true;
   }
 
-  /** Waits for as long as another live peer trains or joins, and for a while if this peer is cut off. */
+  /** Returns whether all live peers came to have the same updates. */
+  async #stopNow(signal: AbortSignal, overtime?: AbortSignal): Promise<boolean> {
+    const { node } = this.#components;
+    this.isStopped = true;
+    node.enter('finishing');
+    const end = overtime === undefined ? signal : AbortSignal.any([signal, overtime]);
+    for (;;) {
+      const isCovered = await this.#drain({ alone: false, awaits: () => true, signal });
+      if (!(await node.split.awaitReunion(end))) return isCovered;
+    }
+  }
+
+  /** Like `#stopNow`, but waits for the peers that still train. Throws the signal's reason. */
+  async #stopAfterOthers(signal: AbortSignal, afterTraining: () => Promise<void>): Promise<boolean> {
+    const { node } = this.#components;
+    const { members, split, exchange } = node;
+    node.enter('finishing');
+    await this.#waitForTrainers(signal);
+    const hasGivenUp = split.isCutOff;
+    // A lost peer that returns is awaited again. A new one is not, since other peers may have left without meeting it.
+    const known = new Set([...members.all()].filter(({ status }) => contributes(status)));
+    const awaits = (member: Member) => isFinishing(member) || known.has(member);
+    const hasStopped = (member: Member) => !awaits(member) || Boolean(member.status?.applied);
+    const hasAll = ({ status }: Member) => status?.applied?.digest === exchange.inbox.taken.digest();
+    await afterTraining();
+    signal.throwIfAborted();
+    this.isStopped = true;
+    node.announce();
+    for (;;) {
+      // Another peer may still be waiting for a joiner that this one has not met yet.
+      await waitUntil(() => members.everyLive(hasStopped), members.changes, signal);
+      signal.throwIfAborted();
+      const isCovered = await this.#drain({ alone: false, awaits, signal });
+      const hasReturned =
+        !members.everyLive(hasStopped) ||
+        (!hasGivenUp && (await split.awaitReunion(signal))) ||
+        (await split.awaitRecentlyLost((member) => awaits(member) && !hasAll(member), signal));
+      signal.throwIfAborted();
+      if (!hasReturned) return isCovered;
+    }
+  }
+
+  /** Waits for as long as another live peer trains or joins, and for a while for those that it has lost. */
   async #waitForTrainers(signal: AbortSignal): Promise<void> {
     const { node, clock } = this.#components;
-    const { members, reporter } = node;
-    const training = () => members.live().filter((member) => !isFinishing(member));
+    const { members, reporter, split } = node;
+    const isTraining = (member: Member) => !isFinishing(member);
+    const training = () => members.live().filter(isTraining);
     const cancel = clock.after(LATE_MS, () => {
       const hint = 'to exit sooner, give finish a timeout or call leave instead';
       for (const member of training()) {
@@ -128,7 +153,7 @@ export class Completion {
     });
     try {
       do await waitUntil(() => training().length === 0, members.changes, signal);
-      while (await node.split.awaitReunion(signal));
+      while ((await split.awaitReunion(signal)) || (await split.awaitRecentlyLost(isTraining, signal)));
       signal.throwIfAborted();
     } finally {
       cancel();
@@ -175,5 +200,26 @@ export class Completion {
     }
     const { complete, cutOff } = split.conclude();
     return { complete: complete && isCovered, cutOff };
+  }
+
+  /**
+   * Warns and returns false if a peer has ended the run with other updates than this one, because it gave up waiting.
+   * Only an own loop announces whether it has finished or merely left.
+   *
+   * @param companions The peers that were live when this one began to finish.
+   */
+  #agreesWithDeparted(companions: readonly Member[]): boolean {
+    const { members, exchange, reporter } = this.#components.node;
+    const departed = [...members.all()].find((member) => {
+      const { status } = member;
+      if (status?.state !== 'left') return false;
+      if (status.loop === undefined)
+        return companions.includes(member) && exchange.lacks(status.origin, status.published);
+      return status.loop.final !== null && status.applied?.digest !== exchange.inbox.taken.digest();
+    });
+    if (departed === undefined) return true;
+    const problem = `peer ${departed.name} ended the run before it had exchanged all updates with this one`;
+    reporter.warn('INCOMPLETE', `${problem}, so their final models differ`);
+    return false;
   }
 }

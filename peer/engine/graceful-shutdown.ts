@@ -91,9 +91,10 @@ export async function shutDownGracefully(
     if (before !== undefined && announced.has(before)) return true;
     // Compare the update counts first, because that is cheaper than computing a digest.
     if (applied?.updates === inbox.taken.total() && applied.digest === inbox.taken.digest()) return true;
-    // Do not wait for a quiet peer. It may be dead, and in a large swarm the failure detector can take a minute.
-    if (!init.alone) return members.isOverdue(member);
+    // A peer that has stopped needs the rest of the updates, even if its messages are queued behind its own.
     if (applied) return false;
+    // Do not wait for a quiet trainer. It may be dead, and in a large swarm the failure detector can take a minute.
+    if (!init.alone) return members.isOverdue(member);
     if (!init.relayed || source.serves(name)) return source.hasAcknowledged(name, init.published());
     return members.live().some((other) => source.hasAcknowledged(other.name, init.published()));
   };

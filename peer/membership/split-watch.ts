@@ -1,10 +1,10 @@
 import type { Network } from '../../protocols/network.ts';
-import type { Status } from '../../protocols/status/messages.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { formatQuantity } from '../../src/support/format.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
+import { SILENT_AFTER_MS } from './failure-detector.ts';
 import { contributes, type Member } from './member.ts';
 import type { Members } from './members.ts';
 
@@ -44,16 +44,9 @@ export class SplitWatch {
     this.#components = components;
   }
 
-  /** Returns the peers that were lost before their last update arrived, and have neither exited nor been replaced on their shard. */
+  /** Returns the peers that were lost before their last update arrived. */
   unreachable(): Member[] {
-    const { network, members, lacks } = this.#components;
-    if (members.areAllLive()) return [];
-    const shards = new Set(members.live().map(({ status }) => status?.shard));
-    const isDone = (status: Status) => status.applied !== null && !lacks(status.origin, status.published);
-    return [...members.all()].filter(
-      ({ name, live, status }) =>
-        !live && contributes(status) && !isDone(status!) && !shards.has(status?.shard) && !network.hasExited(name),
-    );
+    return this.#lost().filter((member) => this.#hasMore(member));
   }
 
   get isCutOff(): boolean {
@@ -104,13 +97,49 @@ export class SplitWatch {
     return !this.isCutOff;
   }
 
+  /**
+   * Waits for the needed peers whose connection has just been lost, for as long as a connected peer may be silent.
+   * Returns whether one has returned.
+   */
+  async awaitRecentlyLost(isNeeded: (member: Member) => boolean, signal: AbortSignal): Promise<boolean> {
+    const { clock, members } = this.#components;
+    const needed = this.#lost().filter(isNeeded);
+    const lastMs = Math.max(...needed.map(({ name }) => members.lastMessageMs(name)!));
+    const leftMs = lastMs + SILENT_AFTER_MS - clock.nowMs();
+    const hasReturned = () => needed.some(({ live }) => live);
+    const mayReturn = () => this.#lost().some((member) => needed.includes(member));
+    if (leftMs > 0) await this.#waitWhile(() => !hasReturned() && mayReturn(), leftMs, signal);
+    return hasReturned();
+  }
+
   /** Warns if the final model lacks the updates of unreachable peers, and returns the fields of the final report. */
   conclude(): Completeness {
-    const result = { complete: this.unreachable().length === 0, cutOff: this.isCutOff };
+    const { members, reporter } = this.#components;
+    // The drain does not wait for these, although they may only be congested.
+    const quiet = members.live().filter((member) => members.isOverdue(member) && this.#hasMore(member));
+    const missed = this.unreachable().length + quiet.length;
+    const result = { complete: missed === 0, cutOff: this.isCutOff };
     if (result.complete) return result;
-    const problem = `the final model lacks the later updates of ${this.#countText()} that could not be reached`;
-    this.#components.reporter.warn('INCOMPLETE', result.cutOff ? `${problem}, so it is not a shared result` : problem);
+    const problem = `the final model lacks the later updates of ${formatQuantity(missed, 'peer')} that could not be reached`;
+    reporter.warn('INCOMPLETE', result.cutOff ? `${problem}, so it is not a shared result` : problem);
     return result;
+  }
+
+  /** Returns the contributing peers that have been lost, and have neither exited nor been replaced on their shard. */
+  #lost(): Member[] {
+    const { network, members } = this.#components;
+    if (members.areAllLive()) return [];
+    const shards = new Set(members.live().map(({ status }) => status?.shard));
+    return [...members.all()].filter(
+      ({ name, live, status }) =>
+        !live && contributes(status) && !shards.has(status?.shard) && !network.hasExited(name),
+    );
+  }
+
+  /** Whether a peer may still publish, or has published updates that have not arrived. */
+  #hasMore({ status }: Member): boolean {
+    if (status === null || !contributes(status)) return false;
+    return status.applied === null || this.#components.lacks(status.origin, status.published);
   }
 
   async #waitWhile(condition: () => boolean, timeoutMs: number, signal: AbortSignal): Promise<void> {

@@ -24,6 +24,7 @@ const LOADED_MODEL = 4;
 export interface FinalDigests {
   readonly start: string;
   readonly changed: string | null;
+  readonly buffers: string;
 }
 
 export interface FinalStatus extends FinalDigests {
@@ -119,8 +120,7 @@ const loopField = z
   .tuple([
     z.int().min(0).max(1),
     hexField(FLOAT_BYTES * SKETCH_VALUES).nullable(),
-    hexField(8).nullable(),
-    hexField(8).nullable(),
+    z.tuple([hexField(8), hexField(8).nullable(), hexField(8)]).nullable(),
     z
       .int()
       .min(0)
@@ -131,31 +131,30 @@ const loopField = z
     z.number().nullable().optional(),
     z.tuple([countField, countField.nullable()]).optional(),
   ])
-  .transform(
-    ([done, sketch, start, changed, flags, stepSize, batchSize, schedule, bestLoss = null, idle]): LoopStatus => {
-      const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
-      return {
-        isDone: done === 1,
-        sketch: floats && [...floats],
-        final:
-          start === null
-            ? null
-            : {
-                start,
-                changed,
-                averages: (flags & AVERAGES) > 0,
-                ...((flags & LOADED_MODEL) > 0 && { hasLoadedModel: true }),
-                isCompressed: (flags & COMPRESSED) > 0,
-                ...(bestLoss !== null && { bestLoss }),
-              },
-        stepSize,
-        batchSize,
-        schedule,
-        ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
-        ...(flags >> CONFLICT_SHIFT > 0 && { conflict: (flags >> CONFLICT_SHIFT) / CONFLICT_LEVELS }),
-      };
-    },
-  );
+  .transform(([done, sketch, digests, flags, stepSize, batchSize, schedule, bestLoss = null, idle]): LoopStatus => {
+    const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
+    return {
+      isDone: done === 1,
+      sketch: floats && [...floats],
+      final:
+        digests === null
+          ? null
+          : {
+              start: digests[0],
+              changed: digests[1],
+              buffers: digests[2],
+              averages: (flags & AVERAGES) > 0,
+              ...((flags & LOADED_MODEL) > 0 && { hasLoadedModel: true }),
+              isCompressed: (flags & COMPRESSED) > 0,
+              ...(bestLoss !== null && { bestLoss }),
+            },
+      stepSize,
+      batchSize,
+      schedule,
+      ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
+      ...(flags >> CONFLICT_SHIFT > 0 && { conflict: (flags >> CONFLICT_SHIFT) / CONFLICT_LEVELS }),
+    };
+  });
 const schema = z.tuple([
   z.literal(VERSION),
   hexField(8),
@@ -224,7 +223,7 @@ function encodeLoop({
   idle,
 }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
-  const { start = null, changed = null, averages = false, isCompressed = false } = final ?? {};
+  const { averages = false, isCompressed = false } = final ?? {};
   const flags =
     (averages ? AVERAGES : 0) |
     (isCompressed ? COMPRESSED : 0) |
@@ -236,8 +235,7 @@ function encodeLoop({
   return [
     Number(isDone),
     floats,
-    bytesOfHex(start),
-    bytesOfHex(changed),
+    final && [final.start, final.changed, final.buffers].map(bytesOfHex),
     flags,
     stepSize,
     batchSize,

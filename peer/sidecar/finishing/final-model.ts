@@ -34,12 +34,13 @@ export class FinalModel {
     this.#planned = planned;
   }
 
-  /** @param companions The peers that were finishing when the last one stopped training. */
-  async agree(own: FinalStatus, companions: readonly Member[], { complete, cutOff }: Completeness): Promise<Outcome> {
-    const { inbox } = this.#components.node.exchange;
+  async agree(own: FinalStatus, { complete, cutOff }: Completeness): Promise<Outcome> {
+    const { members, exchange } = this.#components.node;
     // A peer that has all updates may have exited already, and its last status can get lost.
-    const hasAll = ({ status }: Member) => status?.applied?.digest === inbox.taken.digest();
-    const finishers = companions.filter((member) => member.status?.loop?.final && (member.live || hasAll(member)));
+    const hasAll = ({ status }: Member) => status?.applied?.digest === exchange.inbox.taken.digest();
+    const finishers = [...members.all()].filter(
+      (member) => member.status?.loop?.final && (member.live || hasAll(member)),
+    );
     const isEqual = await this.#copyBuffers(own, finishers);
     await this.#relayUntilQuiet();
     const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);
@@ -62,6 +63,11 @@ export class FinalModel {
     if (leader === network.self) {
       tensors.keepOffer();
       await this.#serveUntilAlone();
+      return isEqual;
+    }
+    // Most models have no buffers that change. Peers that cannot dial each other then need no connection.
+    if (offered?.buffers === own.buffers) {
+      tensors.keepOffer();
       return isEqual;
     }
     try {

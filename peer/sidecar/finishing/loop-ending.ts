@@ -79,7 +79,6 @@ export class LoopEnding {
     const { network, engine, tensors, status, average, tail, closing, compression } = this.#components;
     const { node } = engine;
     const digests = tensors.finalDigests(network.self, broadcastsBuffers);
-    let companions: readonly Member[] = [];
     const own = {
       ...digests,
       averages: average.isPending,
@@ -98,10 +97,9 @@ export class LoopEnding {
     const afterTraining = async () => {
       if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
       else if (tail.isPending) await this.#averageTail(signal).then(deliver);
-      companions = node.members.live();
     };
     const completeness = await engine.finish({ reason: 'done', signal, afterClosing, afterTraining });
-    return new FinalModel({ ...this.#components, node }, config.peers).agree(own, companions, completeness);
+    return new FinalModel({ ...this.#components, node }, config.peers).agree(own, completeness);
   }
 
   /**

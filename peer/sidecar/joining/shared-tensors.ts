@@ -150,11 +150,16 @@ export class SharedTensors {
   /**
    * Returns what peers compare to decide whether their models will be equal. All must have the same `start`. A peer
    * must also have the `changed` of the one that it copies from, or none, or else it would keep a tensor of its own.
+   * If it has that peer's `buffers`, there is nothing to copy.
    */
   finalDigests(self: PeerName, broadcastsBuffers: boolean): FinalDigests {
     const start = [this.regions.start!.digest, broadcastsBuffers, this.differing.length > 0 ? self : null];
     const changed = this.#changed.map(({ name, shape }) => [name, shape]);
-    return { start: shortDigest(start), changed: changed.length === 0 ? null : shortDigest(changed) };
+    return {
+      start: shortDigest(start),
+      changed: changed.length === 0 ? null : shortDigest(changed),
+      buffers: shortDigest(this.regions.buffers?.digest ?? null),
+    };
   }
 
   /** Whether the client has to download the `buffers` region, after the shared weights. */

@@ -201,6 +201,23 @@ test('a peer times out waiting for one that never finishes', () => {
   });
 });
 
+test('a peer keeps waiting for one that has stopped and lacks updates, even if its messages are overdue', () => {
+  const world = new SimulatedWorld();
+  return world.run(async () => {
+    const [a, b] = (await swarm(world, 'a', 'b')) as [Leaver, Leaver];
+    a.node.publish(1);
+    a.node.members.onStatus(
+      'b',
+      statusOf('b', { state: 'finishing', applied: { updates: 0, digest: 'f'.repeat(32) } }),
+    );
+    world.hub.block(['b'], ['a']);
+    expect(await a.gracefulShutdown()).toBe(false);
+    expect(a.node.members.isOverdue(a.node.members.get('b')!)).toBe(true);
+    world.hub.block([], []);
+    await Promise.all([a, b].map(({ feeds }) => feeds.stop()));
+  });
+});
+
 test('a peer that leaves alone waits until the others acknowledge its updates', () => {
   const world = new SimulatedWorld();
   return world.run(async () => {
