@@ -46,7 +46,7 @@ export class SplitWatch {
 
   /** Returns the peers that were lost before their last update arrived. */
   unreachable(): Member[] {
-    return this.#lost().filter((member) => this.#hasMore(member));
+    return this.#components.members.areAllLive() ? [] : this.#lost().filter((member) => this.#hasMore(member));
   }
 
   get isCutOff(): boolean {
@@ -115,9 +115,9 @@ export class SplitWatch {
   /** Warns if the final model lacks the updates of unreachable peers, and returns the fields of the final report. */
   conclude(): Completeness {
     const { members, reporter } = this.#components;
-    // The drain does not wait for these, although they may only be congested.
-    const quiet = members.live().filter((member) => members.isOverdue(member) && this.#hasMore(member));
-    const missed = this.unreachable().length + quiet.length;
+    // The drain does not wait for an overdue peer, although it may only be congested.
+    const isMissing = (member: Member) => !member.live || members.isOverdue(member);
+    const missed = this.#lost(isMissing).filter((member) => this.#hasMore(member)).length;
     const result = { complete: missed === 0, cutOff: this.isCutOff };
     if (result.complete) return result;
     const problem = `the final model lacks the later updates of ${formatQuantity(missed, 'peer')} that could not be reached`;
@@ -125,21 +125,19 @@ export class SplitWatch {
     return result;
   }
 
-  /** Returns the contributing peers that have been lost, and have neither exited nor been replaced on their shard. */
-  #lost(): Member[] {
+  /** Returns the contributing peers that are missing, and have neither exited nor been replaced on their shard. */
+  #lost(isMissing = ({ live }: Member) => !live): Member[] {
     const { network, members } = this.#components;
-    if (members.areAllLive()) return [];
-    const shards = new Set(members.live().map(({ status }) => status?.shard));
-    return [...members.all()].filter(
-      ({ name, live, status }) =>
-        !live && contributes(status) && !shards.has(status?.shard) && !network.hasExited(name),
-    );
+    const all = [...members.all()];
+    const shards = new Set(all.flatMap((member) => (isMissing(member) ? [] : [member.status?.shard])));
+    return all
+      .filter(isMissing)
+      .filter(({ name, status }) => contributes(status) && !shards.has(status?.shard) && !network.hasExited(name));
   }
 
-  /** Whether a peer may still publish, or has published updates that have not arrived. */
+  /** Whether a contributing peer may still publish, or has published updates that have not arrived. */
   #hasMore({ status }: Member): boolean {
-    if (status === null || !contributes(status)) return false;
-    return status.applied === null || this.#components.lacks(status.origin, status.published);
+    return status!.applied === null || this.#components.lacks(status!.origin, status!.published);
   }
 
   async #waitWhile(condition: () => boolean, timeoutMs: number, signal: AbortSignal): Promise<void> {
