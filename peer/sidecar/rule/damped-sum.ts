@@ -83,21 +83,25 @@ export class DampedSum {
 
   /** Adds a change to the residual. Returns a setback to subtract from the next weights, which is negative for updates in flight. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
-    const { change, residual, firstRow, cosines } = block;
+    const { change, residual, firstRow, energies, cosines } = block;
     const { peers, shares } = this.#measureRows(block, conditions);
     const { dominant, state, renewal } = this.#measureBlock(block, conditions);
     const rule = new RowFactors(state);
+    const hasRareRows = this.isTable && !this.view.isVector && conditions.members > 1;
     const factors = empty(change.rows, 3);
+    factors.values.fill(0);
     for (let row = 0; row < change.rows; row++) {
       const share = shares[row]!;
       const lookahead = lerp(this.lookahead[firstRow + row]!, rule.lookahead(share), renewal);
-      const limit =
-        cosines[row]! < DECAY_COSINE && !this.view.isVector ? share : rule.limit(share, peers[row]!, lookahead);
-      const flat = rule.flat(share, limit);
       this.lookahead[firstRow + row] = lookahead;
       factors.values[3 * row] = rule.decay(share, lookahead);
-      factors.values[3 * row + 1] = state.weight * flat;
-      factors.values[3 * row + 2] = state.weight * (rule.dominant(share, limit) - flat);
+      if (energies[row] === 0) continue;
+      const hasDecayed = cosines[row]! < DECAY_COSINE && !this.view.isVector;
+      const limit = hasDecayed ? share : rule.limit(share, peers[row]!, lookahead);
+      const flat = rule.flat(share, limit);
+      const weight = rule.weight(hasRareRows && !hasDecayed ? this.sharing.sharedRarity(firstRow + row) : 0);
+      factors.values[3 * row + 1] = weight * flat;
+      factors.values[3 * row + 2] = weight * (rule.dominant(share, limit) - flat);
     }
     const offered = combineRows(residual, change, dominant, factors);
     if (change.columns === this.view.columns) this.#offered.set(offered, firstRow);

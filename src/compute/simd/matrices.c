@@ -77,9 +77,23 @@ void KERNEL(rowEnergies)(float* energies, const float* matrix, int rows, int col
   }
 }
 
+// Most rows of a sparse table are untouched. Any other row usually differs in its first vector.
+static inline int isSameRow(const float* before, const float* after, int columns) {
+  for (int i = 0; i < columns; i += LANES) {
+    PREFETCH_AHEAD(before + i);
+    if (SIGN_BITS(loadFirst(after + i, columns - i) - loadFirst(before + i, columns - i) != 0)) return 0;
+  }
+  return 1;
+}
+
 void KERNEL(subtractRows)(
   float* change, float* energies, float* cosines, const float* before, const float* after, int rows, int columns) {
   for (int row = 0; row < rows; row++, change += columns, before += columns, after += columns) {
+    if (isSameRow(before, after, columns)) {
+      for (int i = 0; i < columns; i += LANES) PREFETCH_AHEAD(change + i), storeFirst(change + i, 0, columns - i);
+      energies[row] = cosines[row] = 0;
+      continue;
+    }
     Quad squares = 0, dots = 0, sizes = 0;
     int i = 0;
     for (; i + 4 <= columns; i += 4) {
@@ -104,7 +118,8 @@ void KERNEL(combineRows)(
   float* a, float* energies, const float* b, const float* c, const float* factors, int rows, int columns) {
   for (int row = 0; row < rows; row++, a += columns, b += columns, c += columns, factors += 3) {
     const float ofA = factors[0], ofB = factors[1], ofC = factors[2];
-    int i = 0;
+    const int isUnchanged = ofA == 1 && ofB == 0 && ofC == 0;
+    int i = isUnchanged ? columns : 0;
     for (; i + LANES <= columns; i += LANES) {
       PREFETCH_AHEAD(b + i), PREFETCH_AHEAD(c + i);
       const Floats sum = ofA * FLOATS(a + i) + ofB * FLOATS(b + i) + ofC * FLOATS(c + i);

@@ -214,22 +214,47 @@ describe('the factor on a direction', () => {
   });
 });
 
-test('a rare row of a table keeps its whole change, unless another peer has just changed it too', () => {
-  const [rows, columns, unit] = [64, 4, 2 ** -24];
-  const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
-  const rule = new DampedSum({ ...tensor, role: 'trainable', precision: 'float32' }, unit);
-  const swarm = { members: 2, receivedPasses: 0, rate: 2, takenSteps: 100, finalOthers: null };
-  const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
-  const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false, isEdit: false };
-  const sharesOfTwoRows = () =>
-    withWorkspace(() => {
-      const residual = new Float32Array(tensor.size);
-      const difference = differenceOf(residual.slice().fill(1, 0, 2 * columns), columns);
-      rule.accumulate({ ...block, ...difference, residual }, { ...swarm, ...steady });
-      return [residual[0], residual[columns]];
-    });
-  sharesOfTwoRows();
-  rule.sharing.recordUpdate('received', { positions: null, offset: 0, values: new Int32Array(columns).fill(1 / unit) });
-  expect(sharesOfTwoRows()).toEqual([expect.closeTo(0.5, 1), expect.closeTo(1, 1)]);
-  expect(sharesOfTwoRows()).toEqual([expect.closeTo(1, 1), expect.closeTo(1, 1)]);
+describe('a rare row of a table', () => {
+  const [rows, columns, unit] = [512, 4, 2 ** -24];
+
+  /** Returns a sync that changes two rows and returns their factors. Another peer has just changed the first of them. */
+  function sharedTable() {
+    const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
+    const rule = new DampedSum({ ...tensor, role: 'trainable', precision: 'float32' }, unit);
+    const swarm = { receivedPasses: 0, rate: 0.1, takenSteps: 100, finalOthers: null };
+    const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
+    const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false };
+    const sync = ({ members = 2, isEdit = false, cosine = 0, isBacklogged = false } = {}) =>
+      withWorkspace(() => {
+        const residual = new Float32Array(tensor.size);
+        const difference = differenceOf(residual.slice().fill(1, 0, 2 * columns), columns);
+        difference.cosines.fill(cosine);
+        if (isBacklogged) residual.fill(1, 2 * columns);
+        rule.accumulate({ ...block, ...difference, residual, isEdit }, { ...swarm, ...steady, members });
+        return { shared: residual[0]!, private: residual[columns]! };
+      });
+    sync();
+    const values = new Int32Array(columns).fill(1 / unit);
+    rule.sharing.recordUpdate('received', { positions: null, offset: 0, values });
+    return sync;
+  }
+
+  test('keeps exactly its change if it is private', () => {
+    const sync = sharedTable();
+    expect([sync().private, sync().private]).toEqual([expect.closeTo(1, 2), expect.closeTo(1, 2)]);
+  });
+
+  test('gets the gain if it is shared, and half as much if another peer has just changed it', () => {
+    const sync = sharedTable();
+    expect([sync().shared, sync().shared]).toEqual([expect.closeTo(0.62, 2), expect.closeTo(1.21, 2)]);
+  });
+
+  test.each([
+    ['an edit', { isEdit: true }, 0.5],
+    ['weight decay', { cosine: -1 }, 0.5],
+    ['updates that are a backlog', { isBacklogged: true }, 1],
+    ['the steps of the last remaining peer', { members: 1 }, 1],
+  ])('gets no gain for %s', (_, conditions, factor) => {
+    expect(sharedTable()(conditions).shared).toBe(factor);
+  });
 });
