@@ -50,9 +50,9 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
         isLate = members.live().some(({ status }) => status?.state === 'training' || status?.state === 'finishing');
       },
       onMet: async () => {
-        await discoverMembers(components, config);
+        const listed = await discoverMembers(components, config);
         claimShard(node, components.network.self, config.peers);
-        sourceShard = await agreeOnStart(components, launch, state ?? 'state');
+        sourceShard = await agreeOnStart(components, launch, state ?? 'state', listed);
         isLate ||= status.hasMetRunningPeer;
         if (isLate) node.exchange.catchUp.onJoinedLate();
       },

@@ -1,5 +1,6 @@
 import type { Network } from '../../../protocols/network.ts';
 import { fetchPaths, type MemberPath } from '../../../protocols/paths/paths.ts';
+import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
@@ -19,12 +20,15 @@ interface DiscoveryComponents {
  * Waits until this peer has met the peers that a neighbor is connected to. A late joiner needs them to find out whether
  * its shard is taken, and who has the fastest uplink to download from. In a gossip topology, where a peer never meets
  * most members, it waits only for the status of those with its own shard.
+ *
+ * @returns The other members that the neighbor has listed, whether or not this peer could meet them.
  */
-export async function discoverMembers(components: DiscoveryComponents, config: SwarmConfig): Promise<void> {
+export async function discoverMembers(components: DiscoveryComponents, config: SwarmConfig): Promise<PeerName[]> {
   const { node, clock } = components;
   const { members } = node;
-  const listed = await connectionsOfNeighbor(components);
-  const isDiscovered = ({ name, shard }: MemberPath) => {
+  const listed = await membersOfNeighbor(components);
+  const isDiscovered = ({ name, shard, path }: MemberPath) => {
+    if (path === null) return true;
     const member = members.get(name);
     if (isGossip(config)) return member !== undefined || shard !== node.shard.number;
     return member !== undefined && (member.met || !member.live);
@@ -33,14 +37,15 @@ export async function discoverMembers(components: DiscoveryComponents, config: S
   const discovery = new Timeout(clock, DISCOVERY_MS);
   while (!discovery.hasElapsed && !knowsAll()) await firstNotified([members.changes, discovery]);
   discovery.cancel();
+  return listed.map(({ name }) => name);
 }
 
-async function connectionsOfNeighbor(components: DiscoveryComponents): Promise<MemberPath[]> {
+async function membersOfNeighbor(components: DiscoveryComponents): Promise<MemberPath[]> {
   const { node, network } = components;
   for (const { name } of node.members.live().filter((member) => network.connected.has(member.name))) {
     try {
       const { members } = await fetchPaths(components, name);
-      return members.filter((each) => each.path !== null && each.name !== network.self);
+      return members.filter((each) => each.name !== network.self);
     } catch (error) {
       // That neighbor has just left, so ask the next one.
       if (!isFailure(error)) throw error;

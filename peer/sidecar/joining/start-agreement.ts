@@ -40,12 +40,14 @@ interface Candidate {
  * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's state folder began from other weights.
  *
  * @param statePlace The path of this peer's state, for use in messages.
+ * @param listed See `discoverMembers`.
  * @returns The shard whose weights were adopted, or null if this peer has kept its own.
  */
 export async function agreeOnStart(
   components: AgreementComponents,
   launch: Launch,
   statePlace: string,
+  listed: readonly PeerName[],
 ): Promise<number | null> {
   const { node, network, clock, tensors } = components;
   const shard = node.shard.number;
@@ -53,7 +55,7 @@ export async function agreeOnStart(
   const deadlineMs = clock.nowMs() + startupTimeoutMs(1);
   for (let tries = 1; ; tries++) {
     try {
-      if (tensors.precedence !== 'restored') await awaitConnection(components, deadlineMs);
+      if (tensors.precedence !== 'restored') await awaitConnection(components, listed, deadlineMs);
       const connected = node.members
         .live()
         .filter(({ name }) => network.connected.has(name))
@@ -88,15 +90,22 @@ export async function agreeOnStart(
 }
 
 /**
- * Waits while this peer has lost all peers that it has met. If it went on with its own initial weights, its updates
+ * Waits while this peer can reach none of the peers that it knows of. If it went on with its own initial weights, its updates
  * would ruin their model once the connection returns.
  */
-async function awaitConnection({ node, network, clock }: AgreementComponents, untilMs: number): Promise<void> {
+async function awaitConnection(
+  { node, network, clock }: AgreementComponents,
+  listed: readonly PeerName[],
+  untilMs: number,
+): Promise<void> {
   const { members } = node;
   // Even if the only peer that this one has met has crashed, others may be training, and will dial this one.
   const mayReturn = ({ status }: Member) => status?.state !== 'left';
+  // Its only neighbor may have left before this peer could meet the others.
+  const isUnmet = (name: PeerName) => members.get(name) === undefined;
   const isCutOff = () =>
-    [...members.all()].some(mayReturn) && members.everyLive(({ name }) => !network.connected.has(name));
+    ([...members.all()].some(mayReturn) || listed.some(isUnmet)) &&
+    members.everyLive(({ name }) => !network.connected.has(name));
   while (clock.nowMs() < untilMs && isCutOff()) await sleep(clock, RETRY_MS);
 }
 
