@@ -15,9 +15,10 @@ const REAL_SEEDS = 2;
 const OWN_LOOP_SEEDS = [1, 2, 3, 4, 5, 6];
 /**
  * In these, a bad batch stalls the Adam of a fast peer or enters a first control variate, a partition puts
- * evaluations out of phase, an early pause makes a link seem dead, and a bad batch changes few entries.
+ * evaluations out of phase, an early pause makes a link seem dead, a bad batch changes few entries, non-IID shards
+ * settle only as their learning rate reaches zero, and a joiner's only neighbor leaves.
  */
-const HARD_SEEDS = [10048, 185100, 186028, 187091, 188044, 189050];
+const HARD_SEEDS = [10048, 185100, 186028, 187091, 188044, 189050, 210059, 210149];
 
 test('the invariants hold under random faults with synthetic gradients', async () => {
   const failures: Failure[] = [];

@@ -16,6 +16,8 @@ import type { LoopFairness } from '../syncing/loop-fairness.ts';
 const AVERAGED_PASSES = 4;
 /** If peers train on for more passes than this after another has finished, nothing is averaged. */
 const MAX_LATE_PASSES = 12;
+/** With a steady learning rate, the updates of a pass have at least this fraction of their mean energy. */
+const STEADY_ENERGY = 0.5;
 
 export interface TailAverageComponents {
   readonly engine: Engine;
@@ -93,16 +95,42 @@ export class TailAverage {
   /** Call once all peers have published their training. It changes the residual so that publishing it leads to the mean. */
   *apply(): SlicedTask {
     const { residual, unit } = this.#components.core.replica;
-    const { first, last, strength } = this.#currentWindow();
+    const { strength } = this.#currentWindow();
     // What only one peer trains does not swing.
     const shares = this.#layout.tensors.map((_, tensor) => strength * this.#components.rule.overlapOf(tensor));
+    const swing = yield* this.#remainingSwing();
+    for (const { fraction, delta } of this.#updates()) {
+      const weight = fraction > 1 ? 1 : swing * weightBefore(fraction);
+      for (const [tensor, part] of partsByTensor(delta, this.#layout))
+        addInUnits(residual, part, -unit * weight * shares[tensor]!);
+      yield;
+    }
+  }
+
+  /**
+   * Returns how much of the swing is left at the end of the window, from 0 to 1. If the learning rate decays to zero, the
+   * weights settle by themselves, and their mean would undo that.
+   */
+  *#remainingSwing(): SlicedTask<number> {
+    let [lastPass, total] = [0, 0];
+    for (const { fraction, delta } of this.#updates()) {
+      if (fraction > 1) break;
+      const energy = delta.values.reduce((sum, value) => sum + value * value, 0);
+      total += energy;
+      if (fraction > 1 - 1 / AVERAGED_PASSES) lastPass += energy;
+      yield;
+    }
+    return total === 0 ? 1 : Math.min(1, (AVERAGED_PASSES * lastPass) / total / STEADY_ENERGY);
+  }
+
+  /** Yields the updates since the start of the window, each with the fraction of the window that had passed. */
+  *#updates(): Generator<{ readonly fraction: number; readonly delta: Delta }> {
+    const { unit } = this.#components.core.replica;
+    const { first, last } = this.#currentWindow();
     for (const { spool, frames } of this.#journals ?? []) {
       for (const { step, from, to } of frames.filter(({ step }) => step > first)) {
         const frame = decodeFrame(spool.subarray(from, to), { layout: this.#layout, nowMs: 0 });
-        const weight = weightBefore(Math.min(1, (step - first) / (last - first)));
-        for (const [tensor, part] of partsByTensor(decodeUpdate(frame, this.#layout, unit), this.#layout))
-          addInUnits(residual, part, -unit * weight * shares[tensor]!);
-        yield;
+        yield { fraction: (step - first) / (last - first), delta: decodeUpdate(frame, this.#layout, unit) };
       }
     }
   }
