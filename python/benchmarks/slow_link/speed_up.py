@@ -58,7 +58,7 @@ OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
 # Tuning the rivals takes long, so they run on one workload of each of three kinds.
 RIVAL_WORKLOADS = ("gpt", "diffusion", "recommender")
 # Four real peers on two cores can keep this pace.
-REAL_STEP_SECONDS = {"gpt": 0.07, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
+REAL_STEP_SECONDS = {"gpt": 0.1, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
 # The lengths of one machine's runs, as multiples of the steps per peer. Each is twice the one before.
 LENGTHS = (0.25, 0.5, 1, 2, 4)
 # The first seed chooses the learning rate. Seed 0 is reserved for tuning the exchange.
