@@ -17,7 +17,7 @@ const FREE_MS = 5_000;
 const MIN_PASS_MS = 500;
 /** A pass of four bits leaves about a tenth of the residual, after which the next one is weighed anew. */
 const PASS_RATE = 4.125;
-/** A pass that leaves more than this fraction of the residual is the last one. */
+/** A pass that leaves more than this fraction of the residual is the last one, unless the next can be denser. */
 const MAX_LEFT_BY_PASS = 0.9;
 const PROGRESS_MS = 500;
 
@@ -56,14 +56,18 @@ export class ClosingPasses {
     const trainedMs = metrics.counters.localSteps === 0 ? 0 : metrics.swarm.own * planner.stepMs;
     const worthMs = () => FREE_MS + this.unpublished * trainedMs;
     let survey = await this.#survey();
-    for (let before: ResidualSurvey | null = null; !isOver(); survey = await this.#survey()) {
+    let before: (ResidualSurvey & { readonly rate: number }) | null = null;
+    for (; !isOver(); survey = await this.#survey()) {
       const untilMs = Math.min(limitMs, worthMs());
+      // A pass also sends little if the link estimate is far too low, which its deliveries then correct.
+      const { rate } = planOf(survey.partitions, (untilMs - this.#spentMs) * this.#bytesPerMs);
       // A small tensor is rounded to zero until the residual of its neighbors has shrunk.
       const isStuck: boolean =
         before !== null &&
+        rate <= before.rate &&
         Math.min(survey.unpublished / before.unpublished, survey.norm / before.norm) > MAX_LEFT_BY_PASS;
       if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= untilMs) break;
-      before = survey;
+      before = { ...survey, rate };
       await this.#pass(survey, untilMs, signal);
     }
     this.#reportProgress(this.#sentBytes, this.#sentBytes);

@@ -44,7 +44,7 @@ def test_two_peers_in_one_folder_save_equal_weights(settings, tmp_path):
     assert_agree(summaries)
     assert paths[0] != paths[1]
     assert all(map(np.array_equal, *weights))
-    assert all(each["steps"] > 0 and faults_in(each) == [] for each in summaries)
+    assert [(each["steps"] > 0, faults_in(each)) for each in summaries] == [(True, [])] * 2
 
 
 def tiny_detector(folder):

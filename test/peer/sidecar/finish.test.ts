@@ -33,6 +33,10 @@ function pull({ weights }: SimulatedLoop, entries: readonly number[], rate: numb
   for (const at of entries) weights[at]! += rate * (target[at]! - weights[at]!);
 }
 
+function nudge({ weights }: SimulatedLoop): void {
+  for (let at = 0; at < weights.length; at++) weights[at]! += 0.01 * target[at & (SIZE - 1)]!;
+}
+
 const trainAll = (loops: readonly SimulatedLoop[], steps: number, entries: readonly number[], rate: number) =>
   Promise.all(loops.map((loop) => loop.train(steps, () => pull(loop, entries, rate))));
 
@@ -212,11 +216,23 @@ scenario('a longer run may take longer to deliver its rest', SLOW, { stepMs: 2_0
   await expectKept(loops, range(0, SIZE));
 });
 
+// A receiver that is busy during the first rounds leaves the same estimate as this link.
+const STALLED = { latencyMs: 1, bytesPerSecond: 1_000 };
+scenario(
+  'a short run is kept if the link estimate is far too low',
+  STALLED,
+  { size: 2 ** 20 },
+  async (loops, world) => {
+    await Promise.all(loops.map((loop) => loop.train(240, () => nudge(loop))));
+    await world.pass(40_000);
+    world.hub.relink(FAST);
+    const results = await Promise.all(loops.map((loop) => loop.finish(0, 4_000)));
+    for (const { report } of results) expect(report.unpublished).toBeLessThan(0.02);
+  },
+);
+
 const HOME = { latencyMs: 10, bytesPerSecond: 125_000 };
 scenario('the delivery leaves enough of a timeout to finish together', HOME, { size: 2 ** 20 }, async (loops) => {
-  const nudge = ({ weights }: SimulatedLoop) => {
-    for (let at = 0; at < weights.length; at++) weights[at]! += 0.01 * target[at % SIZE]!;
-  };
   await Promise.all(loops.map((loop) => loop.train(30, () => nudge(loop))));
   const results = await Promise.all(loops.map((loop) => loop.finish(0, 2_500)));
   expect(results.map(({ isComplete }) => isComplete)).toEqual([true, true]);
