@@ -10,8 +10,18 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
-from murmuration._core import node
-from support import assert_same_bits, finish_all, in_process, in_threads, join_all, places, state_of
+from murmuration._core import node, stream
+from support import (
+    assert_same_bits,
+    finish_all,
+    in_process,
+    in_threads,
+    join_all,
+    places,
+    state_of,
+    streamed,
+    wait_until,
+)
 
 STEPS = 40
 
@@ -143,6 +153,33 @@ def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
         finally:
             sidecar.resume()
         pull(model, swarm, steps=10)
+
+
+@streamed
+def test_after_a_late_sync_the_loop_gets_its_updates_without_the_sidecar(monkeypatch):
+    monkeypatch.setattr(stream, "LARGE_PARTITION", 0)
+    models = [nn.ParameterList([torch.ones(64, 64)]) for _ in range(2)]
+    busy, idle = swarms = join_all(models, [None, None])
+    sidecar = psutil.Process(idle._syncs.peer.sidecar.pid)
+
+    def has_followed():
+        models[0][0].data.mul_(0.9).add_(0.2)
+        busy.step()
+        idle._syncs.peer.stream.wait_until_idle()
+        # The first syncs may cover the whole model.
+        if busy.steps > 4:
+            sidecar.suspend()
+        try:
+            # The plan has one step per sync.
+            in_threads(idle._syncs.advance, [2])
+        finally:
+            sidecar.resume()
+        return busy.steps >= STEPS and models[1][0].mean() > 1.1
+
+    wait_until(has_followed)
+    finish_all(swarms)
+    assert torch.equal(models[0][0], models[1][0])
+    assert models[1][0].max() < 2.1
 
 
 @pytest.mark.integration

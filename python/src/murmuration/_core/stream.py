@@ -19,6 +19,8 @@ T = TypeVar("T")
 
 POLL_SECONDS = 0.001
 HEARTBEAT_SECONDS = 1
+# With larger partitions, a sidecar that has fallen behind takes too long to answer for the loop to wait.
+LARGE_PARTITION = 2**22
 
 
 class Turn(TypedDict):
@@ -49,7 +51,11 @@ class _Job:
 
 
 class Stream:
-    """Follows the peer's plan. With a stage for each of two jobs, it also collects the received updates in advance."""
+    """Follows the peer's plan.
+
+    The loop collects the received updates just before it adds them. The thread does so in advance if there are two
+    stages, or if the sync of a large partition has begun late.
+    """
 
     def __init__(
         self, sidecar: Sidecar, transfer: Transfer, stages: Sequence[Stage], prefetch: Prefetch | None
@@ -60,6 +66,7 @@ class Stream:
         self._stages = stages
         self._gradients: dict[int, GradientRows] = {}
         self._is_early = len(stages) > 1
+        self._is_late = False
         self._worker = Worker()
         self._closed = threading.Event()
         self._jobs: collections.deque[_Job] = collections.deque()
@@ -94,12 +101,15 @@ class Stream:
         partition = partitions[0] if partitions and unsynced_steps >= plan["steps"] else None
         collects = plan["partition"] is not None and unsynced_steps % plan["collectSteps"] == 0
         free = next(iter({*range(len(self._stages))} - {job.stage for job in self._jobs}), None)
-        if free is not None and not self._is_early and (partition is not None or collects):
+        has_collected = self._is_early or (self._is_late and bool(changes))
+        if free is not None and not has_collected and (partition is not None or collects):
             self._stages[free].reserve(0, self._entries)
             self.drain()
-            changes.append((free, {"partition": None, "pieces": self._collect(free)}))
+            changes.append((free, {"partition": None, "pieces": self._collect(free, is_early=False)}))
         starts = free is not None and (partition is not None or (collects and self._is_early and not self._jobs))
         partition = partition if starts else None
+        if partition is not None:
+            self._is_late = unsynced_steps > plan["steps"] and _size_of(partition) > LARGE_PARTITION
         return {
             "responses": responses,
             "changes": changes,
@@ -137,14 +147,15 @@ class Stream:
             response = commit()
             self._transfer.download("weights", values, partition["low"])
             self._transfer.download_correction(response["variates"])
-            return response, {"partition": partition, "pieces": self._collect(stage) if self._is_early else []}
+            pieces = self._collect(stage, is_early=True) if self._is_early or self._is_late else []
+            return response, {"partition": partition, "pieces": pieces}
 
         self._jobs.append(_Job(stage, steps, self._worker.submit(sync)))
 
     def start_collecting(self, stage: int) -> None:
         def collect() -> tuple[None, Change]:
             self._await_snapshot(stage)
-            return None, {"partition": None, "pieces": self._collect(stage)}
+            return None, {"partition": None, "pieces": self._collect(stage, is_early=True)}
 
         self._jobs.append(_Job(stage, 0, self._worker.submit(collect)))
 
@@ -209,9 +220,9 @@ class Stream:
                 raise MurmurationError("PEER_FAILED", "the device did not deliver the weights")
         return self._stages[stage].wait()
 
-    def _collect(self, index: int) -> list[tuple[int, int]]:
+    def _collect(self, index: int, is_early: bool) -> list[tuple[int, int]]:
         stage = self._stages[index]
-        pieces, is_complete = self._transfer.collect(stage, self._is_early)
+        pieces, is_complete = self._transfer.collect(stage, is_early)
         if not is_complete:
             self._entries = max(self._entries, 2 * stage.values.size)
         return pieces
