@@ -16,7 +16,7 @@ import murmuration
 
 parser = argparse.ArgumentParser(description="Train LeNet-300-100, and save a compressed replica.")
 parser.add_argument("--data", type=Path, required=True, help="the folder with MNIST's four .gz files")
-parser.add_argument("--sparsity", type=float, default=0.955)
+parser.add_argument("--sparsity", type=float, default=0.96)
 parser.add_argument("--steps", type=int, default=12_000, help="optimizer steps per peer, on average")
 parser.add_argument("--dense", action="store_true", help="compress no replica, for comparison")
 parser.add_argument("--seed", type=int, default=1)
