@@ -2,6 +2,7 @@ import collections
 import concurrent.futures
 import inspect
 import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,10 @@ import torch
 
 from murmuration._core import live_swarms
 from support import PINNED_PLAN, processes, with_current_plan
+
+# Each of these takes seconds to import, so the fork server imports it once for all processes.
+PRELOADED = ["torch", "torch._dynamo", "pytest"]
+PRELOADED_IF_USED = ["torch.distributed.fsdp", "transformers.trainer", "transformers.models.gpt2.modeling_gpt2"]
 
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
@@ -78,6 +83,10 @@ def pytest_collection_modifyitems(items):
             item.add_marker("integration")
         if item.get_closest_marker("own_process") is not None and "own_process" not in item.fixturenames:
             item.fixturenames.append("own_process")
+
+
+def pytest_collection_finish():
+    processes.set_forkserver_preload(PRELOADED + [name for name in PRELOADED_IF_USED if name in sys.modules])
 
 
 def pytest_terminal_summary(terminalreporter):

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import gc
 import itertools
 import json
 import multiprocessing
@@ -27,9 +28,13 @@ PINNED_PLAN = "_MURMUR_PINNED_PLAN"
 # Each pytest worker has its own ports, below those that the system hands out to other sockets.
 _ports = itertools.count(12_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]))
 
-# New processes are forked from one that has imported PyTorch, which takes seconds.
+# A framework's import creates a million objects, which the garbage collector would traverse again and again. In a
+# forked process, that would also copy their pages.
+gc.freeze()
+gc.set_threshold(100_000)
+
+# New processes are forked from one that has imported the frameworks. See `PRELOADED` in conftest.py.
 processes = multiprocessing.get_context("forkserver")
-processes.set_forkserver_preload(["torch", "torch._dynamo", "pytest"])
 # Trainers keep global state, so each needs a process. Forking this one saves importing their packages.
 FORK = multiprocessing.get_context("fork")
 

@@ -9,7 +9,7 @@ from . import task
 
 
 def train(options, plan):
-    model = yolo_boxes.offline_model(plan.folder / f"settings-{options['shard']}", "yolov8s.yaml")
+    model = yolo_boxes.offline_model(plan.folder / f"settings-{options['shard']}", "yolov8n.yaml")
     callback = murmuration.ultralytics.attach(model, **options)
     seen, losses, observed = [], [], {}
 
