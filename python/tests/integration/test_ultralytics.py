@@ -23,6 +23,8 @@ def train(send, place, folder, settings):
     model = yolo_boxes.offline_model(own, "yolov8n.yaml")
     murmuration.ultralytics.attach(model, name="replaced by the next line")
     callback = murmuration.ultralytics.attach(model, **place)
+    # The patience counts only from the first fitness above zero, which a random number of epochs would precede.
+    model.add_callback("on_train_start", lambda trainer: setattr(trainer.stopper, "best_fitness", 1))
     yolo_boxes.fit(model, yolo_boxes.write_dataset(own, 32), folder, name="same", exist_ok=True, **settings)
     send((callback.summary, model.trainer.last, yolo_boxes.saved_weights(model.trainer.last)))
 
