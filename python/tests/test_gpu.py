@@ -143,6 +143,7 @@ def train_without_streams(send, options, folder):
     send(train(simulated_gpu.install(has_streams=False), options, ["sim:0"], folder))
 
 
+@pytest.mark.integration
 def test_two_peers_without_streams_learn_each_others_rows_and_change_nothing_else(tmp_path):
     with contextlib.ExitStack() as stack:
         processes = [stack.enter_context(in_process(train_without_streams, each, tmp_path)) for each in places(2)]
@@ -294,6 +295,7 @@ def count_launches(send, dtype, gpus):
 
 
 @pytest.mark.parametrize(("dtype", "gpus"), [(torch.float32, 1), (torch.bfloat16, 2)])
+@pytest.mark.integration
 def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send(dtype, gpus):
     # Fake tensors register a CUDA device for good. Autograd would start a thread for it, and then fail in forked tests.
     with in_process(count_launches, dtype, gpus) as (_, receive):

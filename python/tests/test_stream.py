@@ -61,6 +61,7 @@ def test_a_peer_alone_trains_as_it_would_without_a_swarm():
 
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
+@pytest.mark.integration
 def test_a_peer_that_takes_no_steps_follows_the_other_and_publishes_no_rounding(dtype):
     models = [Large(dtype), Large(dtype)]
     before = [each.float().norm() for each in models[1].moved()]
@@ -125,6 +126,7 @@ def test_all_ranks_of_a_ddp_group_receive_the_stream(tmp_path):
 
 # The shorter run ends before its first pass over the model does.
 @pytest.mark.parametrize("steps", [4, STEPS])
+@pytest.mark.integration
 def test_weights_that_all_peers_load_at_the_end_are_final(steps):
     models = [Large(), Large()]
     swarms = join_all(models, [None, None])

@@ -52,7 +52,7 @@ test('an error of the loop and a wrong option are passed on', async () => {
   );
 });
 
-test('untrusted loops expel a peer that climbs the loss', { tags: 'integration' }, async () => {
+test('untrusted loops expel a peer that climbs the loss', { tags: 'integration', timeout: 600_000 }, async () => {
   const gainOf = (shard: number) => (shard === 4 ? -4 : 1);
   const run = (isUntrusted: boolean) => simulateLoop(descent(800, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
   expect(errorOf((await run(false))[0]!.w)).toBeGreaterThan(0.02);

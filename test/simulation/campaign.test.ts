@@ -12,7 +12,8 @@ import { LoopWorld } from '../support/loop-world.ts';
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 40;
 const REAL_SEEDS = 2;
-const OWN_LOOP_SEEDS = [1, 2, 3, 4, 5, 6];
+const OWN_LOOP_SEEDS = [2, 3];
+const MORE_OWN_LOOP_SEEDS = [1, 4, 5, 6];
 /**
  * In these, a bad batch stalls the Adam of a fast peer or enters a first control variate, a partition puts
  * evaluations out of phase, an early pause makes a link seem dead, a bad batch changes few entries, non-IID shards
@@ -20,7 +21,7 @@ const OWN_LOOP_SEEDS = [1, 2, 3, 4, 5, 6];
  */
 const HARD_SEEDS = [10048, 185100, 186028, 187091, 188044, 189050, 210059, 210149];
 
-test('the invariants hold under random faults with synthetic gradients', async () => {
+test('the invariants hold under random faults with synthetic gradients', { tags: 'integration' }, async () => {
   const failures: Failure[] = [];
   const seeds = { first: 1, count: SYNTHETIC_SEEDS, step: 1 };
   const onFailure = (failure: Failure) => failures.push(failure);
@@ -48,7 +49,7 @@ async function expectLoopInvariants(first: number) {
 
 const TITLE = 'the invariants of own loops hold under the faults of seed %i';
 test.each(OWN_LOOP_SEEDS)(TITLE, expectLoopInvariants);
-test.each(HARD_SEEDS)(TITLE, { tags: 'integration' }, expectLoopInvariants);
+test.each([...MORE_OWN_LOOP_SEEDS, ...HARD_SEEDS])(TITLE, { tags: 'integration' }, expectLoopInvariants);
 
 test('most swarms of own loops stream, with every kind of model and with pauses', () => {
   const drawn = Array.from({ length: 200 }, (_, seed) => drawLoops(seed));

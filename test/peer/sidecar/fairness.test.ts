@@ -1,3 +1,4 @@
+/** @module-tag integration */
 import { expect, test } from 'vitest';
 import { fairWeight } from '../../../peer/replica/fair-weight.ts';
 import { seededRandom } from '../../../src/support/random.ts';

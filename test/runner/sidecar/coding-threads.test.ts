@@ -6,7 +6,7 @@ const PARAMETERS = 14e6;
 const WORKER = new URL('../../../dist/runner/sidecar/coding-worker.js', import.meta.url);
 const threadsFor = (parameters: number) => startCodingThreads(2, ReplayedSidecar.modelOf(parameters).config, WORKER);
 
-test('worker threads give the same bits as the thread of the sidecar', async () => {
+test('worker threads give the same bits as the thread of the sidecar', { tags: 'integration' }, async () => {
   const arriving = [await new ReplayedSidecar('sender', PARAMETERS).pass(0.2)];
   const [inline, threaded] = [null, threadsFor(PARAMETERS)].map(
     (threads) => new ReplayedSidecar('p', PARAMETERS, threads),

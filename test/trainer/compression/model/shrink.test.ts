@@ -78,7 +78,7 @@ test('still compresses tensors that lose nothing individually but too much toget
   expect(ratio).toBeGreaterThan(2);
 });
 
-test('changes nothing if every change destroys the accuracy', async () => {
+test('changes nothing if every change destroys the accuracy', { tags: 'integration' }, async () => {
   const parameters = new Float32Array(layout.size);
   restoreTensors(container.tensors, layout, parameters);
   const isUnchanged = async (others: Float32Array) => (others.every((value, i) => value === parameters[i]) ? 1 : 0);
