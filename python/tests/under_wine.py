@@ -2,7 +2,7 @@
 
     pytest python/tests/under_wine.py
 
-The downloads are kept in MURMUR_WINE_HOME, if that is set. pytest collects this file only if it is named.
+The downloads are kept in TEST_WINE_HOME, if that is set. pytest collects this file only if it is named.
 """
 
 import os
@@ -46,7 +46,7 @@ TIMEOUT = 300
 
 @pytest.fixture(scope="module")
 def home(tmp_path_factory):
-    home = Path(os.environ.get("MURMUR_WINE_HOME") or tmp_path_factory.mktemp("wine"))
+    home = Path(os.environ.get("TEST_WINE_HOME") or tmp_path_factory.mktemp("wine"))
     os.environ.update(WINEPREFIX=str(home / "prefix"), WINEDEBUG="-all", KMP_AFFINITY="disabled", OMP_NUM_THREADS="1")
     if not (home / "site").exists():
         conda = ["micromamba", "create", "-yq", "-p", home / "py", "--platform=win-64", "-c", "conda-forge"]
@@ -100,6 +100,8 @@ def exec_of(home, *arguments):
 
 
 def test_a_windows_peer_and_a_linux_peer_end_with_equal_weights(start, home):
+    # The first import compiles PyTorch, which on a busy machine takes longer than the Linux peer waits.
+    start("windows", "-c", "import torch._dynamo").communicate(timeout=TIMEOUT)
     address = f"127.0.0.1:{free_port()}"
     linux = start("linux", "train.py", peers=2, listen=address)
     [weights] = weights_of(start("windows", "train.py", join=address, listen="127.0.0.1:0"))
