@@ -142,18 +142,26 @@ def test_peers_with_opposite_data_follow_their_mean_gradient_or_warn(other):
     assert ("GRADIENTS_UNCORRECTED" in summaries[1]["warnings"]) == (max(norms) > 0.5) == (other is uncorrected_loop)
 
 
-def pull_apart_in_keras(send, place, backend):
+def pull_apart_in_keras(send, place, backend, bypasses=False):
     os.environ["KERAS_BACKEND"] = backend
     import keras
+
+    class Bypassing(keras.optimizers.SGD):
+        def apply(self, grads, trainable_variables):
+            self._backend_update_step(grads, trainable_variables, self.learning_rate)
 
     random = np.random.default_rng(0)
     minimum = (place.get("shard", 0) - 0.5) * np.outer(*(random.uniform(-1, 1, side) for side in SHAPE))
     model = keras.Sequential([keras.Input([SHAPE[0]], dtype="int32"), keras.layers.Embedding(*SHAPE, "zeros")])
     # With hardly any momentum, the optimizer's state is the step that it has taken.
-    sgd, norms = keras.optimizers.SGD(0.01, momentum=1e-6), []
+    sgd, norms = (Bypassing if bypasses else keras.optimizers.SGD)(0.01, momentum=1e-6), []
     model.compile(keras.optimizers.LossScaleOptimizer(sgd), lambda y, output: keras.ops.sum((output - y) ** 2) / 2)
 
+    # While a compiled step is alive, if only as garbage, JAX may reuse its trace.
+    compiled = set()
+
     def record(*_):
+        compiled.add(model.train_function)
         norms.append(np.linalg.norm(sgd.momentums[0].numpy()) / np.linalg.norm(0.01 * minimum))
         time.sleep(0.02)
 
@@ -173,3 +181,12 @@ def test_keras_corrects_its_gradients_on_both_backends_under_a_loss_scale():
     assert_agree(summaries)
     assert max(norms) < 0.5
     assert not any(hooks)
+    assert not any("GRADIENTS_UNCORRECTED" in each["warnings"] for each in summaries)
+
+
+@pytest.mark.integration
+def test_keras_warns_if_the_gradients_bypass_its_hook():
+    with contextlib.ExitStack() as stack:
+        peers = [stack.enter_context(in_process(pull_apart_in_keras, each, "torch", True)) for each in places(2)]
+        summaries = [receive()[0] for _, receive in peers]
+    assert all("GRADIENTS_UNCORRECTED" in each["warnings"] for each in summaries)

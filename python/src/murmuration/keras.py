@@ -101,6 +101,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if steps > 0:
             swarm._step(steps)
             self._hook.update()
+            swarm._warn_if_uncorrected()
             self._follow(swarm)
         if swarm.done or self._remaining_batches <= 0:
             model.stop_training = True
@@ -141,6 +142,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
             options["state"] = os.path.join(state, f"fit-{self._finished_fits + 1}")
         swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
         self._hook = GradientHook(self.model, variables, swarm)
+        swarm._correction_hint = "pass the gradients to Keras's own apply method of model.optimizer"
         if variables.replaced_layers:
             problem = f"the statistics of {variables.replaced_layers[0]} were replaced with those of another peer"
             swarm._warn("STATISTICS_REPLACED", f"{problem}; if the sites differ in scale, normalize outside the model")

@@ -94,6 +94,28 @@ def test_adapted_sites_with_data_of_unknown_length_predict_alike_from_their_last
     assert all(np.array_equal(first, each) for each in others)
 
 
+def test_loaded_statistics_apply_although_the_old_compiled_steps_are_still_alive(tmp_path):
+    import keras
+
+    def build_for(inputs):
+        scale = keras.layers.Normalization()
+        scale.adapt(inputs)
+        model = keras.Sequential([keras.Input([4]), scale, keras.layers.Dense(4)])
+        model.compile(keras.optimizers.SGD(0.0), "mse")
+        return model
+
+    def losses_of(model):
+        return [model.evaluate(X, X, verbose=0), *model.fit(X, X, verbose=0).history["loss"]]
+
+    saved, loaded, callback = build_for(X), build_for(X + 5), murmuration.keras.SwarmCallback()
+    saved.fit(X, X, verbose=0, callbacks=[callback])
+    callback.swarm.save(tmp_path / "model.mur")
+    losses_of(loaded)
+    _alive = loaded.train_function, loaded.test_function
+    murmuration.keras.load(loaded, tmp_path / "model.mur")
+    assert losses_of(loaded) == pytest.approx(losses_of(saved), rel=1e-4)
+
+
 def test_a_peer_leaves_when_fit_raises_an_exception():
     import keras
 

@@ -8,6 +8,7 @@ from typing import Any
 import keras
 
 from .._arrays.swarm import ArraySwarm
+from .retrace import retrace
 from .variables import Variables
 
 
@@ -31,7 +32,7 @@ class GradientHook:
             self._optimizer._backend_apply_gradients = self._apply
         else:
             del self._optimizer._backend_apply_gradients
-        self._model.make_train_function(force=True)
+        retrace(self._model, "train")
 
     def _apply(self, gradients: Sequence[Any], variables: Sequence[Any]) -> None:
         keys = [self._keys.get(id(each), "") for each in variables]

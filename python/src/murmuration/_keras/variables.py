@@ -13,6 +13,7 @@ import numpy as np
 
 from .._arrays.backend import Backend, Naming, Role, Shape
 from .._core.errors import MurmurationError
+from .retrace import retrace
 
 
 def backend_of_keras() -> Backend:
@@ -103,9 +104,9 @@ class Variables:
             known[:] = [each.copy() for each in layer.get_weights()]
             layer.finalize_state()
             self.replaced_layers.append(layer.name)
-            self._model.test_function = self._model.predict_function = None
-            if self._model.train_function is not None:
-                self._model.make_train_function(force=True)
+            self._model.predict_function = None
+            retrace(self._model, "train")
+            retrace(self._model, "test")
 
 
 def _names_of(paths: Sequence[str]) -> list[str]:
