@@ -42,10 +42,10 @@ const long = suites.filter((suite) => suite === 'long');
 const linters = [script('lint'), script('typecheck'), ...(skipPython ? [] : PYTHON_LINTERS)];
 
 async function runInForeground(): Promise<string[]> {
-  const failed = await runLanes(skipPython ? [] : pytest(suites, allowSkips), [
-    ...(suites.includes('core') ? linters : []),
-    ...vitest(whole, '--project=isolated', '--project=shared', '--project=real-time'),
-  ]);
+  const failed = await runLanes(
+    skipPython ? [] : pytest(suites, allowSkips),
+    vitest(whole, '--project=isolated', '--project=shared', '--project=real-time'),
+  );
   // Peers that are starved of processor time would never fill the slow links of these tests.
   return [
     ...failed,
@@ -53,5 +53,6 @@ async function runInForeground(): Promise<string[]> {
   ];
 }
 
-exitIfAny((await Promise.all([runInForeground(), runLanes(vitest(whole, '--project=virtual-time'))])).flat());
+const background = [...(suites.includes('core') ? linters : []), ...vitest(whole, '--project=virtual-time')];
+exitIfAny((await Promise.all([runInForeground(), runLanes(background)])).flat());
 console.log(`Passed: ${suites.join(', ')}${skipPython ? ', without Python' : ''}.`);
