@@ -1,5 +1,6 @@
 import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
 import type { Delta } from '../../src/sum/delta.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 
 /** About this many entries are watched, in runs of 2^RUN_BITS. */
@@ -33,6 +34,10 @@ export class ShardConflict {
   energyRatio = Number.NaN;
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
+  /** The position of each run. Those of the uniform sample come first. */
+  readonly #starts: readonly number[];
+  /** The runs of two samples. If most of a model never changes, a uniform one may hit no more than one noisy bias. */
+  readonly #samples: Readonly<Record<'uniform' | 'perTensor', readonly number[]>>;
   readonly #length: number;
   /** The sums of the updates in the open window. */
   #open: Window;
@@ -42,9 +47,13 @@ export class ShardConflict {
   readonly #earlier: Float32Array;
   readonly #measured = new MovingAverage(SMOOTHING);
 
-  constructor(parameters: number) {
-    this.#periodBits = RUN_BITS + Math.max(0, Math.ceil(Math.log2(parameters)) - SAMPLED_BITS);
-    this.#length = Math.ceil(parameters / 2 ** this.#periodBits) << RUN_BITS;
+  constructor({ size, tensors }: TensorLayout) {
+    this.#periodBits = RUN_BITS + Math.max(0, Math.ceil(Math.log2(size)) - SAMPLED_BITS);
+    const uniform = Array.from({ length: Math.ceil(size / 2 ** this.#periodBits) }, (_, run) => run);
+    const offsets = this.#periodBits === RUN_BITS ? [] : tensors.flatMap((each) => (each.size > 0 ? each.offset : []));
+    this.#starts = [...uniform.map((run) => run * 2 ** this.#periodBits), ...offsets];
+    this.#samples = { uniform, perTensor: offsets.map((_, tensor) => uniform.length + tensor) };
+    this.#length = this.#starts.length << RUN_BITS;
     this.#open = this.#emptyWindow();
     this.#last = new Float32Array(this.#length);
     this.#earlier = new Float32Array(this.#length);
@@ -66,13 +75,12 @@ export class ShardConflict {
   endWindow(isCommon: (position: number) => boolean): void {
     const earlier = this.#earlier;
     const { own, others } = this.#open;
-    this.energyRatio = energyOf(own) / energyOf(others);
-    const all = Array.from({ length: this.#length >> RUN_BITS }, (_, run) => run);
+    const { uniform, perTensor } = this.#samples;
+    const changed = (runs: readonly number[]) => runs.filter((run) => hasAny(own, run) || hasAny(earlier, run)).length;
+    const all = changed(perTensor) > changed(uniform) ? perTensor : uniform;
+    this.energyRatio = energyOf(own, all) / energyOf(others, all);
     // What only this peer trains is persistent, and never opposed.
-    const common = all.filter(
-      (run) =>
-        isCommon(run * 2 ** this.#periodBits) && others.subarray(run << RUN_BITS, (run + 1) << RUN_BITS).some(Boolean),
-    );
+    const common = all.filter((run) => isCommon(this.#starts[run]!) && hasAny(others, run));
     const persistence = alignment(own, earlier, all);
     const commonPersistence = common.length === all.length ? persistence : alignment(own, earlier, common);
     const excess = Math.max(0, commonPersistence - MOMENTUM.persistence) || 0;
@@ -92,28 +100,38 @@ export class ShardConflict {
   }
 
   #add(delta: Delta, into: Float32Array): void {
-    const { positions, offset, values } = delta;
     const period = 2 ** this.#periodBits;
     const { low, high } = extentOf(delta);
-    for (let run = Math.floor(low / period); run * period < high; run++) {
-      const start = run * period;
-      const first = entriesBefore(delta, start) | 0;
-      const after = entriesBefore(delta, start + (1 << RUN_BITS)) | 0;
-      // Positions in a model are doubles, which would make these loops several times slower.
-      const shift = ((run << RUN_BITS) + offset - start) | 0;
-      if (positions === null) for (let k = first; k < after; k++) into[shift + k]! += values[k]!;
-      else for (let k = first; k < after; k++) into[shift + positions[k]!]! += values[k]!;
+    for (let run = Math.floor(low / period); run * period < high; run++) this.#addRun(delta, run, into);
+    for (const run of this.#samples.perTensor) {
+      const start = this.#starts[run]!;
+      if (start < high && start + (1 << RUN_BITS) > low) this.#addRun(delta, run, into);
     }
   }
+
+  #addRun(delta: Delta, run: number, into: Float32Array): void {
+    const { positions, offset, values } = delta;
+    const start = this.#starts[run]!;
+    const first = entriesBefore(delta, start) | 0;
+    const after = entriesBefore(delta, start + (1 << RUN_BITS)) | 0;
+    // Positions in a model are doubles, which would make these loops several times slower.
+    const shift = ((run << RUN_BITS) + offset - start) | 0;
+    if (positions === null) for (let k = first; k < after; k++) into[shift + k]! += values[k]!;
+    else for (let k = first; k < after; k++) into[shift + positions[k]!]! += values[k]!;
+  }
+}
+
+function hasAny(values: Float32Array, run: number): boolean {
+  return values.subarray(run << RUN_BITS, (run + 1) << RUN_BITS).some(Boolean);
 }
 
 function fadeAndAdd(earlier: Float32Array, last: Float32Array): void {
   for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + last[i]!;
 }
 
-function energyOf(values: Float32Array): number {
+function energyOf(values: Float32Array, runs: readonly number[]): number {
   let sum = 0;
-  for (let i = 0; i < values.length; i++) sum += values[i]! * values[i]!;
+  for (const run of runs) for (let i = run << RUN_BITS; i < (run + 1) << RUN_BITS; i++) sum += values[i]! * values[i]!;
   return sum;
 }
 

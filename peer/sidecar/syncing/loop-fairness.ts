@@ -1,3 +1,4 @@
+import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import type { PlannedRound } from '../../planner/round-planner.ts';
 import { WorkMeter } from '../../progress/work-meter.ts';
@@ -33,9 +34,9 @@ export class LoopFairness {
   #windowEnd = 0;
   #windowSteps = FIRST_WINDOW_STEPS;
 
-  constructor(node: SwarmNode, parameters: number, status: LoopStatusBoard, variates: ControlVariates | null) {
+  constructor(node: SwarmNode, layout: TensorLayout, status: LoopStatusBoard, variates: ControlVariates | null) {
     this.#variates = variates;
-    this.detector = new ShardConflict(parameters);
+    this.detector = new ShardConflict(layout);
     this.#node = node;
     this.#status = status;
     this.#work = new WorkMeter(node.metrics);

@@ -106,7 +106,7 @@ export class LoopSync {
     this.#parameters = layout.size;
     const { counters } = components.engine.node.metrics;
     this.timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
-    this.fairness = new LoopFairness(components.engine.node, layout.size, components.status, components.variates);
+    this.fairness = new LoopFairness(components.engine.node, layout, components.status, components.variates);
     this.#jumps = new JumpDetector(layout);
     this.rule = new LearningRule(layout, components.weights);
     this.#cursor = new PartitionCursor(layout.size);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ShardConflict } from '../../../peer/replica/shard-conflict.ts';
+import { concatenate } from '../../../src/sum/tensor-layout.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
 const SIZE = 100_000;
@@ -7,7 +8,7 @@ const SIZE = 100_000;
 /** Each update is a multiple of one fixed direction, plus noise. */
 function levelOf(own: number, others: number, density: number, isCommon = true): number {
   const random = seededRandom('updates');
-  const conflict = new ShardConflict(SIZE);
+  const conflict = new ShardConflict(concatenate([{ name: 'weight', shape: [SIZE] }]));
   const update = (pull: number) => {
     const positions = Uint32Array.from({ length: SIZE }, (_, i) => i).filter(() => random.uniform() < density);
     const values = Int32Array.from(positions, (i) => 1000 * ((i % 2 === 0 ? pull : -pull) + random.uniform() - 0.5));
@@ -33,4 +34,24 @@ test('persistent updates that the others do not follow are a conflict too', () =
 
 test('persistent updates of a sparse table or a private tensor are no conflict', () => {
   expect(levelOf(0.5, 0, 1, false)).toBe(0);
+});
+
+test.each([
+  { bias: -1, weight: 1, level: 0 },
+  { bias: 1, weight: -1, level: 1 },
+])('one bias does not decide for a model that is mostly unused: %j', ({ bias, weight, level }) => {
+  const sizes = { bias: 256, weight: 2048, unused: 2 ** 23 };
+  const conflict = new ShardConflict(
+    concatenate(Object.entries(sizes).map(([name, size]) => ({ name, shape: [size] }))),
+  );
+  const update = (biasSign: number, weightSign: number) => {
+    const values = new Int32Array(sizes.bias + sizes.weight).fill(100 * weightSign).fill(biasSign, 0, sizes.bias);
+    return { positions: null, offset: 0, values };
+  };
+  for (let window = 0; window < 6; window++) {
+    conflict.published(update(1, 1));
+    conflict.received(update(bias, weight));
+    conflict.endWindow(() => true);
+  }
+  expect(conflict.level).toBe(level);
 });
