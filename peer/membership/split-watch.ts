@@ -130,9 +130,14 @@ export class SplitWatch {
     const { network, members } = this.#components;
     const all = [...members.all()];
     const shards = new Set(all.flatMap((member) => (isMissing(member) ? [] : [member.status?.shard])));
+    // A replacement may finish and exit a moment before this peer does.
+    const finished = all.filter((member) => isMissing(member) && member.status?.loop?.final && member.status.applied);
+    const isReplaced = ({ status, failureDetector: { lastMs } }: Member) =>
+      shards.has(status?.shard) ||
+      finished.some((other) => other.status?.shard === status?.shard && other.failureDetector.lastMs > lastMs);
     return all
       .filter(isMissing)
-      .filter(({ name, status }) => contributes(status) && !shards.has(status?.shard) && !network.hasExited(name));
+      .filter((member) => contributes(member.status) && !isReplaced(member) && !network.hasExited(member.name));
   }
 
   /** Whether a contributing peer may still publish, or has published updates that have not arrived. */
