@@ -24,14 +24,16 @@ export interface SoakLoopResult {
 
 /** The shorter the steps are, the more rounds per second the planner chooses. */
 const STEP_MS = 3;
+/** A step changes only every fourth weight, which leaves the cores to the sidecars. A round still changes them all. */
+const STRIDE = 4;
 const COLUMNS = 512;
-/** A prime, so that the noise falls on other weights in each step. */
-const NOISE_VALUES = 65_537;
+/** Each step reads the noise from a random offset, which is much cheaper than drawing new values. */
+const NOISE_OFFSETS = 65_536;
 
 tf.enableProdMode();
 const { parameters, ...place }: SoakLoopInit = JSON.parse(process.argv[2]!);
 const random = seededRandom(`${place.shard} ${process.pid}`);
-const noise = Float32Array.from({ length: NOISE_VALUES }, () => random.normal());
+const noise = Float32Array.from({ length: parameters + NOISE_OFFSETS }, () => random.normal());
 // Only a matrix goes through the whole learning rule.
 const matrix = tf.variable(tf.zeros([Math.floor(parameters / COLUMNS), COLUMNS]));
 // Peers that share their steps never wait for each other.
@@ -40,12 +42,11 @@ const swarm = await joinSwarm({ tensors: { matrix }, maxSteps: 1e9, ...place });
 setInterval(() => gc!(), 1000).unref();
 let isStopping = false;
 process.once('message', () => (isStopping = true));
-while (!isStopping) {
+for (let step = 0; !isStopping; step++) {
   // The CPU backend returns the variable's own memory.
   const weights = matrix.dataSync();
-  for (let i = 0, at = random.below(NOISE_VALUES); i < weights.length; i++, at = at + 1 === NOISE_VALUES ? 0 : at + 1) {
-    weights[i]! += 0.01 * (noise[at]! - weights[i]!);
-  }
+  const target = noise.subarray(random.below(NOISE_OFFSETS));
+  for (let i = step % STRIDE; i < weights.length; i += STRIDE) weights[i] = 0.96 * weights[i]! + 0.04 * target[i]!;
   await sleep(systemClock, STEP_MS);
   await swarm.step();
 }
