@@ -34,6 +34,17 @@ async function askFor(channel: Channel, bytes: number): Promise<number> {
   throw new Error('closed without an answer');
 }
 
+/** Waits until the traffic stops. It counts polls, because a stalled process makes no progress during one long sleep. */
+async function untilIdle(network: Network): Promise<void> {
+  const total = () => network.traffic().bytesSent + network.traffic().bytesReceived;
+  let idlePolls = 0;
+  while (idlePolls < 30) {
+    const before = total();
+    await sleep(systemClock, 10);
+    idlePolls = total() === before ? idlePolls + 1 : 0;
+  }
+}
+
 describe('libp2p network', () => {
   const started: Network[] = [];
   /** All sockets of this process, at both ends, as the reference for the byte counts. */
@@ -72,10 +83,11 @@ describe('libp2p network', () => {
   async function bytesFor(send: (channel: Channel) => Promise<void>): Promise<number> {
     const { client, open } = await connected();
     const channel = await open();
-    await sleep(systemClock, 300);
+    // Identify and gossip are still opening their streams.
+    await untilIdle(client);
     const before = client.traffic().bytesSent;
     await send(channel);
-    await sleep(systemClock, 300);
+    await untilIdle(client);
     return client.traffic().bytesSent - before;
   }
 
