@@ -5,7 +5,7 @@ import { MurmurError } from '../src/support/errors.ts';
 import { unpackTuple } from './flat-tuple.ts';
 
 /** Maximum length of a peer name. libp2p peer IDs have 52 characters for Ed25519 keys and 46 for RSA keys. */
-const MAX_NAME_CHARACTERS = 128;
+export const MAX_NAME_CHARACTERS = 128;
 /** Upper limit for sequence numbers, sums of sequence numbers, and sample counts. */
 export const MAX_COUNT = MAX_TOTAL;
 

@@ -21,7 +21,7 @@ const count = z.number().int().positive().max(1e12);
 export const exchangeSchema = z.strictObject({
   /** Name of the strategy that peers use to exchange updates. */
   strategy: z.string().min(1).max(64),
-  /** With `auto`, the planner chooses the local steps and the density, and the settings below for them are ignored. */
+  /** `auto` selects the default exchange, which ignores the settings from `localSteps` to `staleness`. */
   control: z.enum(['fixed', 'auto']),
   /** Average upload limit per peer across all protocols if `control` is `auto`. Null means the link's capacity. */
   budgetBytesPerSecond: z.number().min(MIN_BUDGET_BYTES_PER_SECOND).max(1e12).nullable(),
@@ -131,16 +131,15 @@ export function isGossip({ peers, exchange }: Pick<SwarmConfig, 'peers' | 'excha
 /**
  * Returns the factor by which each of `peers` peers scales its steps. The `mean` of SGD's steps is the step of DDP. Adam
  * divides by the noise of a small batch, which is sqrt(n) times that of DDP's batch, so it needs `sqrt`. Stale steps
- * overshoot, so the exponent of `sqrt` rises from 1/2 to 2/3 once more than one step of the others is missing.
+ * overshoot, so the exponent of `sqrt` rises from 1/2 to 2/3 in rounds of several steps.
  */
 export function contributionFactor(
   contribution: ExchangeConfig['contribution'],
   peers: number,
-  { steps, waits }: { readonly steps: number; readonly waits: boolean },
+  localSteps: number,
 ): number {
   if (contribution !== 'sqrt') return contribution === 'mean' ? 1 / peers : 1;
-  const staleSteps = waits ? steps - 1 : 2 * steps - 1;
-  return peers ** -(staleSteps > 1 ? 2 / 3 : 1 / 2);
+  return peers ** -(localSteps > 1 ? 2 / 3 : 1 / 2);
 }
 
 /** Returns the root random generator of one peer. Callers fork it for each purpose. */

@@ -19,6 +19,7 @@ const peerLayers = [
   'planner',
   'forwarding',
   'engine',
+  'sync',
   'learner',
   'strategies',
   'baselines',

@@ -2,12 +2,13 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { CreateLearner } from '../../peer/learner/learner.ts';
-import type { RoundRunnerComponents } from '../../peer/learner/round-runner.ts';
+import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import { check } from '../../scenarios/check.ts';
 import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
 import type { Goal } from '../../src/metrics.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { concatenate } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import {
@@ -24,6 +25,11 @@ import {
 export interface SwarmDefinition {
   /** The initial weights by name. Learners see them concatenated into one flat vector, in this order. */
   readonly tensors: Readonly<Record<string, Float32Array>>;
+  /**
+   * The row-major shapes of the tensors that are not vectors. The default exchange sums the peers' steps in a matrix, but can
+   * only average those in a vector.
+   */
+  readonly shapes?: Readonly<Record<string, readonly number[]>>;
   /** Creates the learner of one peer. */
   readonly createLearner: CreateLearner;
   /** Number of peers that the run is planned for. */
@@ -47,9 +53,6 @@ export interface PeerResult {
   readonly report: PeerReport;
 }
 
-/** A definition in the form that a peer takes. */
-export type ResolvedSwarm = Pick<RoundRunnerComponents, 'config' | 'strategy' | 'start' | 'createLearner'>;
-
 const EVALUATIONS_PER_RUN = 25;
 /** The size that is assumed for a learner's evaluation subset. It only affects how early the whole test set is tried. */
 const EVALUATION_SAMPLES = 2048;
@@ -67,7 +70,7 @@ const settingsSchema = z.strictObject({
 });
 
 /** Checks a definition and fills in its defaults. Throws CONFIG_INVALID. */
-export function resolveSwarm({ tensors, createLearner, ...given }: SwarmDefinition): ResolvedSwarm {
+export function resolveSwarm({ tensors, shapes = {}, createLearner, ...given }: SwarmDefinition): LearnerSetup {
   const withDefaults = {
     seed: 1,
     ...given,
@@ -79,7 +82,7 @@ export function resolveSwarm({ tensors, createLearner, ...given }: SwarmDefiniti
   const { batchSize, ...settings } = check(settingsSchema, withDefaults, naming);
   const strategy = strategyOf(settings.exchange);
 
-  const layout = concatenate(Object.entries(tensors).map(([name, { length }]) => ({ name, shape: [length] })));
+  const layout = layoutOfTensors(tensors, new Map(Object.entries(shapes)));
   const exchange = { ...settings.exchange, ...strategy.fixed };
   const start = initialSum(tensors, layout, fixedPointUnit(exchange.latticeBits));
   const everySamples = Math.ceil(settings.limits.samples / EVALUATIONS_PER_RUN);
@@ -113,6 +116,28 @@ export function tensorsOf(sum: Int32Array, { layout, exchange }: SwarmConfig): P
       name,
       Float32Array.from(sum.subarray(offset, offset + size), (value) => value * unit),
     ]),
+  );
+}
+
+function layoutOfTensors(
+  tensors: SwarmDefinition['tensors'],
+  shapes: ReadonlyMap<string, readonly number[]>,
+): TensorLayout {
+  for (const [name, shape] of shapes) {
+    const isValid = Array.isArray(shape) && shape.every((side) => Number.isInteger(side) && side >= 0);
+    if (isValid && shape.reduce((size, side) => size * side, 1) === tensors[name]?.length) continue;
+    const problem = Object.hasOwn(tensors, name)
+      ? `${JSON.stringify(shape)} does not fit the ${tensors[name]!.length} entries of ${name}`
+      : `there is no tensor named ${name}`;
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'shapes',
+      problem,
+      hint: 'give a tensor a list of sides whose product is its length',
+    });
+  }
+  return concatenate(
+    Object.entries(tensors).map(([name, { length }]) => ({ name, shape: shapes.get(name) ?? [length] })),
   );
 }
 

@@ -1,9 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { InlineHost } from '../../peer/learner/inline-host.ts';
+import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
+import type { PeerComponents } from '../../peer/learner/peer.ts';
 import { Peer } from '../../peer/learner/peer.ts';
-import { RoundRunner } from '../../peer/learner/round-runner.ts';
-import { uploadBudgetOf } from '../../peer/learner/strategy.ts';
+import { isPlanned, uploadBudgetOf } from '../../peer/learner/strategy.ts';
+import type { SendCall } from '../../peer/learner/streamed/learner-link.ts';
+import { answerCall } from '../../peer/learner/streamed/learner-link.ts';
+import { LearnerRunner } from '../../peer/learner/streamed/learner-runner.ts';
+import { StreamedHost } from '../../peer/learner/streamed/streamed-host.ts';
+import { InlineHost } from '../../peer/learner/whole/inline-host.ts';
+import { RoundRunner } from '../../peer/learner/whole/round-runner.ts';
+import { yieldWhenDue } from '../../peer/machine/yield-when-due.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import { Identity } from '../../src/sum/identity.ts';
@@ -42,10 +49,7 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
   const network = await createLibp2pNetwork({ listen, announce: [], sharedKey: key, allowed: null, budget });
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const shard = new OwnShard(options.shard ?? null);
-  const replica = new InlineHost(
-    (checkpoint) =>
-      new RoundRunner({ ...swarm, clock: systemClock }, { shard: shard.number, origin: identity.origin, checkpoint }),
-  );
+  const replica = createHost(swarm, shard, identity);
   const peer = new Peer(
     { network, clock: systemClock, replica },
     { config: swarm.config, strategy, shard, identity, join, emit: onEvent, signal },
@@ -53,6 +57,23 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
   const report = await peer.run();
   const { values } = await replica.sumState();
   return { report, tensors: tensorsOf(values, swarm.config) };
+}
+
+function createHost(swarm: LearnerSetup, shard: OwnShard, { origin }: Identity): PeerComponents['replica'] {
+  const { exchange } = swarm.config;
+  const clock = systemClock;
+  if (!isPlanned(strategyOf(exchange), exchange))
+    return new InlineHost(
+      (checkpoint) => new RoundRunner({ ...swarm, clock }, { shard: shard.number, origin, checkpoint }),
+    );
+  let runner: LearnerRunner | undefined;
+  const send: SendCall = async (call) => {
+    // A synchronous learner would otherwise block all network I/O.
+    await new Promise(setImmediate);
+    runner ??= new LearnerRunner(swarm, clock, shard.number);
+    return answerCall(runner, call);
+  };
+  return new StreamedHost({ clock, send, pause: yieldWhenDue }, { ...swarm, origin, shard });
 }
 
 function checkOptions({ shard = 0, key }: RunPeerOptions, peers: number): void {

@@ -1,7 +1,7 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { RoundRunner } from '../../peer/learner/round-runner.ts';
 import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
+import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
 import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
 
 export const BYTES_PER_MBIT = 125_000;
@@ -28,7 +28,7 @@ export async function simulate(definition: SwarmDefinition, options: SimulateOpt
   const { stepMs, link, observers } = resolveSimulation(options);
   const swarm = resolveSwarm(definition);
   const { reports, replicas } = await runVirtualPeers(
-    (init, environment) => new RoundRunner({ ...swarm, ...environment }, init),
+    inlineTrainers(() => swarm),
     {
       ...observers,
       config: swarm.config,

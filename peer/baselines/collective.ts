@@ -14,7 +14,7 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
-import type { CreateCoordinator } from '../learner/coordinator.ts';
+import type { CreateCoordinator } from '../learner/whole/coordinator.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import { framesOfSum } from './local-frames.ts';

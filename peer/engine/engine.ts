@@ -8,7 +8,7 @@ import type { Completeness } from '../membership/split-watch.ts';
 import type { RoundPlannerInit } from '../planner/round-planner.ts';
 import { RoundPlanner } from '../planner/round-planner.ts';
 import { SendAllowance } from '../planner/send-allowance.ts';
-import type { ReplicaHost, SumCheck, TrainedRound } from '../replica/replica-host.ts';
+import type { ReplicaHost, SumCheck } from '../replica/replica-host.ts';
 import type { RunIdentity } from './checkpointer.ts';
 import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS } from './checkpointer.ts';
 import type { FinishOptions, FinishReason } from './completion.ts';
@@ -29,18 +29,18 @@ export interface EngineComponents extends SwarmNodeComponents {
 
 export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress'> {
   readonly run: RunIdentity;
-  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'logBytes' | 'isGossip'> & {
+  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'batchSize' | 'logBytes' | 'isGossip'> & {
     /** The limit on the average upload rate in bytes per second, or null for none. */
     readonly budget: number | null;
   };
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
   readonly checkpointSeconds?: number | undefined;
   /** Returns the client's part of the status message. */
-  readonly status: () => Pick<Status, 'confirmedAtSamples' | 'loop'>;
+  readonly status: () => Pick<Status, 'confirmedAtSamples' | 'conflict' | 'loop'>;
 }
 
 /**
- * One peer of a swarm, whatever trains on it. A client calls `join`, then `sync` after each round of local steps, and
+ * One peer of a swarm, whatever trains on it. A client calls `join`, reports each round of local steps to `rounds`, and
  * ends with `finish` or `leave`. The clock, the network, the disk and the replica are injected, so the same code also runs
  * in the simulator. See ARCHITECTURE.md.
  */
@@ -61,7 +61,7 @@ export class Engine {
     const { config, planning, run, shard, identity, checkpointSeconds = DEFAULT_CHECKPOINT_SECONDS } = init;
     const node = new SwarmNode(components, {
       ...init,
-      sendsReceipts: planning.pinned === null,
+      sendsReceipts: planning.pinned === undefined,
       statePlace: store?.place,
       progress: () => ({
         ...init.status(),
@@ -91,7 +91,7 @@ export class Engine {
     };
     const planner = new RoundPlanner(
       { ...metrics, clock, reporter, source, budget: () => forwarder.ownBudget },
-      { ...planning, parameters, logBytes, isGossip: exchange.fingerTable !== null },
+      { ...planning, parameters, batchSize: config.batchSize, logBytes, isGossip: exchange.fingerTable !== null },
     );
     const checkpoints = new Checkpointer(
       { ...metrics, clock, replica, store, reporter, pause },
@@ -116,6 +116,11 @@ export class Engine {
     );
   }
 
+  /** The optimizer steps that this peer has taken, including those before any restart. */
+  get steps(): number {
+    return Math.floor(this.node.metrics.swarm.own / this.#init.config.batchSize);
+  }
+
   /**
    * Starts the replica, waits for the planned peers, and catches up with them. Throws ADDRESS_UNAVAILABLE, JOIN_FAILED,
    * MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `ReplicaHost.start`.
@@ -134,10 +139,18 @@ export class Engine {
     if (mayForward && !this.planner.isPinned) void this.#choice.run();
   }
 
-  /** Ends a round of local steps, and writes a checkpoint if one is due. `rounds.begin` plans the next round. */
-  sync(round: TrainedRound): Promise<void> {
-    this.rounds.end(round);
-    return this.checkpoints.saveIfDue();
+  /**
+   * Switches to a new origin and keeps all updates. This is required before returning to an earlier `PeerState`,
+   * because other peers ignore a backward state change within one origin.
+   */
+  async renewOrigin(): Promise<void> {
+    const { replica } = this.#components;
+    const { identity, exchange } = this.node;
+    const next = identity.drawOrigin();
+    const { bytes: snapshot, vector } = await replica.snapshot();
+    const abandoned = { above: exchange.published, updates: [], next };
+    await replica.adopt({ snapshot, vector, replay: [], abandoned });
+    identity.become(next);
   }
 
   /** Takes the result of a fingerprint check. If the shared sum is corrupt, replaces it with another peer's snapshot. */

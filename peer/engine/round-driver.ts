@@ -9,7 +9,7 @@ import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ArrivedFrame, RoundConditions, TrainedRound } from '../replica/replica-host.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { RoundPublisherComponents } from './round-publisher.ts';
-import { RoundPublisher } from './round-publisher.ts';
+import { maxBacklogOf, RoundPublisher } from './round-publisher.ts';
 
 /** The interval at which a round that is held back checks its allowance again. */
 const RECHECK_MS = 250;
@@ -48,7 +48,6 @@ export class RoundDriver {
   /** The plans of the round that is being trained, and of the one before it. */
   #plan: PlannedRound;
   #endedPlan: PlannedRound;
-  #isAfterWait = false;
   #beganMs = 0;
   #waitedMs = 0;
   /** Slow peers that have already been reported. */
@@ -95,16 +94,10 @@ export class RoundDriver {
 
   /** Plans the next round. */
   begin(): RoundConditions {
-    const { node, clock, planner, allowance } = this.#components;
+    const { node, clock, planner } = this.#components;
     const { swarm } = node.metrics;
     const expelled = node.exchange.expulsions?.decide();
-    this.#isAfterWait = this.#plan.waits && node.members.trainers().every(({ samples }) => samples >= swarm.own);
-    // The background task skips rounds while a peer catches up. A replica that publishes every round has to shrink them.
-    const limit =
-      this.#background === null
-        ? allowance.catchUpRate(node.split.contributing() - 1, node.exchange.source.hasLaggingSubscriber)
-        : Number.POSITIVE_INFINITY;
-    this.#plan = planner.plan(swarm.samples(), limit);
+    this.#plan = planner.plan(swarm.samples());
     this.#beganMs = clock.nowMs();
     return { ...this.#conditions(), ...(expelled && { expelled }) };
   }
@@ -127,7 +120,7 @@ export class RoundDriver {
     this.#waitedMs = 0;
     this.#endedPlan = this.#plan;
     this.#publisher.work.addSteps();
-    if (published !== undefined) this.#publisher.sendRound(published, this.#plan, round.codecMs);
+    if (published !== undefined) this.#publisher.sendRound(published);
   }
 
   /**
@@ -165,15 +158,14 @@ export class RoundDriver {
     const startMs = clock.nowMs();
     const patience = this.#endedPlan.waits ? [new Timeout(clock, this.#endedPlan.localSteps * planner.stepMs)] : [];
     const isPatient = () => patience[0]?.hasElapsed === false && this.#expectsUpdates();
-    const isHeld = () =>
-      bound !== undefined && (bound.isBlocked() || this.#publisher.backlog() >= this.#config.exchange.staleness);
+    const isHeld = () => bound !== undefined && (bound.isBlocked() || this.#publisher.backlog() > this.#maxBacklog);
     // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
     if (isHeld()) inbox.acknowledge();
     const late = new Timeout(clock, LATE_MS);
     const changes = [inbox.arrivals, source.progress, node.members.changes, catchUp.changes, this.changes, late];
     while ((isHeld() || isPatient() || (bound !== undefined && catchUp.isStale)) && !bound?.isOver()) {
       if (late.hasElapsed && bound !== undefined) this.#warnOfSlowPeers();
-      if (this.#background === null && this.hasUnapplied) await this.absorb();
+      if (planner.isPinned && this.hasUnapplied) await this.absorb();
       else await firstNotified([...changes, ...patience], bound?.signal);
     }
     for (const timeout of [late, ...patience]) timeout.cancel();
@@ -184,7 +176,7 @@ export class RoundDriver {
   /** Publishes and applies updates in the background until `stop` is called. Throws TRAINING_DIVERGED. */
   run(): Promise<void> {
     this.#background = new AbortController();
-    return this.#exchangeUntil(() => false, this.#background.signal);
+    return this.#exchange(this.#background.signal);
   }
 
   stop(): void {
@@ -202,15 +194,14 @@ export class RoundDriver {
   }
 
   /**
-   * Publishes the closing rounds, or as many as it can before `signal` aborts. A pinned plan has none. Nor has an own loop,
-   * which has closing passes instead, unless the peer is alone.
+   * Publishes pending jumps, and the whole residual if the peer is alone, until `signal` aborts. A pinned plan publishes
+   * nothing after its last round.
    */
   async close(signal: AbortSignal): Promise<void> {
     if (this.#components.planner.isPinned) return;
-    this.#publisher.work.close(this.#background === null || this.#components.node.members.live().length === 0);
+    this.#publisher.work.close(this.#components.node.members.live().length === 0);
     this.#wake.notify();
-    if (this.#background === null) await this.#exchangeUntil(() => this.isIdle, signal);
-    else await waitUntil(() => this.isIdle, this.changes, signal);
+    await waitUntil(() => this.isIdle, this.changes, signal);
   }
 
   /** Waits until the budget allows another update, and at most this many are still in flight. */
@@ -253,6 +244,14 @@ export class RoundDriver {
     this.changes.notify();
   }
 
+  /** The most updates that a live subscriber may leave unacknowledged. */
+  get #maxBacklog(): number {
+    const { partitions, passRounds } = this.#plan;
+    return this.#components.planner.isPinned
+      ? this.#config.exchange.staleness - 1
+      : maxBacklogOf(partitions, passRounds);
+  }
+
   #conditions(): RoundConditions {
     const { split, metrics } = this.#components.node;
     return {
@@ -260,14 +259,14 @@ export class RoundDriver {
       swarmSamples: metrics.swarm.samples(),
       ownSamples: metrics.swarm.own,
       delayRounds: metrics.delays.delayRounds(),
-      setting: { ...this.#plan, isAfterWait: this.#isAfterWait },
+      setting: this.#plan,
     };
   }
 
-  async #exchangeUntil(isDone: () => boolean, signal: AbortSignal): Promise<void> {
+  async #exchange(signal: AbortSignal): Promise<void> {
     const { node, clock } = this.#components;
     const { inbox, source } = node.exchange;
-    while (!signal.aborted && !isDone()) {
+    while (!signal.aborted) {
       const publishing = this.#publisher.publishNext(() => this.#conditions());
       if (publishing !== null) {
         await publishing;
@@ -288,7 +287,7 @@ export class RoundDriver {
     const awaited = AWAITED_ROUNDS * this.#endedPlan.localSteps * this.#config.batchSize;
     const isDue = ({ status, samples }: Member) =>
       (status?.state === 'ready' || status?.state === 'training') && samples < own && samples >= own - awaited;
-    return members.live().some(isDue) || (this.#background !== null && (this.hasUnapplied || !this.isIdle));
+    return members.live().some(isDue) || this.hasUnapplied || !this.isIdle;
   }
 
   /** Warns once about each peer that is blocking this round. */
@@ -296,7 +295,7 @@ export class RoundDriver {
     const { members, reporter } = this.#components.node;
     for (const member of members.live()) {
       const backlog = this.#publisher.backlog((peer) => peer === member.name && members.isAwaited(peer));
-      if (this.#late.has(member.name) || backlog < this.#config.exchange.staleness) continue;
+      if (this.#late.has(member.name) || backlog <= this.#maxBacklog) continue;
       this.#late.add(member.name);
       const problem = `has not yet applied ${backlog} updates from this peer, so training is paused`;
       reporter.late(member, `${problem}; check whether that machine or its link is overloaded`);

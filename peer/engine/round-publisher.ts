@@ -21,6 +21,11 @@ const MAX_STREAMED_BACKLOG = 16;
 /** The same for the whole model. Its updates are much larger, so a longer queue would clog a slow link. */
 const MAX_WHOLE_BACKLOG = 1;
 
+/** Returns how many updates may be unacknowledged, in a pass of this many updates and rounds. */
+export function maxBacklogOf(passUpdates: number, passRounds: number): number {
+  return (passRounds === 1 ? MAX_WHOLE_BACKLOG : MAX_STREAMED_BACKLOG) * Math.ceil(passUpdates / passRounds);
+}
+
 export interface RoundPublisherComponents {
   readonly node: SwarmNode;
   readonly clock: Clock;
@@ -45,8 +50,6 @@ export class RoundPublisher {
   #isPublishing = false;
   /** The sample count that the last complete round has announced. */
   #publishedSamples = 0;
-  /** The time spent on encoding and decoding since the last round. */
-  #codingMs = 0;
   /** The total time of encoding. */
   #encodingMs = 0;
 
@@ -67,13 +70,8 @@ export class RoundPublisher {
   }
 
   /** Sends the update of a round that the replica has published together with its steps. */
-  sendRound(update: PublishedUpdate, { rate = 0 }: ExchangeSetting, codingMs: number): void {
-    const { node, clock, planner } = this.#components;
-    const bytes = this.#send(update);
-    this.#publishedSamples = node.metrics.swarm.own;
-    if (planner.isPinned) return;
-    planner.link.sent(node.exchange.published, bytes, clock.nowMs());
-    planner.recordCoding(codingMs, rate);
+  sendRound(update: PublishedUpdate): void {
+    this.#send(update);
   }
 
   /** Starts to publish a round or to flush a partition. Returns null if neither is due or allowed now. */
@@ -137,8 +135,7 @@ export class RoundPublisher {
   /** Whether this peer or a receiver is too far behind for another streamed round, in a pass of this many updates. */
   isStalled(passUpdates: number, passRounds: number): boolean {
     const { catchUp } = this.#components.node.exchange;
-    const rounds = passRounds === 1 ? MAX_WHOLE_BACKLOG : MAX_STREAMED_BACKLOG;
-    return catchUp.isStale || this.backlog() > rounds * Math.ceil(passUpdates / passRounds);
+    return catchUp.isStale || this.backlog() > maxBacklogOf(passUpdates, passRounds);
   }
 
   /** Returns whether the budget allows another update, and at most this many are still in flight. */
@@ -157,7 +154,6 @@ export class RoundPublisher {
 
   /** Records time that was spent on encoding, decoding or applying updates. */
   coded(ms: number): void {
-    this.#codingMs += ms;
     this.#components.node.metrics.counters.codecMs += ms;
   }
 
@@ -218,8 +214,6 @@ export class RoundPublisher {
     this.#isPublishing = false;
     this.#publishedSamples = conditions.ownSamples;
     allowance.spend(bytes);
-    if (Number.isFinite(rate)) planner.recordCoding(this.#codingMs, rate);
-    this.#codingMs = 0;
   }
 
   #publish(conditions: RoundConditions, partition: number, rate: number): Promise<number> {
@@ -230,7 +224,7 @@ export class RoundPublisher {
     this.work.published(range, rate);
     return mutex.run(async () => {
       const startMs = clock.nowMs();
-      const update = await replica.publish({ ...conditions, setting }, partition);
+      const update = await replica.publish!({ ...conditions, setting }, partition);
       const tookMs = clock.nowMs() - startMs;
       this.#encodingMs += tookMs;
       this.coded(tookMs);

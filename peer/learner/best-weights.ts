@@ -13,11 +13,10 @@ export class BestWeights {
     this.#sum = sum;
   }
 
-  /** Keeps a copy of the current shared sum if its validation loss is the lowest so far. */
-  offer(loss: number, swarmSamples: number): void {
+  /** Keeps a copy of the evaluated shared sum if its validation loss is the lowest so far. */
+  offer(loss: number, swarmSamples: number, current = this.#sum.snapshot()): void {
     this.swarmSamples = swarmSamples;
     if (!(loss < this.#loss)) return;
-    const current = this.#sum.snapshot();
     const values = this.#best?.values ?? new Int32Array(current.values.length);
     values.set(current.values);
     this.#best = { ...current, values };

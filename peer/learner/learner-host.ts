@@ -1,13 +1,14 @@
 import type { Scores } from '../../src/metrics.ts';
 import type {
   ArrivedFrame,
+  LearnerInfo,
   PublishedUpdate,
   ReplicaHost,
   RoundConditions,
   SumCheck,
   TrainedRound,
 } from '../replica/replica-host.ts';
-import type { EvaluationScope } from './learner.ts';
+import type { EvaluationScope, LearnerScores } from './learner.ts';
 
 export interface RoundInput extends RoundConditions {
   readonly arrived: readonly ArrivedFrame[];
@@ -43,10 +44,8 @@ export interface SumState extends SumCheck {
   readonly values: Int32Array;
 }
 
-/** The host of a replica that has a learner beside it. With the built-in trainer, both run in a worker thread. */
-export interface LearnerHost extends ReplicaHost {
-  /** Applies the received updates, trains, and encodes one update. */
-  round(input: RoundInput): Promise<RoundOutput>;
+/** Evaluates and saves the shared weights of a learner's peer. */
+export interface ModelHost {
   /** Evaluates the shared weights, after bringing pruning masks and codebooks up to date for `swarmSamples`. */
   evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores>;
   sumState(): Promise<SumState>;
@@ -57,7 +56,23 @@ export interface LearnerHost extends ReplicaHost {
   stop(): Promise<void>;
 }
 
-/** Returns the input of a round that only publishes. */
-export function withoutSteps(conditions: RoundConditions): RoundInput {
-  return { ...conditions, arrived: [], setting: { ...conditions.setting, localSteps: 0 } };
+/** Hosts the replica of a pinned plan or a baseline beside its learner. With the built-in trainer, both run in a worker thread. */
+export interface LearnerHost extends ReplicaHost, ModelHost {
+  /** Applies the received updates, trains, and encodes one update. */
+  round(input: RoundInput): Promise<RoundOutput>;
+}
+
+export const UNDESCRIBED_LEARNER: LearnerInfo = {
+  backend: 'custom',
+  shardSamples: 0,
+  testSamples: 0,
+  dataDigest: null,
+};
+
+/** Fills in the optional fields of a learner's scores. */
+export function withDefaultScores(
+  scores: LearnerScores,
+  scope: EvaluationScope,
+): Omit<ReplicaScores, 'tookMs' | 'fingerprintHolds'> {
+  return { latentAccuracy: null, replicaBytes: null, whole: scope !== 'subset', ...scores };
 }

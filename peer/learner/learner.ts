@@ -32,6 +32,13 @@ export interface Learner {
   readonly stepScaling?: StepScaling;
   /** The optimizer's buffers, such as momentum. Checkpoints save them, and resuming overwrites them in place. */
   readonly optimizerState?: readonly Float32Array[];
+  /** With Muon, the momentum of all weights. Orthogonalized steps have no dominant directions, so it supplies them. */
+  readonly orthogonalizedMomentum?: Float32Array | undefined;
+  /**
+   * How many times per run `train` needs fresh weights from `readShared`, at equal intervals of samples. By default they
+   * are fresh in every call, which takes a copy of the model.
+   */
+  readonly sharedRefreshes?: number;
   /** Called on resume to skip the `count` samples that this peer has already trained on. */
   skipSamples?(count: number): void;
   /** Clears the optimizer state. Called after the peer discards unpublished steps, for example if they diverged. */
@@ -39,13 +46,13 @@ export interface Learner {
 
   /**
    * The total variation distance, in [0, 1], between the label distributions of this peer's shard and of the whole
-   * training set. It is used to choose the lookahead. Defaults to 0.
+   * training set. A pinned plan chooses its lookahead by it. Defaults to 0.
    */
   readonly labelSkew?: number;
   /** Returns a mask with 0 for each pruned weight, or null if none is pruned. Top-k selection skips pruned weights. */
   pruningMask?(): Uint8Array | null;
   /**
-   * Called after this peer publishes an update.
+   * Called after this peer publishes an update of a pinned plan.
    *
    * @param delta The values that moved from the residual to the shared sum.
    * @param isSparse Whether the update is a top-k update with a density of at most 0.5.
@@ -64,8 +71,13 @@ export type CreateLearner = (weights: LocalWeights, shard: number) => Learner;
 export interface LocalRound {
   /** The number of optimizer steps to take. */
   readonly steps: number;
-  /** The factor to multiply the learning rate by. It is 1/n if n peers average their steps. */
+  /** The factor to multiply the learning rate by. It depends on the number of peers, and on how their steps are combined. */
   readonly learningRateScale: number;
+  /**
+   * Set for `linear` steps under the default exchange. If one peer's batch is too noisy for the learning
+   * rate, the learner may lower the factor down to this one, at which the sum of all steps is their mean.
+   */
+  readonly minLearningRateScale?: number;
   /**
    * The number of samples that all peers together have trained on. Base learning rate schedules on this number, so that
    * a peer that joins late uses the same learning rate as the others.

@@ -1,6 +1,7 @@
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { GradientCorrector } from '../sync/variates/gradient-corrector.ts';
 import type { LookaheadBuffer } from './lookahead-buffer.ts';
 import { writeLocalWeights } from './lookahead-buffer.ts';
 
@@ -11,13 +12,21 @@ export class LocalWeights {
   readonly replica: Replica;
   readonly lookahead: LookaheadBuffer;
 
-  constructor(layout: TensorLayout, replica: Replica, lookahead: LookaheadBuffer) {
+  readonly #variates: GradientCorrector | null;
+
+  constructor(
+    layout: TensorLayout,
+    replica: Replica,
+    lookahead: LookaheadBuffer,
+    variates: GradientCorrector | null = null,
+  ) {
+    this.#variates = variates;
     this.layout = layout;
     this.replica = replica;
     this.lookahead = lookahead;
   }
 
-  /** Writes the local weights to `into`: the shared weights plus the lookahead. Compute gradients at these weights. */
+  /** Writes this peer's own weights to `into`. Compute gradients at these weights. */
   readLocal(into: Float32Array): void {
     writeLocalWeights(this.replica, this.lookahead, into, null);
   }
@@ -25,6 +34,16 @@ export class LocalWeights {
   /** Writes the shared weights to `into`. They are identical on all peers that have applied the same updates. */
   readShared(into: Float32Array): void {
     this.replica.readShared(into);
+  }
+
+  /**
+   * Applies control variates to a gradient in place, which matters if the peers' data differs. Call it once per step, just
+   * before the optimizer.
+   *
+   * @param scale The factor by which the optimizer will multiply the gradient to clip it.
+   */
+  correctGradient(gradient: Float32Array, scale = 1): void {
+    this.#variates?.correct(gradient, scale);
   }
 
   /**

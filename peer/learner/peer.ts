@@ -1,26 +1,25 @@
-import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { isGossip } from '../../src/swarm-config.ts';
 import { requireSameRun } from '../checkpoint/saved-manifest.ts';
-import type { EngineComponents, EngineInit } from '../engine/engine.ts';
-import { Engine } from '../engine/engine.ts';
+import type { Engine, EngineInit } from '../engine/engine.ts';
 import type { Metrics } from '../engine/metrics.ts';
 import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
 import type { PeerReport } from '../events/events.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import type { Coordinator } from './coordinator.ts';
 import { EvaluationPlan } from './evaluation-plan.ts';
 import type { LearnerHost, ReplicaScores, SavedModel } from './learner-host.ts';
+import type { Rounds, RoundsComponents, RoundsInit } from './rounds.ts';
 import { Scoreboard } from './scoreboard.ts';
 import type { Strategy } from './strategy.ts';
-import { isPlanned, isSynchronous } from './strategy.ts';
+import { isSynchronous } from './strategy.ts';
+import { StreamedHost } from './streamed/streamed-host.ts';
+import { StreamedRounds } from './streamed/streamed-rounds.ts';
 import { collectVotes } from './target-vote.ts';
 import { TrainingLoop } from './training-loop.ts';
+import { WholeRounds } from './whole/whole-rounds.ts';
 
-export interface PeerComponents extends Omit<EngineComponents, 'allocate' | 'pause' | 'yieldThread'> {
-  readonly replica: LearnerHost;
-}
+/** The replica is a `StreamedHost` if the run uses the default exchange. See `isPlanned`. */
+export type PeerComponents = RoundsComponents<StreamedHost | LearnerHost>;
 
 export interface PeerInit
   extends Pick<EngineInit, 'config' | 'shard' | 'identity' | 'join' | 'emit' | 'logBytes' | 'checkpointSeconds'> {
@@ -45,39 +44,35 @@ export class Peer {
   readonly #plan: EvaluationPlan;
   readonly #scoreboard: Scoreboard;
   readonly #overtime = new AbortController();
-  #coordinator: Coordinator = {};
+  readonly #rounds: Rounds;
 
   /** Registers protocol handlers on the network. Nothing starts until `run` is called. */
   constructor(components: PeerComponents, init: PeerInit) {
     const { replica } = components;
     const { config, strategy, signal } = init;
     const { exchange, manifest } = config;
-    const engine = new Engine(components, {
+    const common: RoundsInit = {
       ...init,
       run: {
         describe: () => ({ kind: 'manifest', digest: manifestDigest(manifest), json: JSON.stringify(manifest) }),
         requireSame: (saved, place) => requireSameRun(saved, manifest, place),
       },
-      planning: {
-        pinned: isPlanned(strategy, exchange) ? null : strategy.settings(config),
-        partitions: 1,
-        maxRate: strategy.hasDenseCodec && config.maxUpdateNorm === null ? MAX_RATE : MAX_SPARSE_RATE,
-        budget: exchange.budgetBytesPerSecond,
-        streaming: null,
-        mayWait: !isGossip(config),
-      },
-      createDelivery: (parts) => (this.#coordinator = strategy.createCoordinator?.({ ...parts, replica }) ?? {}),
-      createSwarmClock: strategy.createSwarmClock,
       status: () => ({ confirmedAtSamples: this.#plan.confirmedAtSamples }),
-    });
+    };
+    const rounds =
+      replica instanceof StreamedHost
+        ? new StreamedRounds({ ...components, replica }, common)
+        : new WholeRounds({ ...components, replica }, common, strategy);
+    const { engine } = rounds;
+    this.#rounds = rounds;
     this.#components = components;
     this.#init = init;
     this.#engine = engine;
     this.#plan = new EvaluationPlan(config, isSynchronous(strategy, exchange));
     this.#scoreboard = new Scoreboard(engine.node.metrics, engine.node.reporter, config.target);
     this.#loop = new TrainingLoop(
-      { engine, replica, plan: this.#plan, coordinator: this.#coordinator },
-      { config, strategy, overtime: this.#overtime.signal, signal, onScores: (...args) => this.#scored(...args) },
+      { rounds, replica, plan: this.#plan },
+      { config, overtime: this.#overtime.signal, signal, onScores: (...args) => this.#scored(...args) },
     );
   }
 
@@ -105,7 +100,7 @@ export class Peer {
     const { config, signal } = this.#init;
     const { metrics, reporter, tasks } = this.#engine.node;
     const end = AbortSignal.any([signal, this.#overtime.signal]);
-    await this.#engine.join({ onSettled: (shard) => this.#plan.begin(shard) }, end);
+    await this.#rounds.join({ onSettled: (shard) => this.#plan.begin(shard) }, end);
     tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
     const { scores, saved, completeness } = await this.#train().catch((error) => this.#fail(error));
     const { file, replicaBytes } = saved;
@@ -123,13 +118,12 @@ export class Peer {
     while (true) {
       const reason = await this.#loop.run();
       const stopped = this.#scoreboard.milestone(this.#components.clock.nowMs());
-      await this.#coordinator.pause?.();
       if (reason === 'asked') {
-        const completeness = await engine.leave(reason, true);
+        const completeness = await this.#rounds.leave(reason);
         // Save before evaluating, because the process may be killed soon after a stop request.
         return { completeness, saved: await this.#save(), scores: await this.#evaluateFinal() };
       }
-      const completeness = await engine.finish({ reason, signal, overtime: this.#overtime.signal });
+      const completeness = await this.#rounds.finish({ reason, signal, overtime: this.#overtime.signal });
       const scores = await this.#evaluateFinal();
       // Other peers may hold a different model, so this one cannot speak for the swarm.
       if (completeness.cutOff) return { scores, completeness, saved: await this.#save() };
@@ -140,9 +134,8 @@ export class Peer {
       const problem = 'the model no longer meets the target after the final updates; resuming training';
       engine.node.reporter.warn('TARGET_LOST', problem);
       // A peer that voted yes has announced the `left` state, so it needs a new origin to resume.
-      if (holds) await this.#renewOrigin();
-      this.#coordinator.resume?.();
-      engine.resume();
+      if (holds) await engine.renewOrigin();
+      this.#rounds.resume();
     }
   }
 
@@ -160,25 +153,11 @@ export class Peer {
     const { members, inbox, swarm } = node.metrics;
     const { config, signal } = this.#init;
     const goesOn = !holds && mayGoOn;
-    if (goesOn) await this.#renewOrigin();
+    if (goesOn) await this.#engine.renewOrigin();
     node.enter(goesOn ? 'ready' : 'left');
     const verdict = () => this.#plan.verdict(members, inbox.taken.digest(), swarm.samples());
     const vote = { planned: config.peers, verdict, announce: () => node.announce(), signal };
     return (await collectVotes({ clock: this.#components.clock, members }, vote)) ?? holds;
-  }
-
-  /**
-   * Switches to a new origin and keeps all updates. This is required before returning to an earlier `PeerState`,
-   * because other peers ignore a backward state change within one origin.
-   */
-  async #renewOrigin(): Promise<void> {
-    const { replica } = this.#components;
-    const { identity } = this.#init;
-    const next = identity.drawOrigin();
-    const { bytes: snapshot, vector } = await replica.snapshot();
-    const abandoned = { above: this.metrics.inbox.taken.get(identity.origin), updates: [], next };
-    await replica.adopt({ snapshot, vector, replay: [], abandoned });
-    identity.become(next);
   }
 
   /** Delivers the remaining valid updates, saves the last good state, and rethrows the error. The others keep training. */
@@ -189,13 +168,8 @@ export class Peer {
     if (isDuplicate) throw error;
     if (isFailure(error, 'TRAINING_DIVERGED')) reporter.warn(error.code, `stopped training: ${error.message}`);
     // The failure may have broken the compute backend. Whatever else fails now, the first error is the one to report.
-    const steps = [
-      () => this.#coordinator.pause?.(),
-      () => this.#engine.leave(null, true),
-      () => this.#engine.checkpoints.saveNow(),
-      () => replica.rollBack(),
-    ];
-    for (const step of steps) await Promise.resolve(step()).catch(() => {});
+    const steps = [() => this.#rounds.leave(null), () => this.#engine.checkpoints.saveNow(), () => replica.rollBack()];
+    for (const step of steps) await step().catch(() => {});
     const saved = await replica.saveModel().catch(() => null);
     if (saved?.file) reporter.warn('LAST_GOOD_MODEL', `saved the last good model to ${saved.file}`);
     throw error;

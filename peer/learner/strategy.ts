@@ -1,9 +1,8 @@
 import type { ExchangeConfig, SwarmConfig } from '../../src/swarm-config.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { LookaheadForm } from '../replica/lookahead.ts';
 import type { ExchangeSetting, Publisher, PublisherComponents } from '../replica/publishing/publisher.ts';
-import type { CreateCoordinator } from './coordinator.ts';
+import type { CreateCoordinator } from './whole/coordinator.ts';
 
 /** The part of a strategy that runs on the replica thread. */
 export interface PublishingPolicy {
@@ -16,16 +15,14 @@ export interface PublishingPolicy {
   /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
   readonly isCollective?: boolean;
   /** Overrides `exchange.lookahead`. */
-  readonly lookahead?: LookaheadForm;
+  readonly lookahead?: ExchangeConfig['lookahead'];
   createPublisher(components: PublisherComponents): Publisher;
 }
 
 /** Defines what the peers of a run exchange, and when. All strategies use the same learner and network. */
 export interface Strategy extends PublishingPolicy {
-  /** Whether the planner may choose the rounds, as `exchange.control: auto` asks. */
+  /** Whether `exchange.control: auto` replaces the strategy's pinned plan with the default exchange. */
   readonly isAdjustable: boolean;
-  /** Whether the codec sends every entry at high rates. Otherwise the planner limits the rate to that of top-k. */
-  readonly hasDenseCodec?: boolean;
   /** Exchange settings that the strategy overrides. */
   readonly fixed: Partial<ExchangeConfig>;
   /** Strategies with the same value here produce identical steps for a given seed, regardless of timing. */
@@ -38,14 +35,14 @@ export interface Strategy extends PublishingPolicy {
   readonly createSwarmClock?: (members: Members, config: SwarmConfig) => SwarmClock;
 }
 
-/** Whether the rounds are planned from the measured link, instead of pinned. */
+/** Whether a run uses the default exchange, whose rounds are planned from the measured link. */
 export function isPlanned({ isAdjustable }: Strategy, { control }: ExchangeConfig): boolean {
   return isAdjustable && control === 'auto';
 }
 
 /** Whether peers may wait for each other after every round, so that one peer's pause delays all of them. */
 export function isSynchronous(strategy: Strategy, exchange: ExchangeConfig): boolean {
-  return strategy.isCollective === true || isPlanned(strategy, exchange) || exchange.staleness === 1;
+  return strategy.isCollective === true || exchange.staleness === 1;
 }
 
 /** Returns the upload budget in bytes per second, or null for none. A pinned plan cannot adapt to one, and ignores it. */

@@ -1,22 +1,18 @@
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { FinishReason } from '../engine/completion.ts';
-import type { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
-import type { Coordinator } from './coordinator.ts';
 import type { EvaluationPlan } from './evaluation-plan.ts';
-import type { LearnerHost, ReplicaScores } from './learner-host.ts';
-import type { Strategy } from './strategy.ts';
+import type { ModelHost, ReplicaScores } from './learner-host.ts';
+import type { Rounds } from './rounds.ts';
 
 export interface TrainingLoopComponents {
-  readonly engine: Engine;
-  readonly replica: LearnerHost;
+  readonly rounds: Rounds;
+  readonly replica: ModelHost;
   readonly plan: EvaluationPlan;
-  readonly coordinator: Coordinator;
 }
 
 export interface TrainingLoopInit {
   readonly config: SwarmConfig;
-  readonly strategy: Strategy;
   /** Aborts when the run reaches its time limit. */
   readonly overtime: AbortSignal;
   /** Aborts when the user requests an early stop. */
@@ -28,7 +24,7 @@ export interface TrainingLoopInit {
 export class TrainingLoop {
   readonly #components: TrainingLoopComponents;
   readonly #init: TrainingLoopInit;
-  readonly #waitOptions: WaitOptions;
+  readonly #waitOptions: Omit<WaitOptions, 'isBlocked'>;
   /** The round count when training last stopped because of the target, or null if it never has. */
   #stoppedAtRound: number | null = null;
   /** The round count when peers in lockstep confirmed the target, or null if they have not. */
@@ -38,7 +34,6 @@ export class TrainingLoop {
     this.#components = components;
     this.#init = init;
     this.#waitOptions = {
-      isBlocked: () => components.coordinator.isBlocking ?? false,
       isOver: () => this.#reasonToFinish() !== null,
       signal: AbortSignal.any([init.overtime, init.signal]),
     };
@@ -49,26 +44,21 @@ export class TrainingLoop {
    * for at least one more round, unless a limit has been reached.
    */
   async run(): Promise<FinishReason> {
-    const { engine, replica, plan } = this.#components;
-    const { rounds, node } = engine;
-    const { members, swarm, counters } = node.metrics;
+    const { rounds, plan } = this.#components;
+    const { members, swarm, counters } = rounds.engine.node.metrics;
     while (true) {
       const reason = this.#reasonToFinish();
       if (reason === 'target') this.#stoppedAtRound = counters.rounds;
       if (reason !== null) return reason;
-      counters.blocked(await rounds.wait(this.#waitOptions));
-      if (node.exchange.catchUp.ready) await rounds.absorb();
-      const output = await replica.round({ arrived: rounds.takeArrived(), ...rounds.begin() });
-      await engine.sync({ ...output, published: output });
-      if (this.#init.strategy.isCollective) counters.blocked(await rounds.wait(this.#waitOptions));
+      await rounds.train(this.#waitOptions);
       if (plan.isDue(swarm.samples(), members)) await this.#evaluate();
     }
   }
 
   #reasonToFinish(): FinishReason | null {
     const { config, overtime, signal } = this.#init;
-    const { engine, plan } = this.#components;
-    const { members, swarm, counters } = engine.node.metrics;
+    const { rounds, plan } = this.#components;
+    const { members, swarm, counters } = rounds.engine.node.metrics;
     if (signal.aborted) return 'asked';
     const isReached = plan.converged(members, swarm.samples()) || this.#agreedAtRound === counters.rounds;
     if (counters.rounds !== this.#stoppedAtRound && isReached) return 'target';
@@ -77,11 +67,11 @@ export class TrainingLoop {
   }
 
   async #evaluate(): Promise<void> {
-    const { engine, plan, replica, coordinator } = this.#components;
+    const { rounds, plan, replica } = this.#components;
+    const { engine, isLockstep } = rounds;
     const { swarm, counters } = engine.node.metrics;
     // Peers in lockstep evaluate identical weights, so they need no vote. A peer that stopped early would break up the
     // collective.
-    const isLockstep = coordinator.isLockstep ?? false;
     if (isLockstep && engine.rounds.hasUnapplied) await engine.rounds.absorb();
     const swarmSamples = swarm.samples();
     const scores = await plan.evaluate(swarmSamples, (scope) => replica.evaluate(scope, swarmSamples));

@@ -18,10 +18,8 @@ import {
   isLinkBound,
   LINK_SHARE,
   type PlanningConditions,
-  planRound,
   ROUND_OVERHEAD_BYTES,
   type RoundPlan,
-  relativeCodingCost,
 } from './round-plan.ts';
 import { StreamCostMeter } from './stream-cost-meter.ts';
 import { planStream } from './stream-plan.ts';
@@ -50,16 +48,17 @@ export interface RoundPlannerComponents {
 
 export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isAccelerated'> {
   /** Returns a round's settings from the swarm's sample count. If set, nothing is measured. */
-  readonly pinned: ((swarmSamples: number) => ExchangeSetting) | null;
+  readonly pinned?: (swarmSamples: number) => ExchangeSetting;
+  /** The samples in one step. */
+  readonly batchSize: number;
   /** The number of updates that a planned round is split into. */
   readonly partitions: number;
   /** The highest rate of the codec, in bits per parameter. */
   readonly maxRate: number;
   /** Whether a peer may ever wait for the others between rounds. */
   readonly mayWait: boolean;
-  /** Null for a learner, whose rounds cover the whole model. */
-  readonly streaming: Streaming | null;
-  /** The steps per peer of an own loop's run, if they are known. */
+  readonly streaming: Streaming;
+  /** The steps per peer of the run, if they are known. */
   readonly maxSteps?: number | null;
   readonly isGossip: boolean;
 }
@@ -81,7 +80,6 @@ export class RoundPlanner {
   readonly #stepMs = new MovingAverage(SMOOTHING);
   readonly #fixedMs = new MovingAverage(SMOOTHING);
   readonly #loopWork = new MovingAverage(SMOOTHING);
-  readonly #denseCodingMs = new MovingAverage(SMOOTHING);
   readonly #waitingLimit = new WaitingLimit();
   /** Null in the direct topology, and with a pinned plan. */
   readonly #window: GossipWindow | null;
@@ -113,11 +111,11 @@ export class RoundPlanner {
     this.#components = components;
     this.#init = init;
     this.streamCosts = new StreamCostMeter(init.parameters);
-    this.#window = init.isGossip && init.pinned === null ? new GossipWindow(clock) : null;
+    this.#window = init.isGossip && init.pinned === undefined ? new GossipWindow(clock) : null;
   }
 
   get isPinned(): boolean {
-    return this.#init.pinned !== null;
+    return this.#init.pinned !== undefined;
   }
 
   /** Whether a loop has to wait for its sidecar on any device, so that its passes are as planned. */
@@ -176,21 +174,15 @@ export class RoundPlanner {
     if (this.estimate !== null) this.#loopWork.add(loopWorkOf(this.estimate.plan, this.#init.parameters));
   }
 
-  /** Records the time spent on encoding a round at this rate, and on decoding the updates that arrived meanwhile. */
-  recordCoding(codingMs: number, rate: number): void {
-    this.#denseCodingMs.add(codingMs / relativeCodingCost(rate));
-  }
-
   /** See `WaitingLimit.recordRound`. */
   recordWait(waitedShare: number | null): void {
     this.#waitingLimit.recordRound(waitedShare);
   }
 
-  /** @param limit A temporary limit on the published bytes per second, apart from the budget. */
-  plan(swarmSamples: number, limit: number): PlannedRound {
+  plan(swarmSamples: number): PlannedRound {
     const { pinned, partitions } = this.#init;
-    if (pinned !== null) return { ...pinned(swarmSamples), waits: false, passRounds: 1 };
-    const { steps, ...plan } = this.#measuredPlan(swarmSamples, limit);
+    if (pinned !== undefined) return { ...pinned(swarmSamples), waits: false, passRounds: 1 };
+    const { steps, ...plan } = this.#measuredPlan(swarmSamples);
     return { ...plan, localSteps: steps, partitions, density: densityAtRate(plan.rate * plan.passRounds) };
   }
 
@@ -209,7 +201,7 @@ export class RoundPlanner {
     return { latencyMs, bytesPerMs: dilation * Math.min(bytesPerMs, forwarded, gossiped), maxRoundBytes };
   }
 
-  #measuredPlan(swarmSamples: number, limit: number): RoundPlan {
+  #measuredPlan(swarmSamples: number): RoundPlan {
     const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
     const receivers = this.#components.split.contributing() - 1;
     // Without receivers there is no link to measure or to spare.
@@ -219,13 +211,12 @@ export class RoundPlanner {
       stepMs: this.stepMs,
       fixedMs: this.#fixedMs.value ?? 0,
       loopWork: this.#loopWork.value ?? undefined,
-      denseCodingMs: this.#denseCodingMs.value ?? 0,
       streamCosts: this.streamCosts.value,
     };
     const whole = this.#components.budget() ?? Number.POSITIVE_INFINITY;
     const reserved = (1000 * this.reservedBytesPerStep) / Math.max(this.stepMs, Number.EPSILON) / BUDGET_SHARE;
     const unreserved = Math.max(whole / 2, whole - reserved);
-    const budget = receivers === 0 ? null : Math.min(unreserved, copies * limit);
+    const budget = receivers === 0 ? null : unreserved;
     const conditions = {
       ...this.#init,
       ...times,
@@ -236,12 +227,14 @@ export class RoundPlanner {
       budget,
       mayWait: mayWait && receivers > 0,
     };
-    const { streaming } = this.#init;
-    const takenSteps = swarmSamples / (receivers + 1);
-    const plan =
-      streaming === null
-        ? planRound(conditions)
-        : planStream({ ...conditions, streaming, takenSteps, trainsTables: this.trainsTables }, this.estimate?.plan);
+    const takenSteps = swarmSamples / this.#init.batchSize / (receivers + 1);
+    const measuredBytesPerMs = this.#pathAt(
+      this.link.isMeasured ? this.link.bandwidth : Number.POSITIVE_INFINITY,
+    ).bytesPerMs;
+    const plan = planStream(
+      { ...conditions, takenSteps, measuredBytesPerMs, trainsTables: this.trainsTables },
+      this.estimate?.plan,
+    );
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
     // Mixed shards may look skewed for a few passes, so skew is no reason to warn at once.
     const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };

@@ -38,7 +38,7 @@ export class SendAllowance {
    */
   available(wanted: number, receivers: number, isAnyBehind: boolean, copies = receivers): number {
     const nowMs = this.#clock.nowMs();
-    const bytesPerSecond = Math.min(this.#budgetRate(copies), this.catchUpRate(receivers, isAnyBehind));
+    const bytesPerSecond = Math.min(this.#budgetRate(copies), this.#catchUpRate(receivers, isAnyBehind));
     const isUnlimited = bytesPerSecond === Number.POSITIVE_INFINITY;
     this.#bytes = isUnlimited
       ? wanted
@@ -60,7 +60,7 @@ export class SendAllowance {
    * Returns the bytes per second that may be published. At this rate, all peers together fill at most the log while the
    * time since the start of the catch-up doubles.
    */
-  catchUpRate(receivers: number, isAnyBehind: boolean): number {
+  #catchUpRate(receivers: number, isAnyBehind: boolean): number {
     const nowMs = this.#clock.nowMs();
     if (isAnyBehind) {
       this.#catchUp ??= { sinceMs: nowMs, lastMs: nowMs };

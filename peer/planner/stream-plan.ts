@@ -34,6 +34,9 @@ const MIN_STREAMED_PARTITIONS = 8;
 const MAX_PARTITION = 2 ** 27;
 /** A streamed round is lengthened until its update has this many bytes, so that it is not mostly headers. */
 const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
+/** The latency may span this many rounds. With more in flight, the publisher would soon have to skip some. */
+const WHOLE_ROUNDS_IN_FLIGHT = 2;
+const STREAMED_ROUNDS_IN_FLIGHT = 8;
 /** Other partitions disturb the order of a pass, so a new plan has to be faster by this factor. */
 const HYSTERESIS = 1.01;
 /** On the CPU, costs lengthen a pass to at most these steps or this share of the horizon, so that a short run has several. */
@@ -46,6 +49,8 @@ const SETTLED_STEPS = 200;
 /** Chooses the pass and the rate with which an own loop is expected to reach a result soonest. See README.md. */
 export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
   if (conditions.streaming === 'pinned') return pinnedPlan(conditions);
+  if (conditions.streaming === 'slow-link')
+    return planStream({ ...conditions, streaming: isSlow(conditions) ? 'auto' : 'never' }, last);
   const { plan, free } = plansFor(conditions, last);
   const settled = { ...conditions, takenSteps: Math.max(SETTLED_STEPS, conditions.takenSteps) };
   const isEarly = !conditions.maxSteps && conditions.takenSteps < SETTLED_STEPS && plan.passRounds > 1;
@@ -57,6 +62,12 @@ export function planStream(conditions: StreamConditions, last: RoundPlan | null 
     // The model was fitted to streamed runs.
     slowdowns: conditions.streaming === 'never' ? undefined : slowdownsOf(later.plan, later.free, settled),
   };
+}
+
+/** Whether the link or the budget rules out a dense update after every step. */
+function isSlow(conditions: StreamConditions): boolean {
+  const { link, measuredBytesPerMs: bytesPerMs = link.bytesPerMs } = conditions;
+  return linkRate(1, { ...conditions, link: { ...link, bytesPerMs } }) < MIN_DENSE_RATE;
 }
 
 function pinnedPlan({ receivers, maxRate = MAX_RATE }: StreamConditions): RoundPlan {
@@ -113,8 +124,11 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
       const isWhole = passRounds === 1;
       const leastBytes = Math.min(LEAST_BYTES, parameters / MIN_STREAMED_PARTITIONS / 8);
       if (!isWhole && steps < most && (allowed * parameters) / 8 < leastBytes) continue;
-      // A round over the whole model is skipped if more than two are in flight.
-      if (isWhole && steps < most && link.latencyMs > 2 * steps * stepMs) continue;
+      if (
+        steps < most &&
+        link.latencyMs > (isWhole ? WHOLE_ROUNDS_IN_FLIGHT : STREAMED_ROUNDS_IN_FLIGHT) * steps * stepMs
+      )
+        continue;
       for (const entryRate of entryRates(allowed * passRounds, isWhole, steps * passRounds, conditions)) {
         const rate = entryRate / passRounds;
         const deliveryMs = link.latencyMs + (rate * parameters) / 8 / link.bytesPerMs;

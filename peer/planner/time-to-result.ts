@@ -20,16 +20,19 @@ export const JOIN_AND_FINISH_MS = 3_000;
 export const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0 };
 
 /**
- * Whether a client splits its model into partitions. With `auto`, it does unless it is alone. `pinned` is for the clients'
+ * Whether a client splits its model into partitions. With `auto`, it does unless it is alone. `slow-link` is like `auto` if
+ * the link cannot carry a dense update after every step, and otherwise like `never`. `pinned` is for the clients'
  * tests: a model of any size gets the same short passes on any machine.
  */
-export type Streaming = 'never' | 'auto' | 'always' | 'pinned';
+export type Streaming = 'never' | 'slow-link' | 'auto' | 'always' | 'pinned';
 
 export interface StreamConditions extends PlanningConditions {
   readonly streaming: Streaming;
   /** The steps that each peer has taken so far, and those of the whole run if they are known. */
   readonly takenSteps: number;
   readonly maxSteps?: number | null | undefined;
+  /** The rate of the link without any queue, which is infinite until it has been measured. Defaults to the current rate. */
+  readonly measuredBytesPerMs?: number;
   /** Whether most of the change is in sparse tables. */
   readonly trainsTables?: boolean;
   /** The `loopWorkOf` the rounds in which `fixedMs` was measured. By default, every round pauses the loop for that long. */

@@ -4,10 +4,8 @@ import type { StepScaling } from './step-scaling.ts';
 export const MAX_WEIGHT = 4;
 /** No count or batch size that another peer announces can silence this one. */
 const MIN_WEIGHT = 1 / 16;
-/** The normalized steps of conflicting shards mostly cancel each other, so they count this many times. */
-const CONFLICT_BOOST = 2;
-/** In an own loop, nearly all of such steps is dominant, and so has been averaged. */
-const LOOP_CONFLICT_BOOST = 3;
+/** The normalized steps of conflicting shards are averaged and mostly cancel each other, so they count up to this many times. */
+const CONFLICT_BOOST = 3;
 
 /** The recent work of one peer. */
 export interface Work {
@@ -39,12 +37,6 @@ export function fairWeight({ own, others, scaling, conflict }: WeightConditions)
   const bySample = (sizeOf(own) * steps) / total((work) => work.steps * sizeOf(work));
   const byShard = steps / all.length / own.steps;
   const weight = bySample + conflict * (byShard - bySample);
-  return (
-    conflictBoost(scaling, conflict, Math.min(all.length, LOOP_CONFLICT_BOOST)) *
-    Math.max(MIN_WEIGHT, Math.min(MAX_WEIGHT, weight))
-  );
-}
-
-export function conflictBoost(scaling: StepScaling, conflict: number, boost = CONFLICT_BOOST): number {
-  return scaling === 'linear' ? 1 : 1 + conflict * (boost - 1);
+  const boost = scaling === 'linear' ? 1 : 1 + conflict * (Math.min(all.length, CONFLICT_BOOST) - 1);
+  return boost * Math.max(MIN_WEIGHT, Math.min(MAX_WEIGHT, weight));
 }

@@ -20,7 +20,6 @@ import { applyFrame, frameOf } from './publishing/update-frames.ts';
 import type { ReplicaInit } from './replica.ts';
 import { Replica } from './replica.ts';
 import type { Adoption, ArrivedFrame, Drift, PublishedUpdate, SumCheck } from './replica-host.ts';
-import { StepHistory } from './step-history.ts';
 
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
@@ -32,8 +31,6 @@ export interface ReplicaCoreComponents {
   readonly read: (frame: ArrivedFrame) => DecodedUpdate;
   /** Lets a simulation substitute an instrumented replica. */
   readonly createReplica?: (start: Int32Array, init: ReplicaInit) => Replica;
-  /** Whether to keep a `StepHistory`, which takes 4 bytes per parameter. */
-  readonly hasHistory: boolean;
   /** Called when a snapshot has made the replica discard its residual. */
   readonly onDiscarded?: () => void;
 }
@@ -44,7 +41,6 @@ export interface ReplicaCoreComponents {
  */
 export class ReplicaCore {
   readonly replica: Replica;
-  readonly history: StepHistory | null;
   /** Null if peers trust each other. */
   detector: PoisoningDetector | null = null;
   /** Called with each received update, after it has been added to the shared sum. */
@@ -61,12 +57,10 @@ export class ReplicaCore {
     const { layout, exchange, seed: hashSeed } = config;
     const onApplied = (from: OriginKey, delta: Delta) => {
       this.detector?.applied(from, delta);
-      this.history?.received(delta);
       this.onReceived(delta);
     };
     const init = { unit: fixedPointUnit(exchange.latticeBits), origin, hashSeed, hasCarries: !start, onApplied };
     this.replica = createReplica(start?.slice() ?? new Int32Array(layout.size), init);
-    this.history = components.hasHistory ? new StepHistory(this.replica) : null;
     this.#components = components;
     this.#context = { parameters: layout.size, hashSeed, start };
   }
@@ -99,7 +93,6 @@ export class ReplicaCore {
   /** Discards everything that has not been published. */
   discardResidual(): void {
     this.replica.discardResidual();
-    this.history?.forget();
   }
 
   /** Encodes the shared sum piece by piece. */
@@ -117,7 +110,6 @@ export class ReplicaCore {
     for (const _ of reader.blocks()) yield;
     yield* this.#load(reader.blocks());
     if (replica.adopt({ ...reader.origins, values: replica.sum.values })) {
-      this.history?.forget();
       this.#components.onDiscarded?.();
     }
     if (abandoned !== null) replica.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);

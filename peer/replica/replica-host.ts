@@ -70,7 +70,7 @@ export interface TrainedRound {
   readonly codecMs: number;
   /** The time for which training stopped apart from coding and waiting. Defaults to 0. */
   readonly pausedMs?: number;
-  /** How far the shard is from IID, in [0, 1]: its label skew, or the measured conflict. Defaults to 0. */
+  /** How far the shard is from IID, in [0, 1]: the measured conflict. Defaults to 0. */
   readonly skew?: number | undefined;
   readonly drifts: readonly Drift[];
   /** The peers whose updates harm the model. Present only if the poisoning detector ran in this round. */
@@ -123,8 +123,11 @@ export interface ReplicaHost {
    * BACKEND_UNAVAILABLE, or MESSAGE_INVALID if the checkpoint was written for a different model.
    */
   start(checkpoint: ReadableBytes | null): Promise<ReplicaInfo>;
-  /** Encodes one partition of the residual, and moves it to the shared sum. Throws TRAINING_DIVERGED. */
-  publish(conditions: RoundConditions, partition: number): Promise<PublishedUpdate>;
+  /**
+   * Encodes one partition of the residual, and moves it to the shared sum. Throws TRAINING_DIVERGED. A pinned plan has no
+   * use for it, because each of its rounds comes with its update.
+   */
+  publish?(conditions: RoundConditions, partition: number): Promise<PublishedUpdate>;
   /** Adds received updates to the shared sum. */
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]>;
 

@@ -1,6 +1,7 @@
 import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
+import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { writeFloats } from '../../src/sum/fixed-point.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
@@ -170,6 +171,11 @@ export class Replica {
   /** Whether this peer published under `origin` in the past, for example before a restart. */
   isFormer(origin: OriginKey): boolean {
     return origin !== this.#origin && isOf(origin, this.#peer);
+  }
+
+  /** Computes the fingerprint of the weights that `readShared` returns. */
+  fingerprint(): Fingerprint {
+    return this.sum.fingerprint();
   }
 
   /** Writes the shared weights to `into` as float32. */

@@ -1,5 +1,6 @@
 import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
 import type { Delta } from '../../src/sum/delta.ts';
+import { addInUnits } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 
@@ -54,7 +55,7 @@ export class ShardConflict {
     this.#starts = [...uniform.map((run) => run * 2 ** this.#periodBits), ...offsets];
     this.#samples = { uniform, perTensor: offsets.map((_, tensor) => uniform.length + tensor) };
     this.#length = this.#starts.length << RUN_BITS;
-    this.#open = this.#emptyWindow();
+    this.#open = { own: new Float32Array(this.#length), others: new Float32Array(this.#length) };
     this.#last = new Float32Array(this.#length);
     this.#earlier = new Float32Array(this.#length);
   }
@@ -77,7 +78,7 @@ export class ShardConflict {
     const { own, others } = this.#open;
     const { uniform, perTensor } = this.#samples;
     const changed = (runs: readonly number[]) => runs.filter((run) => hasAny(own, run) || hasAny(earlier, run)).length;
-    const all = changed(perTensor) > changed(uniform) ? perTensor : uniform;
+    const all = perTensor.length > 0 && changed(perTensor) > changed(uniform) ? perTensor : uniform;
     this.energyRatio = energyOf(own, all) / energyOf(others, all);
     // What only this peer trains is persistent, and never opposed.
     const common = all.filter((run) => isCommon(this.#starts[run]!) && hasAny(others, run));
@@ -91,18 +92,16 @@ export class ShardConflict {
     // The rule's response to a conflict weakens its signs, so the level holds for as long as any remain.
     this.level = level > 0 ? Math.max(this.level, level) : 0;
     fadeAndAdd(earlier, this.#last);
-    this.#last = this.#open.own;
-    this.#open = this.#emptyWindow();
-  }
-
-  #emptyWindow(): Window {
-    return { own: new Float32Array(this.#length), others: new Float32Array(this.#length) };
+    this.#open = { own: this.#last.fill(0), others: others.fill(0) };
+    this.#last = own;
   }
 
   #add(delta: Delta, into: Float32Array): void {
     const period = 2 ** this.#periodBits;
     const { low, high } = extentOf(delta);
-    for (let run = Math.floor(low / period); run * period < high; run++) this.#addRun(delta, run, into);
+    // The sample of a small model is the model itself.
+    if (this.#periodBits === RUN_BITS) addInUnits(into, delta, 1);
+    else for (let run = Math.floor(low / period); run * period < high; run++) this.#addRun(delta, run, into);
     for (const run of this.#samples.perTensor) {
       const start = this.#starts[run]!;
       if (start < high && start + (1 << RUN_BITS) > low) this.#addRun(delta, run, into);
@@ -122,7 +121,8 @@ export class ShardConflict {
 }
 
 function hasAny(values: Float32Array, run: number): boolean {
-  return values.subarray(run << RUN_BITS, (run + 1) << RUN_BITS).some(Boolean);
+  for (let i = run << RUN_BITS; i < (run + 1) << RUN_BITS; i++) if (values[i] !== 0) return true;
+  return false;
 }
 
 function fadeAndAdd(earlier: Float32Array, last: Float32Array): void {

@@ -1,8 +1,7 @@
-import { CONFLICT_LEVELS, type LoopStatus } from '../../protocols/status/messages.ts';
+import type { LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
-import { contributes } from '../membership/member.ts';
 import { BatchSketch } from './guards/batch-sketch.ts';
 import type { StepMonitor } from './guards/step-monitor.ts';
 import type { LoopSchedule } from './loop-schedule.ts';
@@ -25,7 +24,6 @@ export class LoopStatusBoard {
   readonly #monitor: StepMonitor;
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();
-  #conflict = 0;
   #hasWarned = false;
   /** The steps since all other peers began to wait for this one. Null after the warning about it. */
   #loneSteps: number | null = 0;
@@ -48,7 +46,6 @@ export class LoopStatusBoard {
       batchSize,
       schedule: schedule?.terms ?? null,
       idle: schedule?.stalls.idle,
-      conflict: this.#conflict,
     };
   }
 
@@ -60,22 +57,6 @@ export class LoopStatusBoard {
   /** Whether some peer had a step count before it began to train, which it can only have from a checkpoint. */
   get hasMetResumingPeer(): boolean {
     return [...this.#seenWaiting.values()].some((steps) => steps > 0);
-  }
-
-  /** The mean of the conflicts that all contributing peers have announced. */
-  get meanConflict(): number {
-    const others = this.#node.members.live().filter(({ status }) => contributes(status));
-    return (
-      others.reduce((sum, { status }) => sum + (status?.loop?.conflict ?? 0), this.#conflict) / (1 + others.length)
-    );
-  }
-
-  /** See `ShardConflict.level`. */
-  announceConflict(level: number): void {
-    const rounded = Math.round(level * CONFLICT_LEVELS) / CONFLICT_LEVELS;
-    if (rounded === this.#conflict) return;
-    this.#conflict = rounded;
-    this.#node.announce();
   }
 
   /** Asks all peers to end their loops. Each of them repeats the request, so that it outlives this peer. */

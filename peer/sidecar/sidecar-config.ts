@@ -1,14 +1,12 @@
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import { sliceSizeOf } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { defaultExchange, isGossip, type SwarmConfig } from '../../src/swarm-config.ts';
+import { defaultExchange, type SwarmConfig } from '../../src/swarm-config.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
 import { MAX_WATCHED } from '../replica/guards/poisoning-detector.ts';
+import { streamingOf, updatesPerPass } from '../sync/stream-settings.ts';
 import type { ModelLayout } from './model-layout.ts';
 
-/** A round is sent as one update per partition of at most this size, so that no update takes long to encode. */
-export const PARTITION_PARAMETERS = 2 ** 20;
 /**
  * The limit on the root mean square of an untrusted peer's update. All peers must agree on it, so it cannot depend on
  * their optimizers. It allows several steps of Adam at a learning rate of 0.001.
@@ -17,14 +15,10 @@ const MAX_UNTRUSTED_RMS = 2 ** -10;
 /** The update log may take this many bytes per parameter, which holds a few rounds of a large model. */
 const LOG_BYTES_PER_PARAMETER = 0.375;
 const MIN_LOG_BYTES = 16 * 2 ** 20;
-/** Copying a larger model would hold up the loop, so it is streamed on any link. */
-const MAX_WHOLE_PARAMETERS = 2 ** 23;
-/** The partitions of a smaller model would be mostly headers. */
-const MIN_STREAMED_PARAMETERS = 2 ** 17;
 
 /**
  * Returns the configuration of a sidecar. One sample is one optimizer step, and the loop decides when the run ends.
- * Peers must agree only on the run's name, the trainable tensors, the topology and `untrusted`, so a late joiner may expect more peers.
+ * Peers must agree only on the run's name, the trainable tensors and `untrusted`, so a late joiner may expect more peers.
  */
 export function sidecarConfigOf(
   { trainable, constants }: ModelLayout,
@@ -36,8 +30,7 @@ export function sidecarConfigOf(
     const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'untrusted', problem, hint: 'use fewer peers' });
   }
-  const partitionSize = Math.min(PARTITION_PARAMETERS, sliceSizeOf(trainable));
-  const exchange = { ...defaultExchange, partitions: Math.ceil(trainable.size / partitionSize) };
+  const exchange = { ...defaultExchange, partitions: updatesPerPass(trainable) };
   const largestPartition = Math.ceil(trainable.size / exchange.partitions);
   const maxNorm = (MAX_UNTRUSTED_RMS * Math.sqrt(largestPartition)) / fixedPointUnit(exchange.latticeBits);
   const unused = { seed: null, peers: null, start: null, data: null, training: null };
@@ -46,7 +39,8 @@ export function sidecarConfigOf(
     murmuration: 'sidecar',
     name,
     model: trainable.tensors.map((tensor) => [tensor.name, tensor.shape]),
-    exchange: { isGossip: isGossip({ peers, exchange }), ...(untrusted && { untrusted }) },
+    // Each peer chooses its own topology. The constant field keeps the digests in stored event logs valid.
+    exchange: { isGossip: false, ...(untrusted && { untrusted }) },
     evaluation: null,
     target: null,
     limits: null,
@@ -71,6 +65,6 @@ export function sidecarConfigOf(
 export function sidecarLimits(parameters: number): { logBytes: number; streaming: Streaming } {
   return {
     logBytes: Math.max(MIN_LOG_BYTES, LOG_BYTES_PER_PARAMETER * parameters),
-    streaming: parameters > MAX_WHOLE_PARAMETERS ? 'always' : parameters < MIN_STREAMED_PARAMETERS ? 'never' : 'auto',
+    streaming: streamingOf(parameters),
   };
 }

@@ -1,22 +1,26 @@
 import type { Network } from '../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
-import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import { peerRandom, type SwarmConfig } from '../../src/swarm-config.ts';
-import type { SavedRun } from '../checkpoint/checkpoint.ts';
 import { Engine } from '../engine/engine.ts';
 import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { StreamCosts } from '../planner/round-plan.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
+import { ClosingPasses } from '../sync/closing/closing-passes.ts';
+import { LoopWeights } from '../sync/loop-weights.ts';
+import { PartitionSync } from '../sync/partition-sync.ts';
+import { streamPlanningOf } from '../sync/stream-settings.ts';
+import type { ReplicaClient } from '../sync/streamed-replica.ts';
+import { type CodingThreads, StreamedReplica } from '../sync/streamed-replica.ts';
+import type { ControlVariates } from '../sync/variates/control-variates.ts';
 import { BestModelKeeper, type Criterion } from './evaluation/best-model.ts';
 import { LoopEvaluation } from './evaluation/loop-evaluation.ts';
-import { ClosingPasses } from './finishing/closing-passes.ts';
 import { FinalAverage } from './finishing/final-average.ts';
 import { LoopEnding } from './finishing/loop-ending.ts';
 import { TailAverage } from './finishing/tail-average.ts';
@@ -32,10 +36,7 @@ import type { ModelLayout } from './model-layout.ts';
 import { LoopState } from './storage/loop-state.ts';
 import { LoopCompression } from './syncing/loop-compression.ts';
 import { LoopPriority } from './syncing/loop-priority.ts';
-import { LoopSync } from './syncing/loop-sync.ts';
-import { LoopWeights } from './syncing/loop-weights.ts';
-import { type CodingThreads, StreamedReplica } from './syncing/streamed-replica.ts';
-import { ControlVariates } from './variates/control-variates.ts';
+import { LoopSync, syncDepthOf } from './syncing/loop-sync.ts';
 
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
@@ -128,12 +129,16 @@ export function createSidecarParts(
     init.state === null
       ? null
       : new LoopState({ disk: components.disk!, createSpool, tensors, pause }, init.state, launch.name);
-  const restoreTensors = async (run: SavedRun): Promise<void> =>
-    warnOfConstants(engine.node, await state!.restoreTensors(run));
+  const client: ReplicaClient = {
+    start: async (checkpoint) => {
+      if (checkpoint !== null) warnOfConstants(engine.node, await state!.restoreTensors(checkpoint.head.run));
+      return { backend: framework, shardSamples: 0, testSamples: 0, dataDigest: null };
+    },
+  };
   const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
   const replica = new StreamedReplica(
-    { clock, createSpool, threads, pause, restoreTensors },
-    { config, origin: identity.origin, random, framework },
+    { clock, createSpool, threads, pause, client },
+    { config, origin: identity.origin, random },
   );
   const describe = (): Description => ({
     peers: config.peers,
@@ -159,18 +164,14 @@ export function createSidecarParts(
         requireSame: (saved) => void state!.requireSameModel(saved),
       },
       planning: {
-        pinned: null,
-        partitions: config.exchange.partitions,
-        maxRate: isTrusted ? MAX_RATE : MAX_SPARSE_RATE,
+        ...streamPlanningOf(config, init.streaming),
         budget,
         isAccelerated,
         maxSteps,
         // Waiting would hold a fast peer to the pace of a slow one.
         mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
-        // The limit on an untrusted update and the poisoning detector assume rounds over the whole model.
-        streaming: isTrusted ? init.streaming : 'never',
       },
-      status: () => ({ confirmedAtSamples: null, loop: status.status }),
+      status: () => ({ confirmedAtSamples: null, conflict: partitions.conflicts.own, loop: status.status }),
       explainMismatch: (peer) => explainMismatch(components, peer, { name: launch.name, layout: config.layout }),
       onStatus: (from) => status.check(from),
     },
@@ -194,33 +195,16 @@ export function createSidecarParts(
     compressor &&
     new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
   const warnings = new PaceWarnings(engine, clock);
-  const shareOf = (tensor: number) => sync.rule.finalShareOf(tensor);
-  const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, shareOf }, config);
-  const isCommon = (position: number): boolean => sync.rule.isCommon(position);
-  // Nothing would bound or test what an untrusted peer announces.
-  const variates = isTrusted
-    ? new ControlVariates({ network, engine, status, isCommon, supervise }, config.layout)
-    : null;
-  const sync: LoopSync = new LoopSync(
-    {
-      engine,
-      clock,
-      weights,
-      peers: config.peers,
-      isAccelerated,
-      core: replica.core,
-      receivedPasses: () => replica.receivedPasses,
-      monitor,
-      probe,
-      priority,
-      status,
-      variates,
-      average,
-      supervise,
-    },
+  const partitions: PartitionSync = new PartitionSync(
+    { network, clock, engine, replica, weights, supervise },
+    { config, layout: model.trainable, batchSize, depth: syncDepthOf(isAccelerated) },
+  );
+  const { fairness, rule, variates } = partitions;
+  const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, rule }, config);
+  const sync = new LoopSync(
+    { engine, clock, partitions, weights, isAccelerated, monitor, probe, priority, status, average, supervise },
     model.trainable,
   );
-  const { fairness, rule } = sync;
   const tail = new TailAverage({ engine, core: replica.core, status, fairness, rule, createSpool }, config.layout);
   const ending = new LoopEnding(
     {
@@ -242,7 +226,6 @@ export function createSidecarParts(
   const best =
     init.keepBest && new BestModelKeeper({ ...components, pause, reporter: node.reporter }, init.keepBest, init.state);
   const evaluation = new LoopEvaluation({ ...components, engine, replica, weights, pause, best }, config, model);
-  replica.onCoded = (ms) => rounds.coded(ms);
   replica.onFrame = (frame) => tail.record(frame);
   const contentOf = (name: RegionName, digest: string) =>
     tensors.regions[name]?.digest === digest ? tensors.regions[name].content : evaluation.buffersWith(digest);

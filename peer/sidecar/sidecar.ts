@@ -7,6 +7,9 @@ import type { Engine } from '../engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { ExchangeEstimate } from '../planner/estimate.ts';
+import type { LoopWeights } from '../sync/loop-weights.ts';
+import type { StreamedReplica } from '../sync/streamed-replica.ts';
+import type { ControlVariates } from '../sync/variates/control-variates.ts';
 import type { BestModelKeeper } from './evaluation/best-model.ts';
 import type { LoopEvaluation } from './evaluation/loop-evaluation.ts';
 import { meanLoss } from './evaluation/pooling.ts';
@@ -23,9 +26,6 @@ import { createSidecarParts, type SidecarComponents, type SidecarInit } from './
 import type { LoopState } from './storage/loop-state.ts';
 import type { LoopCompression } from './syncing/loop-compression.ts';
 import type { LoopSync, SyncedSteps } from './syncing/loop-sync.ts';
-import type { LoopWeights } from './syncing/loop-weights.ts';
-import type { StreamedReplica } from './syncing/streamed-replica.ts';
-import type { ControlVariates } from './variates/control-variates.ts';
 
 const CHECKPOINT_POLL_MS = 1_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */

@@ -66,8 +66,6 @@ export interface LoopStatus {
   readonly batchSize: number | null;
   /** Null for a loop that counts only its own steps. */
   readonly schedule: ScheduleTerms | null;
-  /** How much the peer finds the shards in conflict, from 0 to 1 in `CONFLICT_LEVELS` steps. Omitted if it is 0. */
-  readonly conflict?: number | undefined;
   readonly idle?: IdleSteps | undefined;
 }
 
@@ -104,13 +102,13 @@ export interface Status {
   readonly forwarder?: PeerName | undefined;
   /** Peers whose updates this peer's poisoning detector has flagged (untrusted swarms only). Omitted if empty. */
   readonly accused?: readonly PeerName[] | undefined;
+  /** How much the peer finds the shards in conflict, from 0 to 1 in `CONFLICT_LEVELS` steps. Omitted if it is 0. */
+  readonly conflict?: number | undefined;
   readonly loop?: LoopStatus | undefined;
 }
 
 const VERSION = 5;
 export const CONFLICT_LEVELS = 4;
-/** The conflict takes the bits above the flags. */
-const CONFLICT_SHIFT = 3;
 const FLOAT_BYTES = 4;
 const batchSizeField = z.number().min(1).max(MAX_COUNT).nullable();
 const scheduleField = z
@@ -124,7 +122,7 @@ const loopField = z
     z
       .int()
       .min(0)
-      .max(AVERAGES | COMPRESSED | LOADED_MODEL | (CONFLICT_LEVELS << CONFLICT_SHIFT)),
+      .max(AVERAGES | COMPRESSED | LOADED_MODEL),
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
@@ -152,7 +150,6 @@ const loopField = z
       batchSize,
       schedule,
       ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
-      ...(flags >> CONFLICT_SHIFT > 0 && { conflict: (flags >> CONFLICT_SHIFT) / CONFLICT_LEVELS }),
     };
   });
 const schema = z.tuple([
@@ -180,19 +177,21 @@ const schema = z.tuple([
   z.array(peerNameField).max(STATUS_MAX_ACCUSED).optional(),
   loopField.nullable().optional(),
   countField.nullable().optional(),
-  peerNameField.optional(),
+  peerNameField.nullable().optional(),
+  z.int().min(1).max(CONFLICT_LEVELS).optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
 export function encodeStatus(status: Status): Uint8Array {
   const { origin, state, shard, sentAtMs, samples, published, confirmedAtSamples } = status;
-  const { addresses, applied, vector, dataDigest, accused = [], loop, capacity, forwarder } = status;
+  const { addresses, applied, vector, dataDigest, accused = [], loop, capacity, forwarder, conflict } = status;
   const optional = [
     bytesOfHex(dataDigest),
     accused.slice(0, STATUS_MAX_ACCUSED),
     loop ? encodeLoop(loop) : null,
     capacity === undefined ? null : Math.min(MAX_COUNT, Math.round(capacity)),
     forwarder ?? null,
+    conflict ? conflict * CONFLICT_LEVELS : null,
   ];
   const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);
@@ -212,23 +211,11 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-function encodeLoop({
-  isDone,
-  sketch,
-  final,
-  stepSize,
-  batchSize,
-  schedule,
-  conflict = 0,
-  idle,
-}: LoopStatus): unknown[] {
+function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, idle }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { averages = false, isCompressed = false } = final ?? {};
   const flags =
-    (averages ? AVERAGES : 0) |
-    (isCompressed ? COMPRESSED : 0) |
-    (final?.hasLoadedModel ? LOADED_MODEL : 0) |
-    ((conflict * CONFLICT_LEVELS) << CONFLICT_SHIFT);
+    (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0) | (final?.hasLoadedModel ? LOADED_MODEL : 0);
   const best = final?.bestLoss === undefined ? [] : [final.bestLoss];
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
   const optional = idle ? [best[0] ?? null, [idle.earlier, idle.since]] : best;
@@ -252,7 +239,8 @@ function bytesOfHex(hex: string | null): Uint8Array | null {
 export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
-  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], loop, capacity, forwarder] = rest;
+  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], loop, capacity, forwarder, conflict] =
+    rest;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
@@ -262,6 +250,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
     ...(loop && { loop }),
     ...(capacity && { capacity }),
     ...(forwarder && { forwarder }),
+    ...(conflict && { conflict: conflict / CONFLICT_LEVELS }),
   };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

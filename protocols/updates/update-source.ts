@@ -111,6 +111,12 @@ export class UpdateSource {
       .map((each) => each.received(origin));
   }
 
+  /** Returns the peers that get the updates of an origin from this one. */
+  subscribersOf(origin: OriginKey): Set<PeerName> {
+    const author = authorOf(origin);
+    return new Set([...this.#subscriptions].filter((each) => each.covers(author)).map(({ remote }) => remote));
+  }
+
   /** The number of subscribers to this peer's own updates. */
   get copies(): number {
     return [...this.#own()].length;

@@ -1,16 +1,21 @@
 import * as z from 'zod';
+import type { PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
-import { decodeTuple } from '../tuples.ts';
+import { countField, decodeTuple, MAX_NAME_CHARACTERS, peerNameField } from '../tuples.ts';
 
-/** The protocol with which peers announce their mean gradients. See peer/sidecar/variates/README.md. */
+/** The protocol with which peers announce their mean gradients. See peer/sync/variates/README.md. */
 export const VARIATES_PROTOCOL = '/murmuration/variates/1';
 export const MAX_RANK = 16;
 /** A vector is a float32 scale, followed by four bits per entry, which stand for -LEVELS to LEVELS. */
 const SCALE_BYTES = 4;
 const LEVELS = 7;
 const HEADER_BYTES = 32;
+/** The most that the author and the time add to a relayed announcement. */
+const RELAY_BYTES = MAX_NAME_CHARACTERS + 16;
+/** The two lists and their five values. */
+const MAX_TOKENS = 7;
 
 /** A tensor as a matrix, whose rows are its first axis. */
 export interface Sides {
@@ -29,6 +34,8 @@ export interface Factors {
 export interface Announcement extends Factors {
   /** How much of the correction its author wants to apply, from 0 to 1. */
   readonly strength: number;
+  /** Set in gossip, where receivers relay the announcement. The time is by the author's clock. */
+  readonly relay?: { readonly author: PeerName; readonly sentAtMs: number };
 }
 
 export function sidesOf({ tensors }: TensorLayout): Sides[] {
@@ -45,11 +52,18 @@ export function announcementBytes(ranks: readonly number[], sides: readonly Side
   return HEADER_BYTES + ranks.length + payloadBytes(ranks, sides);
 }
 
+export function maxAnnouncementBytes(sides: readonly Sides[]): number {
+  return announcementBytes(ranksUpTo(MAX_RANK, sides), sides) + RELAY_BYTES;
+}
+
 export function ranksUpTo(rank: number, sides: readonly Sides[]): number[] {
   return sides.map(({ rows, columns }) => Math.min(rank, rows, columns));
 }
 
-export function encodeAnnouncement({ strength, ranks, values }: Announcement, sides: readonly Sides[]): Uint8Array {
+export function encodeAnnouncement(
+  { strength, ranks, values, relay }: Announcement,
+  sides: readonly Sides[],
+): Uint8Array {
   const payload = Buffer.alloc(payloadBytes(ranks, sides));
   for (const [vector, at] of vectorsOf({ ranks, values }, sides)) {
     let largest = 0;
@@ -58,15 +72,26 @@ export function encodeAnnouncement({ strength, ranks, values }: Announcement, si
     for (let k = 0; k < vector.length; k++)
       payload[first + (k >>> 1)]! |= (LEVELS + Math.round((LEVELS * vector[k]!) / largest || 0)) << (4 * (k & 1));
   }
-  return packTuple([strength, Buffer.from(ranks), payload]);
+  return packTuple([strength, Buffer.from(ranks), payload, ...(relay ? [[relay.author, relay.sentAtMs]] : [])]);
 }
 
-const schema = z.tuple([z.number().min(0).max(1), z.instanceof(Uint8Array), z.instanceof(Uint8Array)]);
+const schema = z.tuple([
+  z.number().min(0).max(1),
+  z.instanceof(Uint8Array),
+  z.instanceof(Uint8Array),
+  z.tuple([peerNameField, countField]).optional(),
+]);
 
 /** Throws MESSAGE_INVALID. */
 export function decodeAnnouncement(bytes: Uint8Array, sides: readonly Sides[]): Announcement {
   const most = ranksUpTo(MAX_RANK, sides);
-  const [strength, packedRanks, payload] = decodeTuple('variates', bytes, schema, announcementBytes(most, sides), 4);
+  const [strength, packedRanks, payload, relay] = decodeTuple(
+    'variates',
+    bytes,
+    schema,
+    maxAnnouncementBytes(sides),
+    MAX_TOKENS,
+  );
   if (packedRanks.length !== most.length || packedRanks.some((rank, tensor) => rank > most[tensor]!))
     throw invalid('ranks', 'do not fit the model');
   const ranks = [...packedRanks];
@@ -79,7 +104,7 @@ export function decodeAnnouncement(bytes: Uint8Array, sides: readonly Sides[]): 
     for (let k = 0; k < vector.length; k++)
       vector[k] = scale * (((payload[at + SCALE_BYTES + (k >>> 1)]! >> (4 * (k & 1))) & 15) - LEVELS);
   }
-  return { strength, ranks, values };
+  return { strength, ranks, values, ...(relay && { relay: { author: relay[0], sentAtMs: relay[1] } }) };
 }
 
 function vectorBytes(length: number): number {

@@ -11,12 +11,13 @@ export interface VariateChannelsInit {
   readonly onInvalid: (peer: PeerName, problem: string) => void;
 }
 
-/** Sends announcements on one channel per peer. Each replaces the last, so none is queued or sent again. */
+/** Sends announcements on one channel per peer. Each replaces its author's last, so none is sent again. */
 export class VariateChannels {
   readonly #network: Network;
   readonly #init: VariateChannelsInit;
   readonly #outgoing = new Map<PeerName, Channel>();
-  readonly #busy = new Set<PeerName>();
+  /** For each peer with a send in progress, the messages that have yet to be written, by author. */
+  readonly #queues = new Map<PeerName, Map<PeerName, Uint8Array>>();
 
   /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(network: Network, init: VariateChannelsInit) {
@@ -26,19 +27,28 @@ export class VariateChannels {
     network.onConnection((peer) => this.#discard(peer));
   }
 
-  async send(to: PeerName, message: Uint8Array): Promise<void> {
-    if (this.#busy.has(to)) return;
-    this.#busy.add(to);
+  async send(to: PeerName, author: PeerName, message: Uint8Array): Promise<void> {
+    const waiting = this.#queues.get(to);
+    if (waiting !== undefined) {
+      waiting.set(author, message);
+      return;
+    }
+    const queue = new Map([[author, message]]);
+    this.#queues.set(to, queue);
     try {
       const options = { maxMessageBytes: 1, isResumable: true };
       const channel = this.#outgoing.get(to) ?? (await this.#network.open(to, VARIATES_PROTOCOL, options));
       this.#outgoing.set(to, channel);
-      await channel.send(message);
+      for (const [name, next] of queue) {
+        await channel.send(next);
+        // This also drops one that came during the write, because the link cannot keep up.
+        queue.delete(name);
+      }
     } catch (error) {
       if (!isFailure(error)) throw error;
       this.#discard(to);
     } finally {
-      this.#busy.delete(to);
+      this.#queues.delete(to);
     }
   }
 

@@ -1,7 +1,7 @@
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { ThreadCalls } from '../../peer/machine/thread-calls.ts';
-import type { CodingThreads } from '../../peer/sidecar/syncing/streamed-replica.ts';
+import type { CodingThreads } from '../../peer/sync/streamed-replica.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 

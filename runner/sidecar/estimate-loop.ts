@@ -38,7 +38,6 @@ export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }
   const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters };
   const costs = {
     fixedMs: 0,
-    denseCodingMs: 0,
     streamCosts,
     isAccelerated: true,
     mayWait: false,

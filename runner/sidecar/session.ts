@@ -2,13 +2,8 @@ import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import { bytesOf, RegionWriter } from '../../peer/sidecar/storage/region.ts';
-import {
-  CHUNK_ENTRIES,
-  CHUNK_VALUES,
-  createChunk,
-  requireFiniteWeights,
-} from '../../peer/sidecar/syncing/loop-weights.ts';
+import { CHUNK_ENTRIES, CHUNK_VALUES, createChunk, requireFiniteWeights } from '../../peer/sync/loop-weights.ts';
+import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';

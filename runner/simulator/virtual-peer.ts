@@ -1,7 +1,9 @@
 import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-store.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
+import type { PeerComponents } from '../../peer/learner/peer.ts';
 import { Peer } from '../../peer/learner/peer.ts';
-import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/learner/round-runner.ts';
+import { isPlanned } from '../../peer/learner/strategy.ts';
+import { StreamedHost } from '../../peer/learner/streamed/streamed-host.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
@@ -18,18 +20,11 @@ import type { Clock } from '../../src/support/clock.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 import { VirtualReplica, type VirtualTrainer } from './virtual-replica.ts';
-
-/**
- * Creates the trainer of a simulated process. A trainer in another thread ignores the environment's reader and replica
- * factory, so its replica cannot be inspected.
- */
-export type CreateTrainer = (
-  init: RoundRunnerInit,
-  around: Required<RunnerEnvironment> & { readonly clock: Clock },
-) => VirtualTrainer;
+import type { VirtualTrainers } from './virtual-trainers.ts';
+import { onVirtualTime } from './virtual-trainers.ts';
 
 export interface VirtualPeerComponents {
-  readonly createTrainer: CreateTrainer;
+  readonly trainers: VirtualTrainers;
   readonly clock: Clock;
   readonly hub: SimulatedHub;
   readonly machine: VirtualMachine;
@@ -103,35 +98,18 @@ export class VirtualPeer {
 
   /** Returns a copy of the running process's shared sum. */
   values(): Int32Array {
-    return this.#trainer!.sumState().values;
+    return this.replica?.sum.values.slice() ?? this.#trainer!.sumState().values;
   }
 
   start(): void {
-    const { clock, hub, machine, reader, readStatus } = this.#components;
+    const { clock, hub, reader, readStatus } = this.#components;
     const { index, config, logBytes, checkpointSeconds, keepsCheckpoints, drawIncarnation } = this.#init;
-    const { emit, onPublished, watch, saveModel } = this.#init;
+    const { emit, watch } = this.#init;
     this.#power = new AbortController();
     const { signal } = this.#power;
     const identity = new Identity(this.name, drawIncarnation);
-    const shard = index % config.peers;
-    const createTrainer = (checkpoint: Uint8Array | null) => {
-      const createReplica = (start: Int32Array, init: ReplicaInit) => {
-        const replica = watch?.replica?.(this.name, start, init) ?? new Replica(start, init);
-        if (!signal.aborted) this.replica = replica;
-        return replica;
-      };
-      const init = { shard, origin: identity.origin, checkpoint };
-      const trainer = this.#components.createTrainer(init, { clock, reader, createReplica });
-      if (!signal.aborted) this.#trainer = trainer;
-      return trainer;
-    };
-    const replica = new VirtualReplica(createTrainer, {
-      clock,
-      machine,
-      onPublished: (bytes) => signal.aborted || onPublished?.({ origin: identity.origin, bytes }),
-      // A crashed process saves no model.
-      saveModel: (file) => (signal.aborted ? null : (saveModel?.(this.name, file) ?? null)),
-    });
+    const shard = new OwnShard(index % config.peers);
+    const replica = this.#createHost(identity, shard, signal);
     const network = hub.network(this.name);
     watch?.network(network);
     const peer = new Peer(
@@ -139,7 +117,7 @@ export class VirtualPeer {
       {
         config,
         strategy: strategyOf(config.exchange),
-        shard: new OwnShard(shard),
+        shard,
         identity,
         join: this.#others(),
         emit: (event) => signal.aborted || emit(event),
@@ -171,6 +149,38 @@ export class VirtualPeer {
   /** Sets the multiplier for this machine's step and evaluation times. */
   slow(slowness: number): void {
     this.#components.machine.slowness = slowness;
+  }
+
+  #createHost(identity: Identity, shard: OwnShard, power: AbortSignal): PeerComponents['replica'] {
+    const { clock, machine, reader, trainers } = this.#components;
+    const { config, watch } = this.#init;
+    const { origin } = identity;
+    const createReplica = (start: Int32Array, init: ReplicaInit) => {
+      const replica = watch?.replica?.(this.name, start, init) ?? new Replica(start, init);
+      if (!power.aborted) this.replica = replica;
+      return replica;
+    };
+    const onPublished = (bytes: Uint8Array) =>
+      power.aborted || this.#init.onPublished?.({ origin: identity.origin, bytes });
+    // A crashed process saves no model.
+    const saveModel = (file: Uint8Array) => (power.aborted ? null : (this.#init.saveModel?.(this.name, file) ?? null));
+    if (isPlanned(strategyOf(config.exchange), config.exchange)) {
+      const send = onVirtualTime(() => trainers.createLearner(shard.number, clock), clock, machine);
+      const storeModel = async (bytes: Uint8Array) => ({ file: saveModel(bytes), replicaBytes: bytes.length });
+      return new StreamedHost(
+        { clock, reader, createReplica, onPublished, send, storeModel, pause: async () => {} },
+        { config, start: trainers.start, origin, shard },
+      );
+    }
+    const createTrainer = (checkpoint: Uint8Array | null) => {
+      const trainer = trainers.createRunner(
+        { shard: shard.number, origin, checkpoint },
+        { clock, reader, createReplica },
+      );
+      if (!power.aborted) this.#trainer = trainer;
+      return trainer;
+    };
+    return new VirtualReplica(createTrainer, { clock, machine, onPublished, saveModel });
   }
 
   /** The addresses to join. At the start, peers join in a tree rooted at peer 0. Later they try every planned peer. */

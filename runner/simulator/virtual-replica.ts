@@ -1,6 +1,6 @@
-import { type HostedRunner, QueuedHost, type StoreModel } from '../../peer/learner/inline-host.ts';
 import type { EvaluationScope } from '../../peer/learner/learner.ts';
 import type { ReplicaScores, RoundInput, RoundOutput } from '../../peer/learner/learner-host.ts';
+import { type HostedRunner, QueuedHost, type StoreModel } from '../../peer/learner/whole/inline-host.ts';
 import { type Clock, sleep } from '../../src/support/clock.ts';
 
 /** The virtual time that computations take. The computations themselves are real. */

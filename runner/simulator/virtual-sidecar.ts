@@ -8,6 +8,7 @@ import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { sleep } from '../../src/support/clock.ts';
+import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import type { LoopLog } from '../sidecar/loop-log.ts';
 import { compressionOf, criterionOf } from '../sidecar/loop-options.ts';
@@ -15,7 +16,6 @@ import type { Request, Responses } from '../sidecar/messages.ts';
 import { parseRequest, SLOT_VALUES } from '../sidecar/messages.ts';
 import { Session } from '../sidecar/session.ts';
 import type { ChunkSlots } from '../sidecar/transfer-buffer.ts';
-import { MemorySpool } from './memory-spool.ts';
 import { peerName } from './virtual-peer.ts';
 
 export interface VirtualSidecarComponents {

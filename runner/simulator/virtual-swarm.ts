@@ -15,7 +15,8 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { type Fault, inject } from './faults.ts';
 import { sharedStatuses } from './shared-statuses.ts';
 import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
-import { type CreateTrainer, type PeerWatch, VirtualPeer } from './virtual-peer.ts';
+import { type PeerWatch, VirtualPeer } from './virtual-peer.ts';
+import type { VirtualTrainers } from './virtual-trainers.ts';
 
 export interface VirtualSwarmInit {
   readonly config: SwarmConfig;
@@ -63,10 +64,7 @@ export interface VirtualSwarmResult {
 }
 
 /** Runs a whole swarm in one process, with the real peer and protocol code, on virtual time and a simulated network. */
-export async function runVirtualPeers(
-  createTrainer: CreateTrainer,
-  init: VirtualSwarmInit,
-): Promise<VirtualSwarmResult> {
+export async function runVirtualPeers(trainers: VirtualTrainers, init: VirtualSwarmInit): Promise<VirtualSwarmResult> {
   const { config, link, faults = [], clock = new VirtualClock(START_MS) } = init;
   const random = seededRandom(config.seed).fork('simulation');
   const hub = new SimulatedHub({ clock, random: random.fork('links'), trace: init.trace }, link);
@@ -85,7 +83,7 @@ export async function runVirtualPeers(
   const peers = Array.from({ length: count }, (_, index) => {
     const machine = new VirtualMachine(init.model, index, random.fork(`machine ${index}`));
     const drawIncarnation = () => incarnations.bits64();
-    const parts = { createTrainer, clock, hub, machine, reader, readStatus };
+    const parts = { trainers, clock, hub, machine, reader, readStatus };
     return new VirtualPeer(parts, { ...init, index, keepsCheckpoints, drawIncarnation, emit });
   });
   init.accompany?.(peers, clock, hub);

@@ -7,9 +7,6 @@ export default defineScenario({
   model: 'cifar10-cnn',
   data: { kind: 'cifar10' },
   training: { batchSize: 64, learningRate: 0.05, schedule: 'cosine' },
-  // Dense updates of such a small model are cheap. After two epochs, accuracy is 6 points higher than with four
-  // partitions at 1% density.
-  exchange: { partitions: 2, density: 0.04, warmup: [0.25] },
   evaluation: { everySamples: 40_000 },
   target: { value: 0.6 },
   limits: { samples: 1_000_000, seconds: 900 },

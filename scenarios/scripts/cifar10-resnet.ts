@@ -7,8 +7,6 @@ export default defineScenario({
   peers: 4,
   model: 'resnet-20',
   data: { kind: 'cifar10', augment: true },
-  // An exchange takes a hundredth of a step's time, so peers can stay synchronous, which this learning rate needs.
-  exchange: { localSteps: 1, partitions: 1, density: 0.5, warmup: [], staleness: 1, lookahead: 'recent' },
   target: { value: 0.9 },
   limits: { samples: 3_000_000, seconds: 86_400 },
 });

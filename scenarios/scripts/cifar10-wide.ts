@@ -8,7 +8,6 @@ export default defineScenario({
   data: { kind: 'cifar10', augment: true },
   task: { labelSmoothing: 0.1 },
   training: { schedule: 'cosine' },
-  exchange: { localSteps: 4, partitions: 1, density: 0.2, warmup: [], staleness: 4 },
   // Evaluating 1,000 images takes seconds.
   evaluation: { everySamples: 40_000, samples: 1_000 },
   target: { value: 0.9 },

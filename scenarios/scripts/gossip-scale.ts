@@ -1,9 +1,8 @@
 import { defineScenario } from '../define-scenario.ts';
 
 const batchSize = 8;
-const localSteps = 4;
-/** The sample limit per peer, regardless of `--peers`: 200 rounds at the initial exchange settings. */
-const samples = 200 * batchSize * localSteps;
+/** The sample limit per peer, regardless of `--peers`: 800 steps. */
+const samples = 800 * batchSize;
 
 export default defineScenario({
   name: 'gossip-scale',
@@ -12,7 +11,7 @@ export default defineScenario({
   model: 'pooled-mlp-64',
   data: { kind: 'digits', train: 16_384, test: 2_000 },
   training: { batchSize },
-  exchange: { control: 'auto', budgetBytesPerSecond: 30_000, localSteps, partitions: 1, density: 0.02, warmup: [] },
+  exchange: { budgetBytesPerSecond: 30_000 },
   evaluation: { samples: 500, everySamples: samples / 5 },
   // This target is unreachable, so the run uses all its samples.
   target: { value: 1 },

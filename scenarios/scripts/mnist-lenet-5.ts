@@ -7,7 +7,6 @@ export default defineScenario({
   model: 'lenet-5',
   data: { kind: 'mnist' },
   training: { batchSize: 64, learningRate: 0.05, schedule: 'cosine' },
-  exchange: { warmup: [0.06, 0.015] },
   evaluation: { everySamples: 20_000 },
   target: { value: 0.989 },
   limits: { samples: 400_000 },

@@ -7,12 +7,6 @@ export default defineScenario({
   model: 'mlp-100',
   data: { kind: 'mnist', labelsPerPeer: 2 },
   training: { learningRate: 0.1 },
-  exchange: {
-    // One partition, because with non-IID shards every peer needs to update every layer in every round.
-    partitions: 1,
-    // Low staleness, because the other peers forget a peer's labels whenever it pauses.
-    staleness: 2,
-  },
   // Accuracy fluctuates by several points while the learning rate is high. The target is reached after it settles.
   target: { value: 0.965 },
   limits: { samples: 400_000 },

@@ -7,7 +7,6 @@ export default defineScenario({
   model: 'cifar10-cnn-256',
   data: { kind: 'cifar10' },
   training: { batchSize: 32, learningRate: 0.05, schedule: 'warmup-stable-decay', clipNorm: 2, l1: 1e-5 },
-  exchange: { partitions: 2, density: 0.02, warmup: [0.25] },
   compression: { enabled: true, density: 0.33, levels: 4 },
   // The target is deliberately unreachable, because pruning needs the whole schedule.
   target: { value: 1 },

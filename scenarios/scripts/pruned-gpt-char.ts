@@ -7,7 +7,6 @@ export default defineScenario({
   model: 'gpt-char',
   data: { kind: 'text' },
   training: { learningRate: 0.004 },
-  exchange: { strategy: 'trellis', localSteps: 16, partitions: 1, density: 0.0125, warmup: [] },
   compression: { enabled: true, density: 1, levels: 17, quantizer: 'uniform' },
   evaluation: { samples: 256 },
   // The target is deliberately unreachable, because compression needs the whole schedule.

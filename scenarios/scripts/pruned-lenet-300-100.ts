@@ -7,7 +7,6 @@ export default defineScenario({
   model: 'lenet-300-100',
   data: { kind: 'mnist' },
   training: { batchSize: 64, learningRate: 0.3, schedule: 'cosine', l1: 3e-5 },
-  exchange: { warmup: [0.06, 0.015] },
   compression: { enabled: true, density: 0.06, levels: 8, regularizer: 'group-lasso' },
   // The target is deliberately unreachable, because pruning needs the whole schedule.
   target: { value: 1 },

@@ -7,7 +7,6 @@ export default defineScenario({
   model: 'lenet-5',
   data: { kind: 'mnist' },
   training: { batchSize: 32, learningRate: 0.1, schedule: 'warmup-stable-decay', clipNorm: 2, l1: 2e-5 },
-  exchange: { warmup: [0.06, 0.015] },
   compression: {
     enabled: true,
     density: 0.024,

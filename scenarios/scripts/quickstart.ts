@@ -9,8 +9,6 @@ export default defineScenario({
   model: 'mlp-100',
   data: { kind: 'digits', train: 40_000, test: 4_000 },
   training: { batchSize: 32, learningRate: 0.2 },
-  // Few bytes and little coding, because all four peers share this machine's cores.
-  exchange: { strategy: 'partial' },
   target: { value: 0.95 },
   limits: { samples: 200_000, seconds: 300 },
   control: 'none',

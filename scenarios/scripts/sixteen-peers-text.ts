@@ -11,7 +11,6 @@ export default defineScenario({
     transformer({ vocabulary: outputShape.at(-1)!, context: context!, width: 64, heads: 4, blocks: 2 }),
   data: { kind: 'text', context: 32, test: 1024 },
   training: { optimizer: 'adamw', batchSize: 8, learningRate: 0.012, schedule: 'cosine' },
-  exchange: { localSteps: 1, partitions: 1, density: 0.01, warmup: [], staleness: 1, lookahead: 4 },
   evaluation: { samples: 256 },
   target: { metric: 'loss', value: 2.3 },
   limits: { samples: 60_000 },

@@ -7,10 +7,12 @@ import { scaling } from './scaling.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
 import { speedUp } from './speed-up/speed-up.ts';
 import { suite } from './suite/suite.ts';
+import { timeToTarget } from './time-to-target.ts';
 import { unequal } from './unequal.ts';
 import { forwarding, swarmSize } from './uploads.ts';
 
 export const benchmarks: readonly Benchmark[] = [
+  timeToTarget,
   speedUp,
   scaling,
   largeModels,

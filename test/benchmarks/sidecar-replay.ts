@@ -1,13 +1,14 @@
 import { tmpdir } from 'node:os';
+import { UNDESCRIBED_LEARNER } from '../../peer/learner/learner-host.ts';
 import { FileSpool } from '../../peer/machine/file-spool.ts';
 import { type StreamCosts, streamCodingCost } from '../../peer/planner/round-plan.ts';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { LearningRule } from '../../peer/sidecar/rule/learning-rule.ts';
 import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
-import { bytesOf, RegionWriter } from '../../peer/sidecar/storage/region.ts';
-import { CHUNK_VALUES, createChunk, LoopWeights } from '../../peer/sidecar/syncing/loop-weights.ts';
-import { type CodingThreads, StreamedReplica } from '../../peer/sidecar/syncing/streamed-replica.ts';
+import { CHUNK_VALUES, createChunk, LoopWeights } from '../../peer/sync/loop-weights.ts';
+import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
+import { LearningRule } from '../../peer/sync/rule/learning-rule.ts';
+import { type CodingThreads, StreamedReplica } from '../../peer/sync/streamed-replica.ts';
 import { partitionRange, type Range } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -48,8 +49,8 @@ export class ReplayedSidecar {
     const nothing = async () => {};
     const random = seededRandom(name);
     this.replica = new StreamedReplica(
-      { clock: systemClock, createSpool, threads, pause: nothing, restoreTensors: nothing },
-      { config, origin: new Identity(name, () => 1n).origin, random, framework: 'replay' },
+      { clock: systemClock, createSpool, threads, pause: nothing, client: { start: async () => UNDESCRIBED_LEARNER } },
+      { config, origin: new Identity(name, () => 1n).origin, random },
     );
     const writer = new RegionWriter(createSpool());
     for (let at = 0; at < layout.size; at += CHUNK_VALUES) writer.append(bytesOf(this.#chunk));

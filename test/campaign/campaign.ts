@@ -29,11 +29,13 @@ export interface CampaignInit {
 }
 
 /** Simulates one swarm of the built-in trainer per seed, and returns how many passed. */
-export function runCampaign({ components, subject }: Workload, init: CampaignInit): Promise<number> {
+export function runCampaign(workload: Workload, init: CampaignInit): Promise<number> {
   const { trace } = init;
   return countPassed(init, (seed) => {
     const clock = new VirtualClock(START_MS);
     const say = (peer: PeerName, what: string) => trace?.(traceLine(clock.nowMs() - START_MS, peer, what));
+    const isStreamed = seed % 2 === 0 && drawSwarm(seed, workload.subject).manifest.exchange.strategy === 'adaptive';
+    const { components, subject } = (isStreamed && workload.streamed) || workload;
     const swarm = { ...drawSwarm(seed, subject), clock, trace: trace === null ? undefined : say };
     return attempt(components, swarm, applicableTo(swarm.manifest, checkers));
   });

@@ -145,7 +145,7 @@ function sorted(vector: Readonly<Record<string, number>>): string {
 /** All invariants that the fault campaign checks. */
 export const checkers: readonly Checker[] = [law, fingerprints, ledger, once, survival, memory, progress];
 
-/** The ledger records steps, but the default exchange also adds a prediction of the next ones to the residual. */
+/** The ledger records steps, but the default exchange filters them, and lets its residual decay. */
 export function applicableTo({ exchange }: Manifest, all: readonly Checker[]): readonly Checker[] {
   return exchange.strategy === 'adaptive' ? all.filter((each) => each !== ledger) : all;
 }

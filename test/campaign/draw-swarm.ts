@@ -9,6 +9,9 @@ import type { Subject } from './workload.ts';
 
 /** Swarm sizes, biased toward small ones: cost is quadratic in the size, and most bugs need only two or three peers. */
 const SIZES = [2, 2, 2, 3, 3, 3, 4, 5];
+/** One in this many swarms has one of these sizes, and gossips with the default exchange. */
+const LARGE_ONE_IN = 25;
+const LARGE_SIZES = [17, 18, 20];
 /** The rounds per peer during the phase with faults, and during the calm phase after it. */
 const FAULTY_ROUNDS = 16;
 const CALM_ROUNDS = 8;
@@ -28,9 +31,10 @@ export function drawSwarm(seed: number, { topology, data, batch, rate, frameByte
   const random = seededRandom(`campaign ${seed}`);
   const isQuick = random.fork('pace').below(QUICK_ONE_IN) === 0;
   const pace = isQuick ? QUICK_PACE : 1;
-  const peers = pick(random, isQuick ? [2] : SIZES);
+  const isLarge = !isQuick && random.fork('size').below(LARGE_ONE_IN) === 0;
+  const peers = pick(random, isQuick ? [2] : isLarge ? LARGE_SIZES : SIZES);
   const late = random.below(3) === 0 ? 1 : 0;
-  const exchange = drawExchange(random);
+  const exchange = isLarge ? defaultExchangeWith({}) : drawExchange(random);
   const roundMs = (400 + random.below(600)) / pace;
   const calmMs = pace * FAULTY_ROUNDS * roundMs;
   const quietMs = Math.max(LEAST_CALM_MS, CALM_ROUNDS * roundMs);
@@ -96,10 +100,7 @@ function drawExchange(random: Random): Manifest['exchange'] {
   if (random.below(8) === 0) {
     return { ...shared, strategy: 'dense', localSteps: 1, partitions: 1, density: 1, staleness: 1 };
   }
-  if (random.below(3) === 0) {
-    const strategy = 'adaptive';
-    return { ...defaultExchange, ...shared, strategy, localSteps: 1, ...strategyOf({ strategy }).fixed };
-  }
+  if (random.below(3) === 0) return defaultExchangeWith(shared);
   return {
     ...shared,
     strategy: 'partial',
@@ -108,6 +109,11 @@ function drawExchange(random: Random): Manifest['exchange'] {
     density: pick(random, [0.05, 0.1, 0.3]),
     staleness: pick(random, [1, 2, 4, 8, 32]),
   };
+}
+
+function defaultExchangeWith(fields: Partial<Manifest['exchange']>): Manifest['exchange'] {
+  const strategy = 'adaptive';
+  return { ...defaultExchange, ...fields, strategy, localSteps: 1, ...strategyOf({ strategy }).fixed };
 }
 
 function pick<T>(random: Random, from: readonly T[]): T {

@@ -4,16 +4,16 @@ import type { EvaluationSamples } from '../../trainer/data/sampling/evaluation-s
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import type { Workload } from './workload.ts';
 
-/** Two tensors with 48 and 6 entries: just enough to exercise partitions, tensor boundaries and sparse positions. */
-const model = modelSpecOf({
-  class_name: 'Sequential',
-  config: {
-    layers: [
-      { class_name: 'InputLayer', config: { batch_input_shape: [null, 8] } },
-      { class_name: 'Dense', config: { units: 6, activation: 'linear' } },
-    ],
-  },
-});
+const denseLayer = (inputs: number, units: number) =>
+  modelSpecOf({
+    class_name: 'Sequential',
+    config: {
+      layers: [
+        { class_name: 'InputLayer', config: { batch_input_shape: [null, inputs] } },
+        { class_name: 'Dense', config: { units, activation: 'linear' } },
+      ],
+    },
+  });
 
 /** The size of the training set. One epoch is longer than any peer's run. */
 const SAMPLES = 512;
@@ -44,9 +44,8 @@ const samples: EvaluationSamples = { whole: oneSample, subset: oneSample };
  * A fake backend that takes microseconds per step. Its gradients are sparse integers derived from the index of the
  * minibatch's first sample. Half of the entries fall in the first eight positions, so that peers' updates overlap.
  */
-const compute: Compute = {
+const compute: Omit<Compute, 'layout'> = {
   backend: 'cpu',
-  layout: model.layout,
   gradient: async (_parameters, batch, into) => {
     into.fill(0);
     let bits = scrambled(batch.inputs[0]! + 1);
@@ -65,15 +64,21 @@ const compute: Compute = {
   dispose: () => {},
 };
 
-export const syntheticWorkload: Workload = {
-  components: { compute, dataset, samples },
+const workloadOf = (model: ReturnType<typeof denseLayer>, frameBytes: number): Workload => ({
+  components: { compute: { ...compute, layout: model.layout }, dataset, samples },
   subject: {
     topology: model.topology,
     data: { kind: 'digits', path: null, train: SAMPLES, test: 1, labelsPerPeer: null },
     batch: 1,
     rate: null,
-    frameBytes: 64,
+    frameBytes,
   },
+});
+
+/** Tensors of 48 and 6 entries are just enough to exercise partitions, tensor boundaries and sparse positions. */
+export const syntheticWorkload: Workload = {
+  ...workloadOf(denseLayer(8, 6), 64),
+  streamed: workloadOf(denseLayer(256, 128), 1100),
 };
 
 /** MurmurHash3's 32-bit finalizer (Appleby 2011). */

@@ -17,4 +17,6 @@ export interface Subject {
 export interface Workload {
   readonly components: VirtualSwarmComponents;
   readonly subject: Subject;
+  /** A model that is large enough to be streamed. Half of the swarms with the default exchange train it instead. */
+  readonly streamed?: Workload;
 }

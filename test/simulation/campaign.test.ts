@@ -87,6 +87,7 @@ test('the same seed gives a byte-identical trace, and different seeds give varie
   expect(other).not.toBe(first);
   expect(first).toMatch(/^ +\d+\.\d{6} s {2}fault {5}\{"kind":"/m);
   const swarms = Array.from({ length: 200 }, (_, seed) => drawSwarm(seed, syntheticWorkload.subject));
+  expect(swarms.some(({ manifest }) => manifest.peers > 16)).toBe(true);
   const kinds = new Set(swarms.flatMap(({ faults }) => faults!.map(({ kind }) => kind)));
   expect([...kinds].sort()).toEqual(['block', 'crash', 'disconnect', 'freeze-disk', 'part', 'slow', 'start']);
   expect(new Set(swarms.map(({ manifest }) => manifest.exchange.strategy))).toEqual(

@@ -152,7 +152,9 @@ describeBothExchanges(pinned, (manifest) => {
   test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', {
     tags: 'long',
   }, async () => {
-    const outcome = await swarm([{ kind: 'start', peer: 4, atMs: 16_330 }]);
+    const { events } = await swarm([]);
+    const stoppedMs = ofType(events, 'finishing')[0]!.atMs - events[0]!.atMs;
+    const outcome = await swarm([{ kind: 'start', peer: 4, atMs: stoppedMs - 100 }]);
     expectOneModel(outcome, 5);
     expect(outcome.reports[4]!.rounds).toBe(0);
     for (const { peer, accuracy } of ofType(outcome.events, 'evaluation'))

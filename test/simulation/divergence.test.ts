@@ -9,17 +9,26 @@ import { accuracyOf, faultKinds, runWithFault } from './faulty-peer.ts';
 /** `MURMUR_DIVERGENCE_SEEDS=100` runs a longer campaign. */
 const SEEDS = Number(process.env['MURMUR_DIVERGENCE_SEEDS'] ?? 4);
 
-test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
-  'seed %i: when one of four peers gets bad numbers, the others end within two points of a run of three',
-  async (seed) => {
+const exchanges = [
+  ['a pinned plan', { density: 0.05 }],
+  ['the default exchange', {}],
+] as const;
+
+test.each(
+  exchanges.flatMap(([name, exchange]) =>
+    Array.from({ length: SEEDS }, (_, index) => ({ name, exchange, seed: index + 1 })),
+  ),
+)(
+  'seed $seed with $name: when one of four peers gets bad numbers, the others end within two points of a run of three',
+  async ({ seed, exchange }) => {
     const random = seededRandom(seed);
     const faulty = random.below(4);
     const fault = { kind: faultKinds[seed % faultKinds.length]!, peers: [faulty], from: random.uniform() ** 2 };
     const training = random.below(2) === 0 ? {} : { optimizer: 'adamw', learningRate: 0.01 };
-    const three = await runWithFault({ seed, training, peers: 3 }, null);
+    const three = await runWithFault({ seed, exchange, training, peers: 3 }, null);
     expect(three.warnings).toEqual([]);
 
-    const { reports, survivors, files, warnings } = await runWithFault({ seed, training }, fault);
+    const { reports, survivors, files, warnings } = await runWithFault({ seed, exchange, training }, fault);
     const healthy: string[] = [0, 1, 2, 3].filter((index) => index !== faulty).map((index) => `peer-${index}`);
     expect([...files.keys()]).toEqual(expect.arrayContaining(healthy));
     expect(warnings.filter(({ peer }) => healthy.includes(peer))).toEqual([]);
@@ -40,6 +49,7 @@ test.each([
   { topology: 'gossip' },
   { untrusted: true },
   { control: 'auto' },
+  { strategy: 'adaptive', untrusted: true },
 ] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {
   const definition = { exchange, training: { learningRate: 0.03 }, limits: { samples: 16_000 } };
   const { reports, survivors, files } = await runWithFault(definition, { kind: 'another unit', peers: [0], from: 0.3 });
@@ -48,18 +58,21 @@ test.each([
   for (const { accuracy } of reports) expect(accuracy).toBeGreaterThan(0.5);
 });
 
-test('when every peer diverges, the run fails and each peer leaves its last good model', async () => {
-  const fault = { kind: 'NaN', peers: [0, 1, 2, 3], from: 0.5 } as const;
-  const { error, files, warnings } = await runWithFault({}, fault);
-  expect(error).toMatchObject({ code: 'TRAINING_DIVERGED', message: expect.stringContaining('extreme values') });
-  expect(warnings.filter(({ code }) => code === 'LAST_GOOD_MODEL')).toHaveLength(4);
-  for (const [name, file] of files) {
-    const weights = parametersOf(await readContainer(name, Readable.from([file])));
-    expect(await accuracyOf(weights)).toBeGreaterThan(0.75);
-  }
-});
+test.each(exchanges)(
+  'when every peer diverges with %s, the run fails and each peer leaves its last good model',
+  async (_, exchange) => {
+    const fault = { kind: 'NaN', peers: [0, 1, 2, 3], from: 0.5 } as const;
+    const { error, files, warnings } = await runWithFault({ exchange }, fault);
+    expect(error).toMatchObject({ code: 'TRAINING_DIVERGED', message: expect.stringContaining('extreme values') });
+    expect(warnings.filter(({ code }) => code === 'LAST_GOOD_MODEL')).toHaveLength(4);
+    for (const [name, file] of files) {
+      const weights = parametersOf(await readContainer(name, Readable.from([file])));
+      expect(await accuracyOf(weights)).toBeGreaterThan(0.75);
+    }
+  },
+);
 
-test.each(['partial', 'local-sgd', 'none'] as const)(
+test.each(['adaptive', 'partial', 'local-sgd', 'none'] as const)(
   'with %s, the large updates of skewed shards are not mistaken for divergence',
   async (strategy) => {
     const definition = { data: { labelsPerPeer: 3 }, exchange: { strategy }, limits: { samples: 8_000 } };

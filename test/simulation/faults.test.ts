@@ -117,11 +117,14 @@ describeBothExchanges(pinned, (manifest) => {
     ]);
   });
 
-  test('every other peer warns once about a peer that applies updates too slowly', async () => {
+  test('a very slow learner holds up only a pinned plan, and every other peer then warns once', async () => {
     const { events, reports } = await swarm({ latencyMs: 5 }, [{ kind: 'slow', peer: 3, slowness: 200, atMs: 2_000 }]);
     const late = events.flatMap((event) => (event.type === 'warning' && event.code === 'PEER_LATE' ? [event] : []));
-    expect(new Set(late.map(({ peer }) => peer)).size).toBe(3);
-    expect(late).toHaveLength(3);
+    // The default exchange applies updates while the learner computes.
+    const warnings = manifest === pinned ? 3 : 0;
+    expect(new Set(late.map(({ peer }) => peer)).size).toBe(warnings);
+    expect(late).toHaveLength(warnings);
+    expect(reports[0]!.blockedSeconds > 0).toBe(manifest === pinned);
     for (const { message } of late)
       expect(message).toMatch(/^shard 3 at \S+ has not yet applied \d+ updates from this peer/);
     expect(reports).toHaveLength(4);

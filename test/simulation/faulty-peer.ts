@@ -1,11 +1,12 @@
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
+import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
-import { createTrainerRunner } from '../../trainer/learner/trainer.ts';
+import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { perceptron, prepared } from './small-swarm.ts';
 
@@ -40,13 +41,10 @@ export async function runWithFault(definition: Partial<ScenarioDefinition>, faul
   const files = new Map<string, Uint8Array>();
   const warnings: { peer: string; code: string }[] = [];
   const result = await runVirtualPeers(
-    (init, around) => {
-      const own = fault?.peers.includes(init.shard) ? withFault(manifest, fault) : { manifest, dataset };
-      return createTrainerRunner(
-        { compute, dataset: own.dataset, samples, ...around },
-        { ...init, manifest: own.manifest },
-      );
-    },
+    inlineTrainers((shard) => {
+      const own = fault?.peers.includes(shard) ? withFault(manifest, fault) : { manifest, dataset };
+      return trainerSetupOf({ compute, dataset: own.dataset, samples }, own.manifest);
+    }),
     {
       config: swarmConfigOf(manifest),
       link: { latencyMs: 1 },

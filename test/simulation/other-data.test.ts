@@ -1,14 +1,16 @@
 /** @module-tag long */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
+import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
-import { createTrainerRunner } from '../../trainer/learner/trainer.ts';
+import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { openData } from '../support/open-data.ts';
 import { fourPeers, prepared, samplesOf } from './small-swarm.ts';
@@ -30,11 +32,11 @@ test('a peer with different data files and the other peers warn about each other
       }),
     );
     const { events } = await runVirtualPeers(
-      (trainer, around) => {
-        const dataset = datasets[trainer.shard]!;
+      inlineTrainers((shard) => {
+        const dataset = datasets[shard]!;
         const samples = evaluationSamples(dataset, 20, seededRandom(1));
-        return createTrainerRunner({ compute, dataset, samples, ...around }, { ...trainer, manifest });
-      },
+        return trainerSetupOf({ compute, dataset, samples }, manifest);
+      }),
       { config: swarmConfigOf(manifest), link: { latencyMs: 10 }, model: { stepMs: 5, evaluationMs: 5 } },
     );
     const shardOf = new Map(events.flatMap((event) => (event.type === 'ready' ? [[event.peer, event.shard]] : [])));

@@ -82,7 +82,7 @@ export async function runScaleCell(peers: number, rounds: number): Promise<Scale
     await trainers.load(manifest);
     const startMs = systemClock.nowMs();
     const startCpu = process.cpuUsage();
-    const { reports, replicas } = await runVirtualPeers(trainers.create, {
+    const { reports, replicas } = await runVirtualPeers(trainers, {
       config: swarmConfigOf(manifest),
       link: virtualLinks(simulation.links),
       model: { stepMs, evaluationMs: simulation.evaluationMs },

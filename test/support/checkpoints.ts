@@ -1,7 +1,7 @@
 import type { CheckpointHead } from '../../peer/checkpoint/checkpoint.ts';
 import { readFloats } from '../../peer/checkpoint/checkpoint.ts';
 import { encodeCheckpoint, openCheckpoint, verifyCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
-import type { RoundRunner } from '../../peer/learner/round-runner.ts';
+import type { RoundRunner } from '../../peer/learner/whole/round-runner.ts';
 import type { SnapshotContext } from '../../protocols/snapshot/block-snapshot.ts';
 import { encodeBlockSnapshot } from '../../protocols/snapshot/block-snapshot.ts';
 import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';

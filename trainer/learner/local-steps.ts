@@ -1,3 +1,4 @@
+import type { LocalWeights } from '../../peer/learner/local-weights.ts';
 import type { LookaheadBuffer } from '../../peer/learner/lookahead-buffer.ts';
 import { writeLocalWeights } from '../../peer/learner/lookahead-buffer.ts';
 import type { Replica } from '../../peer/replica/replica.ts';
@@ -9,6 +10,7 @@ import type { ModelCompressor } from '../compression/model/model-compressor.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
+import type { PolyakLimit } from './polyak-limit.ts';
 
 export interface LocalStepsComponents {
   readonly model: Pick<Compute, 'layout' | 'gradient'>;
@@ -17,12 +19,16 @@ export interface LocalStepsComponents {
   readonly compressor: ModelCompressor;
   readonly optimizer: Optimizer;
   readonly lookahead: LookaheadBuffer;
+  readonly limit: PolyakLimit;
+  readonly local: Pick<LocalWeights, 'correctGradient'>;
 }
 
 export interface LocalStepsInit {
   readonly localSteps: number;
   /** Learning rate, including the contribution factor. */
   readonly rate: number;
+  /** The lowest factor that the `limit` may apply to the rate. */
+  readonly minFactor: number;
   /** Coefficient of the sparsity penalty on weight matrices. */
   readonly l1: number;
   /** Maximum gradient norm. Null disables clipping. */
@@ -52,20 +58,24 @@ export class LocalSteps {
   }
 
   /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
-  async run({ localSteps, rate, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
-    const { model, minibatches, replica, compressor, optimizer, lookahead } = this.#components;
+  async run({ localSteps, rate, minFactor, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
+    const { model, minibatches, replica, compressor, optimizer, lookahead, local, limit } = this.#components;
     const gradient = this.#gradient;
     const learning = compressor.trainable();
     let loss = 0;
     for (let step = 0; step < localSteps; step++) {
       this.writeWeights(weights);
       compressor.addNoise(weights);
-      loss += await model.gradient(weights, minibatches.next(), gradient);
+      const stepLoss = await model.gradient(weights, minibatches.next(), gradient);
+      loss += stepLoss;
       compressor.learn(weights, gradient);
       compressor.penalize(gradient, weights, l1);
       const clip = clipFactor(gradient, learning, clipNorm);
       this.#clip.add(clip);
-      replica.applyStep(optimizer, { gradient, clip, weights, rate }, learning);
+      local.correctGradient(gradient, clip);
+      if (minFactor < 1) limit.record(stepLoss, clip * squaredNorm(gradient, learning));
+      const factor = minFactor < 1 ? limit.factor(minFactor) : 1;
+      replica.applyStep(optimizer, { gradient, clip, weights, rate: factor * rate }, learning);
       lookahead.onStep(optimizer.latest);
     }
     return loss / localSteps;
@@ -94,6 +104,10 @@ export class LocalSteps {
  */
 export function clipFactor(gradient: Float32Array, kept: UnprunedIndices, maxNorm: number | null): number {
   if (maxNorm === null) return 1;
-  const sum = (kept ?? [null]).reduce((sum, places) => sum + squares(gradient, places), 0);
+  const sum = squaredNorm(gradient, kept);
   return sum > maxNorm ** 2 ? maxNorm / Math.sqrt(sum) : 1;
+}
+
+function squaredNorm(gradient: Float32Array, kept: UnprunedIndices): number {
+  return (kept ?? [null]).reduce((sum, places) => sum + squares(gradient, places), 0);
 }

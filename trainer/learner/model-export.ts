@@ -151,7 +151,7 @@ export class ModelExport {
   }
 
   #fingerprint(): string {
-    return formatFingerprint(this.#components.replica.sum.fingerprint());
+    return formatFingerprint(this.#components.replica.fingerprint());
   }
 
   #values(): Float32Array {

@@ -3,10 +3,13 @@ import { setMaxListeners } from 'node:events';
 import { access, constants, mkdir } from 'node:fs/promises';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { MemoryUse, PeerEvent } from '../../peer/events/events.ts';
+import type { PeerComponents } from '../../peer/learner/peer.ts';
 import { Peer } from '../../peer/learner/peer.ts';
-import { uploadBudgetOf } from '../../peer/learner/strategy.ts';
+import { isPlanned, uploadBudgetOf } from '../../peer/learner/strategy.ts';
+import { StreamedHost } from '../../peer/learner/streamed/streamed-host.ts';
 import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
+import { yieldWhenDue } from '../../peer/machine/yield-when-due.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies.ts';
 import type { Network } from '../../protocols/network.ts';
@@ -25,7 +28,10 @@ import { systemClock } from '../../src/support/system-clock.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../machine/tensorflow-home.ts';
 import type { Manifest } from '../manifest.ts';
 import { readRunFile } from './run-files.ts';
+import { readTrainableStart } from './start-values.ts';
+import { storeModel } from './store-model.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
+import type { HostedInit } from './threads/replica-threads.ts';
 import { ReplicaThreads } from './threads/replica-threads.ts';
 
 export interface PeersOptions {
@@ -105,7 +111,9 @@ async function runAll(options: PeersOptions, threads: ReplicaThreads, state: Sta
   // Each peer adds several listeners, and Node warns about more than ten.
   setMaxListeners(0, signal);
   const reader = options.shards.length > 1 ? sharedReader(swarmConfigOf(options.manifest)) : null;
-  const first: ProcessResources = { threads, reader, state, memory: memoryOfProcess };
+  const { exchange } = options.manifest;
+  const start = isPlanned(strategyOf(exchange), exchange) ? await readTrainableStart(options.manifest) : null;
+  const first: ProcessResources = { threads, start, reader, state, memory: memoryOfProcess };
   const runs: Promise<void>[] = [];
   let { join } = options;
   // With many peers, join one at a time, because concurrent handshakes compete for the CPU and all finish late.
@@ -149,6 +157,8 @@ function onAnyPort(address: string): string {
 
 interface ProcessResources {
   readonly threads: ReplicaThreads;
+  /** The initial shared sum under the default exchange. Null if the replicas are in the threads. */
+  readonly start: Int32Array | null;
   /** Decodes each update once for all peers in the process. Null if there is only one peer. */
   readonly reader: UpdateReader | null;
   readonly state: StateFolder | null;
@@ -156,11 +166,8 @@ interface ProcessResources {
   readonly memory: (() => MemoryUse) | null;
 }
 
-async function runPeer(
-  options: PeersOptions,
-  wanted: number | null,
-  { threads, reader, state, memory }: ProcessResources,
-): Promise<void> {
+async function runPeer(options: PeersOptions, wanted: number | null, resources: ProcessResources): Promise<void> {
+  const { reader, state, memory } = resources;
   const { manifest, join, emit, signal, logBytes, checkpointSeconds } = options;
   const network = await createNetwork(options, state);
   const warn = (code: string, message: string) =>
@@ -168,7 +175,7 @@ async function runPeer(
   if (options.key !== null) serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file, warn));
   const shard = new OwnShard(wanted);
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
-  const replica = threads.host({ shard, origin: identity.origin });
+  const replica = createHost(options, resources, { shard, origin: identity.origin });
   const components = { network, clock: systemClock, replica };
   const peer = new Peer(
     {
@@ -190,6 +197,24 @@ async function runPeer(
     },
   );
   await peer.run();
+}
+
+function createHost(
+  { manifest, replicas }: PeersOptions,
+  { threads, start, reader }: ProcessResources,
+  init: HostedInit,
+): PeerComponents['replica'] {
+  if (start === null) return threads.host(init);
+  return new StreamedHost(
+    {
+      ...threads.hostLearner(init.shard),
+      clock: systemClock,
+      reader: reader ?? undefined,
+      pause: yieldWhenDue,
+      storeModel: (bytes) => storeModel(replicas, init.shard.number, bytes),
+    },
+    { ...init, config: swarmConfigOf(manifest), start },
+  );
 }
 
 /** Creates the libp2p network. The private key comes from the state folder, so a restarted peer keeps its name. */

@@ -5,6 +5,7 @@ import { DeviceLearner } from '../compute/device-learner.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
+import { trainableValues } from './start-values.ts';
 
 /** Number of calibration samples used to record layer inputs. */
 const CALIBRATION_SAMPLES = 64;
@@ -41,12 +42,9 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     this.#compute = compute;
     this.layout = trainableLayout(compute.layout);
     this.#samples = samples;
-    this.start = this.#isAllTrainable ? start : new Int32Array(this.layout.size);
+    this.start = trainableValues(start, compute.layout);
     this.#all = this.#isAllTrainable ? new Float32Array(0) : Float32Array.from(start, (value) => value * unit);
     this.#gradient = new Float32Array(this.#all.length);
-    if (this.#isAllTrainable) return;
-    for (const [{ offset, size }, from] of this.#trainableOffsets())
-      this.start.set(start.subarray(from, from + size), offset);
   }
 
   get #isAllTrainable(): boolean {

@@ -3,6 +3,7 @@ import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/s
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { Layout } from '../../src/variable-layout.ts';
+import { isTrainable, trainableLayout } from '../../src/variable-layout.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { openContainer } from '../machine/container-file.ts';
 import type { Manifest } from '../manifest.ts';
@@ -26,6 +27,22 @@ export function startValues(manifest: InitialWeights, layout: Layout, given: Flo
   }
   const parameters = given ?? initialParameters(layout, seededRandom(manifest.seed).fork('start'));
   return toFixedPoint(parameters, fixedPointUnit(manifest.exchange.latticeBits));
+}
+
+/** Returns the entries of the trainable tensors, which are the ones that peers exchange. */
+export function trainableValues(values: Int32Array, layout: Layout): Int32Array {
+  const trainable = trainableLayout(layout);
+  if (trainable === layout) return values;
+  const selected = new Int32Array(trainable.size);
+  for (const [index, { offset, size }] of layout.tensors.filter(isTrainable).entries())
+    selected.set(values.subarray(offset, offset + size), trainable.tensors[index]!.offset);
+  return selected;
+}
+
+/** Returns the initial values of a run's trainable tensors. Throws like `readStart`. */
+export async function readTrainableStart(manifest: InitialWeights): Promise<Int32Array> {
+  const { layout } = modelSpecOf(manifest.model.topology);
+  return trainableValues(startValues(manifest, layout, await readStart(manifest)), layout);
 }
 
 /**
@@ -96,7 +113,8 @@ const FOLDED_HINT =
   'to train the folded model, convert the file with murmur export --to tfjs ' +
   'and use the resulting model.json as both model and start';
 
-function hasNorms({ tensors }: Layout): boolean {
+/** Whether a model has batch norm layers. */
+export function hasNorms({ tensors }: Layout): boolean {
   return tensors.some(({ role }) => role === 'statistic');
 }
 

@@ -38,7 +38,7 @@ export function updateNormLimit(manifest: Manifest, { size }: Pick<Layout, 'size
   const { training, exchange, peers } = manifest;
   if (exchange.untrusted !== true) return null;
   const longestStep = optimizerOf(training).longestStep?.(training, size) ?? Math.sqrt(size);
-  const contribution = contributionFactor(exchange.contribution, peers, { steps: exchange.localSteps, waits: false });
+  const contribution = contributionFactor(exchange.contribution, peers, exchange.localSteps);
   const step = training.learningRate * contribution * longestStep;
   const steps = exchange.localSteps * exchange.partitions;
   return ((Math.sqrt(steps) / 2) * step) / fixedPointUnit(exchange.latticeBits);

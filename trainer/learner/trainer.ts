@@ -1,10 +1,13 @@
 import type { EvaluationScope, Learner, LearnerScores, LocalRound } from '../../peer/learner/learner.ts';
+import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
-import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../../peer/learner/round-runner.ts';
+import { isPlanned } from '../../peer/learner/strategy.ts';
+import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../../peer/learner/whole/round-runner.ts';
 import type { LossProbe } from '../../peer/replica/guards/loss-probe.ts';
 import type { LearnerInfo } from '../../peer/replica/replica-host.ts';
 import type { StepScaling } from '../../peer/replica/step-scaling.ts';
 import { strategyOf } from '../../peer/strategies.ts';
+import { REFRESHES } from '../../src/compression/schedule.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -25,11 +28,13 @@ import { LocalSteps } from './local-steps.ts';
 import { lossProbe } from './loss-probe.ts';
 import { ModelExport } from './model-export.ts';
 import { peerShard, sampleRandom } from './peer-shard.ts';
+import { PolyakLimit } from './polyak-limit.ts';
 import { SharedModel } from './shared-model.ts';
-import { startValues } from './start-values.ts';
+import { hasNorms, startValues } from './start-values.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
 
-export interface TrainerComponents extends RunnerEnvironment {
+/** What the trainers of one thread share. */
+export interface TrainerResources {
   readonly compute: Compute;
   readonly dataset: Dataset;
   readonly samples: EvaluationSamples;
@@ -41,31 +46,34 @@ export interface TrainerComponents extends RunnerEnvironment {
   readonly isOnDevice?: boolean;
 }
 
+export interface TrainerComponents extends TrainerResources, RunnerEnvironment {}
+
 export interface TrainerInit extends RoundRunnerInit {
   readonly manifest: Manifest;
 }
 
-/** Creates the round runner of a peer that uses the built-in trainer. */
+/** Creates the round runner of a peer that uses the built-in trainer with a pinned plan or a baseline. */
 export function createTrainerRunner(components: TrainerComponents, { manifest, ...init }: TrainerInit): RoundRunner {
+  return new RoundRunner({ ...components, ...trainerSetupOf(components, manifest) }, init);
+}
+
+/** Returns the setup of one peer that uses the built-in trainer. */
+export function trainerSetupOf(components: TrainerResources, manifest: Manifest): LearnerSetup {
   const { compute, dataset } = components;
   const model = new SharedModel(compute, {
     start: components.start ?? startValues(manifest, compute.layout, null),
     unit: fixedPointUnit(manifest.exchange.latticeBits),
     samples: () => calibrationSamples(dataset, seededRandom(manifest.seed).fork('statistics')),
   });
-  return new RoundRunner(
-    {
-      ...components,
-      config: swarmConfigOf(manifest),
-      strategy: strategyOf(manifest.exchange),
-      start: model.start,
-      createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
-    },
-    init,
-  );
+  return {
+    config: swarmConfigOf(manifest),
+    strategy: strategyOf(manifest.exchange),
+    start: model.start,
+    createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
+  };
 }
 
-interface TrainerParts extends TrainerComponents {
+interface TrainerParts extends TrainerResources {
   readonly model: SharedModel;
   readonly weights: LocalWeights;
 }
@@ -75,6 +83,8 @@ class Trainer implements Learner {
   readonly info: LearnerInfo;
   readonly labelSkew: number;
   readonly lossProbe: LossProbe;
+  readonly sharedRefreshes: number;
+  readonly orthogonalizedMomentum: Float32Array | undefined;
   readonly deviceResidual: DeviceSteps | undefined;
   readonly #manifest: Manifest;
   readonly #model: SharedModel;
@@ -82,6 +92,7 @@ class Trainer implements Learner {
   readonly #minibatches: Minibatches;
   readonly #optimizer: Optimizer;
   readonly #schedule: Schedule;
+  readonly #limit: PolyakLimit;
   readonly #compressor: ModelCompressor;
   readonly #export: ModelExport;
   readonly #evaluator: Evaluator;
@@ -98,15 +109,21 @@ class Trainer implements Learner {
     const compressor = createCompressor(model.layout, budget);
     const optimizer = optimizerOf(training).create(model.layout, training);
     const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
-    const stepParts = { model, replica, lookahead, compressor, optimizer, minibatches };
-    // Pruning, the poisoning detector and the default lookahead work on the residual in host memory.
+    const limit = new PolyakLimit(training, hasNorms(parts.compute.layout));
+    const stepParts = { limit, model, replica, lookahead, compressor, optimizer, minibatches, local: parts.weights };
+    // Pruning, the poisoning detector and the default exchange work in host memory.
     const { untrusted } = manifest.exchange;
     const isOnDevice =
-      parts.isOnDevice && !compresses(budget) && !untrusted && strategyOf(manifest.exchange).lookahead !== 'in-flight';
+      parts.isOnDevice &&
+      !compresses(budget) &&
+      !untrusted &&
+      !isPlanned(strategyOf(manifest.exchange), manifest.exchange);
     const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
 
     this.info = describe(parts, manifest, shard, indices.length);
     this.labelSkew = skew;
+    this.sharedRefreshes = compresses(budget) ? REFRESHES : 0;
+    this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
     this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
     this.deviceResidual = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
     this.#manifest = manifest;
@@ -114,6 +131,7 @@ class Trainer implements Learner {
     this.#samples = samples;
     this.#minibatches = minibatches;
     this.#optimizer = optimizer;
+    this.#limit = limit;
     this.#schedule = new Schedule(manifest);
     this.#compressor = compressor;
     this.#export = new ModelExport({ replica, compressor, model, dataset, shard: indices }, manifest);
@@ -130,12 +148,17 @@ class Trainer implements Learner {
     return this.#optimizer.state;
   }
 
-  async train({ steps, learningRateScale, swarmSamples }: LocalRound): Promise<number> {
+  async train({
+    steps,
+    learningRateScale,
+    minLearningRateScale: minFactor = 1,
+    swarmSamples,
+  }: LocalRound): Promise<number> {
     await this.#updateMasks(swarmSamples);
     const rate = this.#schedule.rate(swarmSamples) * learningRateScale;
     const l1 = this.#schedule.l1(swarmSamples);
     const { clipNorm } = this.#manifest.training;
-    return this.#steps.run({ localSteps: steps, rate, l1, clipNorm }, this.#scratch);
+    return this.#steps.run({ localSteps: steps, rate, minFactor, l1, clipNorm }, this.#scratch);
   }
 
   /** Scores the model as it would be saved, after pruning and quantization. */
@@ -159,6 +182,7 @@ class Trainer implements Learner {
 
   resetOptimizer(): void {
     this.#optimizer.reset();
+    this.#limit.reset();
   }
 
   pruningMask(): Uint8Array | null {

@@ -37,6 +37,10 @@ export class Muon extends AdamW {
     this.#direction = new Float32Array(layout.size);
   }
 
+  get orthogonalizedMomentum(): Float32Array {
+    return this.mean;
+  }
+
   protected override stepTensor(slot: TensorSlot, input: StepInput, into: Float32Array, places: Indices): void {
     const { role, shape, size, offset, kernels = 1 } = slot;
     if (role !== 'kernel') {

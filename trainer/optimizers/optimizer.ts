@@ -30,6 +30,8 @@ export interface Optimizer {
   published(delta: Delta): void;
   /** Clears the state of pruned entries, whose `mask` is 0. */
   clearPruned(mask: Uint8Array): void;
+  /** See `Learner.orthogonalizedMomentum`. */
+  readonly orthogonalizedMomentum?: Float32Array;
   /** Clears all state. */
   reset(): void;
   /** The optimizer state, as fixed-length vectors. A checkpoint stores them in order and restores them in place. */

@@ -6,7 +6,7 @@ import { type Random, seededRandom } from '../../../src/support/random.ts';
 import type { CatchingUp } from '../../exchange/delivery.ts';
 import type { Feeds } from '../../feeds/feeds.ts';
 import type { Inbox } from '../../feeds/inbox.ts';
-import type { Coordinator, CreateCoordinator } from '../../learner/coordinator.ts';
+import type { Coordinator, CreateCoordinator } from '../../learner/whole/coordinator.ts';
 import type { Members } from '../../membership/members.ts';
 import { withoutUpdates } from '../isolation.ts';
 import { AsynchronousServer } from './asynchronous-server.ts';

@@ -1,7 +1,8 @@
 import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
 import type { Replica } from '../replica.ts';
-import type { BatchLosses } from './loss-probe.ts';
+import type { BatchLosses, LossProbe } from './loss-probe.ts';
 
 /**
  * The number of training samples between checks, per monitored peer. Checking one peer costs forward passes over a
@@ -172,6 +173,17 @@ export class PoisoningDetector {
     }
     return record;
   }
+}
+
+/** Creates the detector of a learner. Throws CONFIG_INVALID if it has no probe. */
+export function createPoisoningDetector(replica: Replica, probe: LossProbe | null): PoisoningDetector {
+  if (probe !== null) return new PoisoningDetector(replica, () => probe.trials());
+  throw new MurmurError({
+    code: 'CONFIG_INVALID',
+    field: 'exchange.untrusted',
+    problem: "the learner has no way to test other peers' updates",
+    hint: 'add a `lossProbe` to the learner, or set exchange.untrusted to false',
+  });
 }
 
 /** Returns the mean of `values` divided by its standard error. */

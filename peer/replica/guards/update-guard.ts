@@ -122,16 +122,21 @@ export class UpdateGuard {
   async check(delta: Delta, partitions: number): Promise<void> {
     const norm = deltaNorm(delta);
     const peak = this.#peakNorm;
+    await this.checkHarm(delta, norm, peak !== null && norm > SPIKE_FACTOR * peak);
+    if (norm === 0) return;
+    const decayed = PEAK_DECAY ** (1 / partitions) * (peak ?? 0);
+    this.#peakNorm = Math.max(decayed, Math.min(norm, PEAK_GROWTH * (peak ?? norm)));
+  }
+
+  /** Like `check`, without comparing the update with earlier ones. That suits updates whose size follows the link. */
+  async checkHarm(delta: Delta, norm = deltaNorm(delta), isSpike = false): Promise<void> {
     if (overflows(this.#replica.sum.values, delta)) {
       throw diverged('an update would push a weight out of the fixed-point range');
     }
     if (norm === 0) return;
-    const isSuspect = this.#probation.isActive || (peak !== null && norm > SPIKE_FACTOR * peak);
-    if (isSuspect) await this.#probe(delta, MAX_SUSPECT_HARM);
+    if (isSpike || this.#probation.isActive) await this.#probe(delta, MAX_SUSPECT_HARM);
     else if (norm > this.#largeNorm) await this.#probe(delta, MAX_HARM);
     else this.#harm = 0;
-    const decayed = PEAK_DECAY ** (1 / partitions) * (peak ?? 0);
-    this.#peakNorm = Math.max(decayed, Math.min(norm, PEAK_GROWTH * (peak ?? norm)));
   }
 
   /** Records a round that did not diverge. */

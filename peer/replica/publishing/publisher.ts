@@ -21,8 +21,6 @@ export interface ExchangeSetting {
     /** The ranges of all updates of the partition. */
     readonly ranges: readonly Range[];
   };
-  /** Whether this peer has waited for the others' updates of the last round. */
-  readonly isAfterWait?: boolean | undefined;
 }
 
 /** Chooses what a peer publishes. */

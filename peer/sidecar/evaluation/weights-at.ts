@@ -5,8 +5,8 @@ import type { VersionVector } from '../../../src/sum/version-vector.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { Spool } from '../../../src/support/spool.ts';
 import type { Replica } from '../../replica/replica.ts';
-import { bytesOf } from '../storage/region.ts';
-import { CHUNK_VALUES, type LoopWeights } from '../syncing/loop-weights.ts';
+import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
+import { bytesOf } from '../../sync/region.ts';
 
 export interface WeightSource {
   readonly replica: Replica;

@@ -1,7 +1,7 @@
 import type { Range } from '../../../src/sum/delta.ts';
 import type { Member } from '../../membership/member.ts';
-import type { LoopWeights } from '../syncing/loop-weights.ts';
-import { type ArrivalComponents, awaitUpdates, missingUpdates } from './arrivals.ts';
+import { type ArrivalComponents, awaitUpdates, missingUpdates } from '../../sync/closing/arrivals.ts';
+import type { LoopWeights } from '../../sync/loop-weights.ts';
 
 /** If this fraction of the entries has jumped, the rest was probably loaded too, and only changed less. */
 const WHOLE_MODEL_SHARE = 0.25;

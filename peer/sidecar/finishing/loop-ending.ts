@@ -9,14 +9,14 @@ import type { Engine } from '../../engine/engine.ts';
 import { reportOf } from '../../engine/metrics.ts';
 import type { PeerReport } from '../../events/events.ts';
 import type { Member } from '../../membership/member.ts';
+import { awaitUpdates, missingUpdates } from '../../sync/closing/arrivals.ts';
+import type { ClosingPasses } from '../../sync/closing/closing-passes.ts';
+import type { LoopWeights } from '../../sync/loop-weights.ts';
+import type { StreamedReplica } from '../../sync/streamed-replica.ts';
 import type { SharedTensors } from '../joining/shared-tensors.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
 import type { LoopState } from '../storage/loop-state.ts';
 import type { CompressedReplica, LoopCompression } from '../syncing/loop-compression.ts';
-import type { LoopWeights } from '../syncing/loop-weights.ts';
-import type { StreamedReplica } from '../syncing/streamed-replica.ts';
-import { awaitUpdates, missingUpdates } from './arrivals.ts';
-import type { ClosingPasses } from './closing-passes.ts';
 import type { FinalAverage } from './final-average.ts';
 import { FinalModel, type Outcome } from './final-model.ts';
 import type { TailAverage } from './tail-average.ts';
@@ -88,7 +88,8 @@ export class LoopEnding {
     };
     status.final = own;
     node.announce();
-    const deliver = () => closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), signal);
+    const deliver = () =>
+      closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), 'give finish a longer timeout', signal);
     const settle = async () => {
       await this.#dropRelearned(signal);
       await deliver();

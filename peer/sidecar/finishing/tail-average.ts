@@ -8,9 +8,9 @@ import type { Engine } from '../../engine/engine.ts';
 import type { Member } from '../../membership/member.ts';
 import { SKEWED_LABELS } from '../../replica/lookahead.ts';
 import type { ReplicaCore } from '../../replica/replica-core.ts';
+import type { LoopFairness } from '../../sync/loop-fairness.ts';
+import type { LearningRule } from '../../sync/rule/learning-rule.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
-import type { LearningRule } from '../rule/learning-rule.ts';
-import type { LoopFairness } from '../syncing/loop-fairness.ts';
 
 /** The shared weights are averaged over this many passes. A swing takes two or three. */
 const AVERAGED_PASSES = 4;

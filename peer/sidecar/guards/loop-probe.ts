@@ -2,7 +2,7 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import type { BatchLosses } from '../../replica/guards/loss-probe.ts';
 import { PoisoningDetector } from '../../replica/guards/poisoning-detector.ts';
 import type { RoundConditions } from '../../replica/replica-host.ts';
-import type { StreamedReplica } from '../syncing/streamed-replica.ts';
+import type { StreamedReplica } from '../../sync/streamed-replica.ts';
 
 /** The detector counts samples, and a loop only steps. This is the batch size that is assumed. */
 const SAMPLES_PER_STEP = 32;

@@ -7,10 +7,10 @@ import type { SavedRun } from '../../checkpoint/checkpoint.ts';
 import { invalidCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { CheckpointStore, EncodedCheckpoint } from '../../checkpoint/checkpoint-store.ts';
 import { checkpointFile, stateError, withStateErrors } from '../../checkpoint/checkpoint-store.ts';
+import type { Region } from '../../sync/region.ts';
+import { RegionWriter } from '../../sync/region.ts';
 import type { SharedTensors } from '../joining/shared-tensors.ts';
 import { firstDifference } from '../model-layout.ts';
-import type { Region } from './region.ts';
-import { RegionWriter } from './region.ts';
 import { describeRun, readRunRecord, writeRunRecord } from './run-record.ts';
 
 /** These regions never change after the start, so each is written once, to a file of its own. */

@@ -3,9 +3,9 @@ import type { ReplicaCompressor } from '../../../src/compression/named/replica-c
 import { REFRESHES } from '../../../src/compression/schedule.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
+import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
+import { bytesOf } from '../../sync/region.ts';
 import type { LoopSchedule } from '../loop-schedule.ts';
-import { bytesOf } from '../storage/region.ts';
-import { CHUNK_VALUES, type LoopWeights } from './loop-weights.ts';
 
 export interface LoopCompressionComponents {
   readonly compressor: ReplicaCompressor;

@@ -1,10 +1,14 @@
 import { availableParallelism } from 'node:os';
+import type { RoundRunnerInit } from '../../../peer/learner/whole/round-runner.ts';
+import type { Clock } from '../../../src/support/clock.ts';
 import { isGpu } from '../../../trainer/compute/compute.ts';
+import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import type { CreateTrainer } from '../../simulator/virtual-peer.ts';
+import type { VirtualTrainer } from '../../simulator/virtual-replica.ts';
+import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
 import { BlockingCalls } from './blocking-calls.ts';
 import { RemoteTrainer } from './remote-trainer.ts';
-import type { TrainersLoad } from './trainers-thread.ts';
+import type { TrainerCall, TrainersLoad } from './trainers-thread.ts';
 
 /** The number of threads is limited because each holds its own copy of the data set. */
 const MAX_THREADS = 8;
@@ -17,16 +21,17 @@ interface Host {
 
 /**
  * Runs the trainers of a simulation on a pool of worker threads. Results do not depend on the number of threads, but
- * the replicas cannot be inspected from this thread.
+ * the replicas of a pinned plan cannot be inspected from this thread.
  */
-export class RemoteTrainers {
+export class RemoteTrainers implements VirtualTrainers {
+  start: Int32Array = new Int32Array();
   #hosts: readonly Host[] = [];
   readonly #held = new FinalizationRegistry<readonly [Host, number]>(([{ forgotten }, number]) =>
     forgotten.push(number),
   );
   #created = 0;
 
-  /** Loads the data, backend and initial weights in every thread. Must be called before `create`. */
+  /** Loads the data, backend and initial weights in every thread. Must be called first. */
   async load(manifest: Manifest): Promise<void> {
     const isOnGpu = manifest.backend !== null && isGpu(manifest.backend);
     const processors = availableParallelism();
@@ -38,6 +43,7 @@ export class RemoteTrainers {
     await Promise.all(
       this.#hosts.map(({ calls }) => calls.eventualAnswerTo(calls.ask({ method: 'load', argument, dueMs: 0 }))),
     );
+    this.start = await readTrainableStart(manifest);
   }
 
   /** See `measureStepMs`. */
@@ -46,14 +52,28 @@ export class RemoteTrainers {
     return (await calls.eventualAnswerTo(calls.ask({ method: 'measure', argument: undefined, dueMs: 0 }))) as number;
   }
 
-  readonly create: CreateTrainer = ({ shard, origin, checkpoint }, { clock }) => {
+  createLearner(shard: number, clock: Clock): VirtualLearner {
+    const trainer = this.#created++;
+    const host = this.#hosts[trainer % this.#hosts.length]!;
+    const ask = (method: string, argument: unknown, dueMs: number) => {
+      const call: TrainerCall<unknown> = { trainer, atMs: clock.nowMs(), argument };
+      const id = host.calls.ask({ method, argument: call, dueMs });
+      return () => host.calls.answerTo(id);
+    };
+    ask('createLearner', { shard, forgotten: host.forgotten.splice(0) }, clock.nowMs())();
+    const learner: VirtualLearner = (call, dueMs) => ask('learner', call, dueMs);
+    this.#held.register(learner, [host, trainer]);
+    return learner;
+  }
+
+  createRunner({ shard, origin, checkpoint }: RoundRunnerInit, { clock }: { readonly clock: Clock }): VirtualTrainer {
     const number = this.#created++;
     const host = this.#hosts[number % this.#hosts.length]!;
     const start = { shard, origin, checkpoint, forgotten: host.forgotten.splice(0) };
     const trainer = new RemoteTrainer({ calls: host.calls, clock }, number, start);
     this.#held.register(trainer, [host, number]);
     return trainer;
-  };
+  }
 
   /** Terminates the threads. Must always be called, because they keep the process alive. */
   async stop(): Promise<void> {

@@ -65,7 +65,7 @@ async function simulate(
     await folder.write('simulation.json', `${JSON.stringify(settings, null, 2)}\n`);
     const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
     const startMs = time.nowMs();
-    const { survivors, replicas } = await runVirtualPeers(trainers.create, {
+    const { survivors, replicas } = await runVirtualPeers(trainers, {
       config: swarmConfigOf(manifest),
       faults,
       clock: time,

@@ -2,9 +2,10 @@ import type { Compute } from '../../../trainer/compute/compute.ts';
 import type { Dataset } from '../../../trainer/data/dataset.ts';
 import type { EvaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
-import { createTrainerRunner } from '../../../trainer/learner/trainer.ts';
+import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { runVirtualPeers, type VirtualSwarmInit, type VirtualSwarmResult } from '../../simulator/virtual-swarm.ts';
+import { inlineTrainers } from '../../simulator/virtual-trainers.ts';
 import { shareEvaluations } from './shared-evaluation.ts';
 
 /** The components that all trainers of a simulation share. They hold no per-peer state. */
@@ -23,7 +24,7 @@ export function runVirtualSwarm(
 ): Promise<VirtualSwarmResult> {
   const shared = { ...components, compute: shareEvaluations(components.compute) };
   return runVirtualPeers(
-    (runner, environment) => createTrainerRunner({ ...shared, ...environment }, { ...runner, manifest }),
+    inlineTrainers(() => trainerSetupOf(shared, manifest)),
     {
       ...init,
       config: swarmConfigOf(manifest),

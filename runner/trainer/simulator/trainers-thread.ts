@@ -1,9 +1,13 @@
+import type { LearnerCall } from '../../../peer/learner/streamed/learner-link.ts';
+import { answerCall } from '../../../peer/learner/streamed/learner-link.ts';
+import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts';
+import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import '../../../src/support/polyfill.ts';
 import { workerData } from 'node:worker_threads';
 import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
 import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type { RoundInput } from '../../../peer/learner/learner-host.ts';
-import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import { dataCacheFolder } from '../../../peer/machine/cache-folder.ts';
 import { withTransfer } from '../../../peer/machine/thread-calls.ts';
 import type { Adoption } from '../../../peer/replica/replica-host.ts';
@@ -64,6 +68,8 @@ const REPRODUCIBLE_BACKEND = 'wasm';
 
 /** This thread's trainers by number, each with the unpacker for its frames. */
 const hosted = new Map<number, readonly [RoundRunner, FrameUnpacker]>();
+/** The same for the default exchange. */
+const learners = new Map<number, LearnerRunner>();
 let manifest: Manifest;
 let compute: Compute;
 let components: TrainerComponents;
@@ -108,6 +114,11 @@ function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpack
 await answerCalls(workerData as CallChannel, {
   load,
   measure: () => measureStepMs({ ...components, compute, clock: systemClock }, manifest.training.batchSize),
+  createLearner: ({ trainer, argument }: TrainerCall<Pick<TrainerStart, 'shard' | 'forgotten'>>) => {
+    for (const former of argument.forgotten) learners.delete(former);
+    learners.set(trainer, new LearnerRunner(trainerSetupOf(components, manifest), components.clock, argument.shard));
+  },
+  learner: ({ trainer, argument }: TrainerCall<LearnerCall>) => answerCall(learners.get(trainer)!, argument),
   start: ({ trainer: number, atMs, argument }: TrainerCall<TrainerStart>) => {
     for (const former of argument.forgotten) hosted.delete(former);
     nowMs = atMs;

@@ -1,7 +1,7 @@
 import '../../../src/support/polyfill.ts';
 import { openSync, readFileSync, readSync, writeFileSync, writeSync } from 'node:fs';
 import { JOIN_AND_FINISH_MS } from '../../../peer/planner/time-to-result.ts';
-import { bytesOf } from '../../../peer/sidecar/storage/region.ts';
+import { bytesOf } from '../../../peer/sync/region.ts';
 import { addScaled } from '../../../src/compute/vectors.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';

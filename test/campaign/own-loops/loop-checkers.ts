@@ -1,5 +1,5 @@
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
-import { bytesOf } from '../../../peer/sidecar/storage/region.ts';
+import { bytesOf } from '../../../peer/sync/region.ts';
 import type { Result } from '../../../protocols/evaluation/messages.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type PlanningConditions, planRound } from '../../../peer/planner/round-plan.ts';
+import type { PlanningConditions } from '../../../peer/planner/round-plan.ts';
+import { planStream } from '../../../peer/planner/stream-plan.ts';
 import { MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
 
 const PARAMETERS = 100_000;
@@ -11,7 +12,9 @@ const BYTES_PER_MBIT = 125_000;
 /** Plans a round for one of four peers with this uplink. */
 function planOn(mbits: number, latencyMs = 1, more: Partial<PlanningConditions> = {}) {
   const bytesPerMs = (BYTES_PER_MBIT * mbits) / 1000 / RECEIVERS;
-  const plan = planRound({
+  const plan = planStream({
+    streaming: 'auto',
+    takenSteps: 200,
     parameters: PARAMETERS,
     receivers: RECEIVERS,
     link: { latencyMs, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY },
@@ -19,25 +22,12 @@ function planOn(mbits: number, latencyMs = 1, more: Partial<PlanningConditions> 
     logBytes: 2 ** 30,
     stepMs: STEP_MS,
     fixedMs: 0,
-    denseCodingMs: 0,
     mayWait: true,
     ...more,
   });
   const bytes = (plan.rate * PARAMETERS) / 8;
   return { ...plan, bytes, bytesPerSecond: (1000 * RECEIVERS * bytes) / (plan.steps * STEP_MS) };
 }
-
-test('on a fast link, a peer sends every entry after every step and does not wait', () => {
-  const plan = planOn(1000);
-  expect(plan).toMatchObject({ steps: 1, waits: false });
-  expect(plan.rate).toBeGreaterThanOrEqual(MIN_DENSE_RATE);
-});
-
-test('on a fast link, a peer waits for the others after a round of several steps', () => {
-  const slowSync = { fixedMs: STEP_MS };
-  expect(planOn(1000, 1, slowSync)).toMatchObject({ steps: 4, waits: true });
-  expect(planOn(1000, 1, { ...slowSync, mayWait: false }).waits).toBe(false);
-});
 
 test('on a slow link, a peer sends few entries after several steps and does not wait', () => {
   const { steps, rate, waits } = planOn(0.05);
@@ -50,10 +40,6 @@ test('with high latency, a peer takes more steps and does not wait', () => {
   const { steps, waits } = planOn(1000, 1000);
   expect(steps).toBeGreaterThan(1);
   expect(waits).toBe(false);
-});
-
-test('costly coding makes the rounds longer', () => {
-  expect(planOn(1000, 1, { denseCodingMs: STEP_MS }).steps).toBeGreaterThan(1);
 });
 
 test('a round is no larger than the measurements justify', () => {
@@ -75,10 +61,4 @@ test('every plan sends something, and stays below the link and the budget', () =
 
 test('an outage, which looks like a very slow link, does not make a round last a minute', () => {
   expect(planOn(0.0001, 1, { stepMs: 1000 }).steps).toBe(8);
-});
-
-test('with non-IID shards, a slow link does not lengthen a round beyond four steps, but a budget does', () => {
-  expect(planOn(0.005).steps).toBeGreaterThan(4);
-  expect(planOn(0.005, 1, { isSkewed: true }).steps).toBe(4);
-  expect(planOn(1000, 1, { isSkewed: true, budget: 600 }).steps).toBeGreaterThan(4);
 });

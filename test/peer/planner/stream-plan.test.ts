@@ -5,7 +5,7 @@ import type { StreamConditions } from '../../../peer/planner/time-to-result.ts';
 /** Plans a round for one of four peers, with a budget in bits per parameter and step. */
 function planAt(parameters: number, bits: number, more: Partial<StreamConditions> = {}) {
   const link = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY, maxRoundBytes: Number.POSITIVE_INFINITY };
-  const costs = { stepMs: 100, fixedMs: 0, denseCodingMs: 0, mayWait: false };
+  const costs = { stepMs: 100, fixedMs: 0, mayWait: false };
   const budget = (10 * bits * parameters) / 8;
   const run = { streaming: 'always', takenSteps: 1000 } as const;
   return planStream({ parameters, receivers: 3, link, budget, logBytes: 2 ** 34, ...run, ...costs, ...more });

@@ -5,7 +5,7 @@ import { inStream } from '../../../peer/replica/publishing/stream-codec.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { modelLayoutOf } from '../../../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../../peer/sidecar/sidecar-config.ts';
-import { UpdateQueue } from '../../../peer/sidecar/syncing/update-queue.ts';
+import { UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { decodeUpdate } from '../../../protocols/updates/frame.ts';
 import { addInUnits, partitionRange } from '../../../src/sum/delta.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';

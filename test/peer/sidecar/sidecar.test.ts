@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
-import { PARTITION_PARAMETERS } from '../../../peer/sidecar/sidecar-config.ts';
-import { bytesOf } from '../../../peer/sidecar/storage/region.ts';
+import { bytesOf } from '../../../peer/sync/region.ts';
+import { PARTITION_PARAMETERS } from '../../../peer/sync/stream-settings.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { failureOf } from '../../support/failures.ts';
 import { LoopWorld } from '../../support/loop-world.ts';

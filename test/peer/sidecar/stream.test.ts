@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createChunk } from '../../../peer/sidecar/syncing/loop-weights.ts';
-import { BLOCK_POSITIONS, UpdateQueue } from '../../../peer/sidecar/syncing/update-queue.ts';
+import { createChunk } from '../../../peer/sync/loop-weights.ts';
+import { BLOCK_POSITIONS, UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import { type LoopInit, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { correctionOf, measure, sampleOf } from '../../../peer/sidecar/variates/factors.ts';
+import { correctionOf, measure, sampleOf } from '../../../peer/sync/variates/factors.ts';
 import { packTuple } from '../../../protocols/flat-tuple.ts';
 import { decodeAnnouncement, encodeAnnouncement, factorsLength } from '../../../protocols/variates/messages.ts';
 import { addScaled } from '../../../src/compute/vectors.ts';

@@ -76,7 +76,8 @@ describe('a peer that floods', () => {
   test('with updates beyond its window is disconnected, and all peers keep its earlier updates', async () => {
     const payload = new Uint8Array(4 * layout.size);
     const dense = { code: denseFp32Codec.id, magnitudes: [], payload };
-    const flood = Array.from({ length: 200 }, (_, n) => update(rogueFrame(n + 1, dense)));
+    // A peer that applies updates as they arrive accepts all of them. false-claims.test.ts covers inflated sample counts.
+    const flood = Array.from({ length: 200 }, (_, n) => update(rogueFrame(n + 1, { ...dense, samples: n + 1 })));
     const serve = async (channel: Channel) => {
       await sendSourceMessages(channel, named);
       // Send concurrently, because the channel stops accepting messages long before the last one.

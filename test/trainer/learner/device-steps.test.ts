@@ -1,6 +1,6 @@
 /** @module-tag long */
 import { describe, expect, test } from 'vitest';
-import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';

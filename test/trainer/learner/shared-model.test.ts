@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
 import type { RoundInput } from '../../../peer/learner/learner-host.ts';
-import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
 import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../../src/support/random.ts';

@@ -1,5 +1,5 @@
 import type { RoundInput } from '../../../peer/learner/learner-host.ts';
-import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';

@@ -9,17 +9,10 @@ import type {
   SavedModel,
   SumState,
 } from '../../../peer/learner/learner-host.ts';
-import { withoutSteps } from '../../../peer/learner/learner-host.ts';
+import type { StreamedHostComponents } from '../../../peer/learner/streamed/streamed-host.ts';
 import { ThreadCalls } from '../../../peer/machine/thread-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
-import type {
-  Adoption,
-  ArrivedFrame,
-  Drift,
-  PublishedUpdate,
-  ReplicaInfo,
-  RoundConditions,
-} from '../../../peer/replica/replica-host.ts';
+import type { Adoption, ArrivedFrame, Drift, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import type { EncodedSnapshot } from '../../../protocols/snapshot/recent-snapshots.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import type { ReadableBytes } from '../../../src/support/spool.ts';
@@ -66,6 +59,17 @@ export class ReplicaThreads {
   host(init: HostedInit): LearnerHost {
     const replica = this.#hosted++;
     return new ThreadReplica(replica, () => this.#threadOf(replica), init);
+  }
+
+  /** Like `host`, for a learner of the default exchange, whose replica stays on the network thread. */
+  hostLearner(shard: OwnShard): Pick<StreamedHostComponents, 'prepare' | 'send'> {
+    const replica = this.#hosted++;
+    let placed: Promise<ReplicaThread> | undefined;
+    const thread = () => (placed ??= this.#threadOf(replica));
+    return {
+      prepare: async () => void (await (await thread()).prepare()),
+      send: async (call) => (await thread()).call('learner', { replica, argument: { ...call, shard: shard.number } }),
+    };
   }
 
   /** Starts loading the data set and backend in the first thread. Errors surface when the first replica starts. */
@@ -153,10 +157,6 @@ class ThreadReplica implements LearnerHost {
 
   round(input: RoundInput): Promise<RoundOutput> {
     return this.#call('round', input);
-  }
-
-  publish(conditions: RoundConditions): Promise<PublishedUpdate> {
-    return this.round(withoutSteps(conditions));
   }
 
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {

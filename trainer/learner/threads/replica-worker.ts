@@ -1,17 +1,22 @@
+import type { LearnerCall } from '../../../peer/learner/streamed/learner-link.ts';
+import { answerCall } from '../../../peer/learner/streamed/learner-link.ts';
+import type { LearnerTraits } from '../../../peer/learner/streamed/learner-runner.ts';
+import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts';
+import type { LearnerInfo } from '../../../peer/replica/replica-host.ts';
+import { storeModel } from '../store-model.ts';
+import { trainerSetupOf } from '../trainer.ts';
 import '../../../src/support/polyfill.ts';
 import { constants, getPriority, setPriority } from 'node:os';
-import { resolve } from 'node:path';
 import { parentPort } from 'node:worker_threads';
 import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
 import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type { RoundInput, SavedModel } from '../../../peer/learner/learner-host.ts';
-import type { RoundRunner } from '../../../peer/learner/round-runner.ts';
+import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import { serve, withTransfer } from '../../../peer/machine/thread-calls.ts';
 import type { Adoption, ArrivedFrame, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { nodeDisk } from '../../../src/support/disk.ts';
-import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import { type BackendName, isGpu } from '../../compute/compute.ts';
@@ -63,6 +68,7 @@ const NICENESS = 10;
 // That order is fair, because a peer rarely has more than one call in flight.
 let init: ReplicaThreadInit;
 const trainers = new Map<number, RoundRunner>();
+const learners = new Map<number, LearnerRunner>();
 const shards = new Map<number, number>();
 const backendFallbacks: string[] = [];
 let components: Promise<TrainerComponents> | null = null;
@@ -105,6 +111,12 @@ async function loadComponents(): Promise<TrainerComponents> {
   };
 }
 
+/** Adds the warnings about backends that no peer of this thread has reported yet. */
+function withFallbacks<Info extends LearnerInfo>(info: Info): Info {
+  const fallbacks = backendFallbacks.splice(0).map((message) => ({ code: 'BACKEND_FALLBACK', message }));
+  return { ...info, warnings: [...fallbacks, ...(info.warnings ?? [])] };
+}
+
 /** Creates a call handler that looks up the addressed replica, which must have been started. */
 function forReplica<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
   return async ({ replica, argument }: ReplicaCall<T>) => answer(trainers.get(replica)!, argument);
@@ -133,9 +145,15 @@ serve(parentPort!, {
     const trainer = createTrainerRunner(await components, { manifest: init.manifest, ...argument });
     trainers.set(replica, trainer);
     shards.set(replica, argument.shard);
-    const { warnings = [], ...info } = trainer.info();
-    const fallbacks = backendFallbacks.splice(0).map((message) => ({ code: 'BACKEND_FALLBACK', message }));
-    return { ...info, warnings: [...fallbacks, ...warnings] };
+    return withFallbacks(trainer.info());
+  },
+  learner: async ({ replica, argument: { shard, ...call } }: ReplicaCall<LearnerCall & { readonly shard: number }>) => {
+    if (call.method !== 'start') return answerCall(learners.get(replica)!, call);
+    components ??= loadComponents();
+    const runner = new LearnerRunner(trainerSetupOf(await components, init.manifest), systemClock, shard);
+    learners.set(replica, runner);
+    const traits = (await answerCall(runner, call)) as LearnerTraits;
+    return { ...traits, info: withFallbacks(traits.info) };
   },
   round: forReplica(async (trainer, input: RoundInput) => {
     const output = await trainer.round(input);
@@ -151,16 +169,7 @@ serve(parentPort!, {
   }),
   saveModel: async ({ replica }: ReplicaCall<undefined>): Promise<SavedModel> => {
     const bytes = await trainers.get(replica)!.saveModel();
-    const replicaBytes = bytes.length;
-    const file = init.modelFolder && resolve(init.modelFolder, `${shards.get(replica)}.mur`);
-    try {
-      if (file !== null) await nodeDisk.replace(file, bytes);
-      return { file, replicaBytes };
-    } catch (error) {
-      // Report the write error instead of throwing, so that the run's results are not lost.
-      if (!isFailure(error)) throw error;
-      return { file: null, replicaBytes, problem: `cannot write ${file}` };
-    }
+    return storeModel(init.modelFolder, shards.get(replica)!, bytes);
   },
   rollBack: forReplica((trainer) => trainer.rollBack()),
   snapshot: forReplica((trainer) => {

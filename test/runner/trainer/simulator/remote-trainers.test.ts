@@ -64,9 +64,7 @@ describe.skipIf(!existsSync(built))('trainers in a thread (built by npm run buil
 
     const trainers = await remoteTrainers();
     await trainers.load(manifest);
-    expect(tracesOf(await runVirtualPeers(trainers.create, { ...init, config: swarmConfigOf(manifest) }))).toEqual(
-      inline,
-    );
+    expect(tracesOf(await runVirtualPeers(trainers, { ...init, config: swarmConfigOf(manifest) }))).toEqual(inline);
   });
 
   test('errors keep their code and fields', async () => {

@@ -1,0 +1,12 @@
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { CreateLearner } from './learner.ts';
+import type { PublishingPolicy } from './strategy.ts';
+
+/** Everything that the peers of a learner's run have in common. */
+export interface LearnerSetup {
+  readonly config: SwarmConfig;
+  readonly strategy: PublishingPolicy;
+  /** The initial weights in fixed point. Not modified. */
+  readonly start: Int32Array;
+  readonly createLearner: CreateLearner;
+}

@@ -1,0 +1,51 @@
+import { scaleAndAddEntries } from '../../../src/compute/simd/scatter.ts';
+import type { Fingerprint } from '../../../src/sum/fingerprint.ts';
+import { LinearHash } from '../../../src/sum/fingerprint.ts';
+import { fixedPointUnit, writeFloats } from '../../../src/sum/fixed-point.ts';
+import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import { Replica } from '../../replica/replica.ts';
+import type { EntrySums } from '../../sync/update-queue.ts';
+
+/** Changes to a learner's weights. The entries are added after the range has been replaced. */
+export interface WeightChanges {
+  readonly replaced: { readonly offset: number; readonly values: Float32Array } | null;
+  readonly added: readonly EntrySums[];
+}
+
+/**
+ * The weights that a learner keeps under the default exchange. They take the form of a replica that publishes nothing, so
+ * that one learner serves every strategy: the sum stays zero, and the residual holds the weights themselves.
+ */
+export class OwnWeights extends Replica {
+  /** The latest copy of the shared sum that the peer has sent. */
+  shared: Int32Array;
+  readonly #hash: LinearHash;
+
+  constructor(start: Int32Array, { seed, exchange }: SwarmConfig) {
+    super(new Int32Array(start.length), {
+      unit: fixedPointUnit(exchange.latticeBits),
+      origin: 'learner/0',
+      hashSeed: seed,
+    });
+    this.shared = start;
+    this.#hash = new LinearHash(seed);
+    this.readShared(this.values);
+  }
+
+  get values(): Float32Array {
+    return this.residual;
+  }
+
+  change({ replaced, added }: WeightChanges): void {
+    if (replaced !== null) this.values.set(replaced.values, replaced.offset);
+    for (const entries of added) scaleAndAddEntries(this.values, entries, 1);
+  }
+
+  override fingerprint(): Fingerprint {
+    return this.#hash.ofVector(this.shared);
+  }
+
+  override readShared(into: Float32Array): void {
+    writeFloats(into, this.shared, this.unit);
+  }
+}

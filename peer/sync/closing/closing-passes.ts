@@ -1,0 +1,152 @@
+import { MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+import type { Clock } from '../../../src/support/clock.ts';
+import { formatBytes, formatSeconds } from '../../../src/support/format.ts';
+import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
+import { runInSlices } from '../../../src/support/sliced-task.ts';
+import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import type { Engine } from '../../engine/engine.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { LearningRule } from '../rule/learning-rule.ts';
+import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
+
+/** A smaller unpublished fraction changes no score. Above the larger one, the peer warns. */
+const NEGLIGIBLE = 0.01;
+const NOTICEABLE = 0.15;
+/** Nobody minds waiting this long, however short the run was. */
+const FREE_MS = 5_000;
+/** A pass that has run out of time still covers its other partitions, at the pace of a pass of this length. */
+const MIN_PASS_MS = 500;
+/** A pass of four bits leaves about a tenth of the residual, after which the next one is weighed anew. */
+const PASS_RATE = 4.125;
+/** A pass that leaves more than this fraction of the residual is the last one, unless the next can be denser. */
+const MAX_LEFT_BY_PASS = 0.9;
+const PROGRESS_MS = 500;
+export const SLOW_LINK_HINT = 'raise the budget if there is one, train for longer, or train fewer parameters';
+
+export interface ClosingPassesComponents {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly replica: Replica;
+  readonly pause: () => Promise<void>;
+  readonly rule: Pick<LearningRule, 'finalShareOf'>;
+}
+
+/**
+ * Publishes what is left in the residual when a loop finishes, for as long as that is worth the time. Learning a
+ * fraction of the run again would take that fraction of its time, so delivering it may take as long.
+ */
+export class ClosingPasses {
+  /** See `ResidualSurvey`. It is the result of the latest survey. */
+  unpublished = 0;
+  readonly #components: ClosingPassesComponents;
+  readonly #config: SwarmConfig;
+  /** The time that the passes have taken on the link. A wait for a paused receiver does not count. */
+  #spentMs = 0;
+  #sentBytes = 0;
+
+  constructor(components: ClosingPassesComponents, config: SwarmConfig) {
+    this.#components = components;
+    this.#config = config;
+  }
+
+  /**
+   * @param limitMs The most time that the passes may take on the link.
+   * @param limitHint How the user can raise that limit.
+   */
+  async run(limitMs: number, limitHint: string, signal: AbortSignal): Promise<void> {
+    const { node, planner, rounds } = this.#components.engine;
+    const isOver = () => signal.aborted || rounds.isStopped;
+    const { reporter, metrics } = node;
+    const trainedMs = metrics.counters.localSteps === 0 ? 0 : this.#components.engine.steps * planner.stepMs;
+    const worthMs = () => FREE_MS + this.unpublished * trainedMs;
+    let survey = await this.#survey();
+    let before: (ResidualSurvey & { readonly rate: number }) | null = null;
+    for (; !isOver(); survey = await this.#survey()) {
+      const untilMs = Math.min(limitMs, worthMs());
+      // A pass also sends little if the link estimate is far too low, which its deliveries then correct.
+      const { rate } = planOf(survey.partitions, (untilMs - this.#spentMs) * this.#bytesPerMs);
+      // A small tensor is rounded to zero until the residual of its neighbors has shrunk.
+      const isStuck: boolean =
+        before !== null &&
+        rate <= before.rate &&
+        Math.min(survey.unpublished / before.unpublished, survey.norm / before.norm) > MAX_LEFT_BY_PASS;
+      if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= untilMs) break;
+      before = { ...survey, rate };
+      await this.#pass(survey, untilMs, signal);
+    }
+    this.#reportProgress(this.#sentBytes, this.#sentBytes);
+    if (!isOver() && survey.unpublished > NOTICEABLE) {
+      reporter.warn(
+        'TRAINING_UNPUBLISHED',
+        this.#explanation(survey, limitMs < worthMs() ? limitHint : SLOW_LINK_HINT),
+      );
+    }
+  }
+
+  async #survey(): Promise<ResidualSurvey> {
+    const { replica, pause, rule } = this.#components;
+    const shareOf = (tensor: number) => rule.finalShareOf(tensor);
+    const { layout, exchange } = this.#config;
+    const survey = await runInSlices(surveyResidual(replica, { layout, ...exchange, shareOf }), pause);
+    this.unpublished = survey.unpublished;
+    return survey;
+  }
+
+  /** The link estimate improves as the pass goes on, so each partition is planned for the time that is left then. */
+  async #pass({ partitions }: ResidualSurvey, untilMs: number, signal: AbortSignal): Promise<void> {
+    const { engine, clock } = this.#components;
+    const { rounds } = engine;
+    const [startMs, startBytes] = [clock.nowMs(), this.#sentBytes];
+    const spentMs = () => this.#spentMs + (this.#sentBytes - startBytes) / this.#bytesPerMs;
+    let totalBytes = startBytes;
+    // A published update may take long to cross the link.
+    const carriedBytes = () => Math.min(this.#sentBytes, startBytes + (clock.nowMs() - startMs) * this.#bytesPerMs);
+    const progress = new PeriodicTasks(clock);
+    progress.every(PROGRESS_MS, () => this.#reportProgress(carriedBytes(), 1 + Math.max(totalBytes, this.#sentBytes)));
+    try {
+      for (const [done, { index }] of partitions.entries()) {
+        await rounds.awaitRoom(1, signal);
+        if (signal.aborted || rounds.isStopped) return;
+        const rest = partitions.slice(done);
+        const leftMs = Math.max(untilMs - spentMs(), (MIN_PASS_MS * rest.length) / partitions.length);
+        const { rate, bytes } = planOf(rest, leftMs * this.#bytesPerMs);
+        totalBytes = this.#sentBytes + bytes;
+        this.#sentBytes += await rounds.publishAt(index, rate);
+      }
+      await rounds.awaitRoom(0, signal);
+      // The estimate of the link may be far too low.
+      this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
+    } finally {
+      progress.stop();
+    }
+  }
+
+  get #bytesPerMs(): number {
+    const { node, planner } = this.#components.engine;
+    return node.members.live().length === 0 ? Number.POSITIVE_INFINITY : planner.sustainedBytesPerSecond / 1000;
+  }
+
+  #reportProgress(bytes: number, totalBytes: number): void {
+    const transfer = { direction: 'upload', content: 'residual', member: null } as const;
+    this.#components.engine.node.reporter.transferred(transfer, Math.round(bytes), Math.round(totalBytes));
+  }
+
+  #explanation({ unpublished, partitions }: ResidualSurvey, hint: string): string {
+    const problem = `${Math.round(100 * unpublished)}% of what this peer has learned is not in the final model`;
+    if (this.#config.maxUpdateNorm !== null)
+      return `${problem}, because untrusted limits the size of updates; lower the learning rate`;
+    const { bytes } = planOf(partitions, Number.POSITIVE_INFINITY);
+    const cost = `${formatSeconds(bytes / this.#bytesPerMs / 1000)} at ${formatBytes(1000 * this.#bytesPerMs)}/s`;
+    return `${problem}, because sending it would take another ${cost}; ${hint}`;
+  }
+}
+
+/** Returns the highest useful rate at which the partitions take at most `allowedBytes`, and their size at that rate. */
+function planOf(partitions: readonly SurveyedPartition[], allowedBytes: number): { rate: number; bytes: number } {
+  const blockEntries = partitions.reduce((sum, each) => sum + each.blockEntries, 0);
+  const dense = Math.min(PASS_RATE, (8 * allowedBytes) / blockEntries);
+  if (dense >= MIN_DENSE_RATE) return { rate: dense, bytes: (dense * blockEntries) / 8 };
+  const tensorEntries = partitions.reduce((sum, each) => sum + each.tensorEntries, 0);
+  const sparse = Math.min(MAX_SPARSE_RATE, (8 * allowedBytes) / tensorEntries);
+  return { rate: sparse, bytes: (sparse * tensorEntries) / 8 };
+}

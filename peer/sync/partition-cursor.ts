@@ -1,0 +1,70 @@
+import { partitionRange, type Range } from '../../src/sum/delta.ts';
+
+/** The step of the last sync is remembered for this many equal parts of the model. */
+const BUCKETS = 1024;
+
+export interface Partition extends Range {
+  readonly index: number;
+  /** The number of partitions in its pass. */
+  readonly count: number;
+}
+
+/** Walks over the model, one partition per round. The number of partitions may change from one round to the next. */
+export class PartitionCursor {
+  readonly #size: number;
+  /** The fraction of the model that precedes the next partition. */
+  #position = 0;
+  /** The number of parameters that the current pass has covered. */
+  #covered = 0;
+  #isStaggered = false;
+  readonly #syncedAt = new Float64Array(BUCKETS);
+  #steps = 0;
+
+  constructor(size: number) {
+    this.#size = size;
+  }
+
+  /** Returns the next of `count` partitions. */
+  peek(count: number): Partition {
+    const index = Math.round(this.#position * count) % count;
+    return { index, count, ...partitionRange(index, count, this.#size) };
+  }
+
+  /**
+   * Moves past a partition.
+   *
+   * @param phase Where this peer goes on after its first partition, as a fraction of the model. The first is the same on
+   *   all peers, so that their first steps can be compared.
+   */
+  take({ high }: Partition, phase: number): void {
+    this.#position = this.#isStaggered ? high / this.#size : phase;
+    this.#isStaggered = true;
+  }
+
+  /** Returns the most steps between the last sync of any part of a range and the latest sync. */
+  stepsSince({ low, high }: Range): number {
+    let earliest = this.#steps;
+    for (let bucket = this.#bucketOf(low), last = this.#bucketOf(high - 1); bucket <= last; bucket++)
+      earliest = Math.min(earliest, this.#syncedAt[bucket]!);
+    return this.#steps - earliest;
+  }
+
+  /** Whether all parts of a range have been synced after a step. */
+  hasSynced(range: Range): boolean {
+    return this.stepsSince(range) < this.#steps;
+  }
+
+  /** Records the sync of a range, and returns whether it has ended a pass. */
+  advance({ low, high }: Range, steps: number): boolean {
+    this.#steps += steps;
+    this.#syncedAt.fill(this.#steps, this.#bucketOf(low), this.#bucketOf(high));
+    this.#covered += high - low;
+    if (this.#covered < this.#size) return false;
+    this.#covered = 0;
+    return true;
+  }
+
+  #bucketOf(position: number): number {
+    return Math.floor((position * BUCKETS) / this.#size);
+  }
+}

@@ -1,0 +1,106 @@
+import {
+  addRows,
+  type Difference,
+  empty,
+  energyOf,
+  int16Matmul,
+  type Matrix,
+  matmul,
+  matrixOf,
+  sumOf,
+  transpose,
+} from '../../../src/compute/simd/matrices.ts';
+import { mixedBits } from '../../../src/support/random.ts';
+
+/** The number of directions that are damped grows with the side of a square of the block's size. */
+const RANK = { least: 16, most: 32, perSide: 1 / 16 };
+/** A direction with this multiple of the mean energy, divided by the number of peers, is half dominant. */
+const KNEE = 3;
+/** The knee for the directions of a gradient. An orthogonalized step is as long in its weaker ones as in the strongest. */
+const GRADIENT_KNEE = 0.6;
+/** The relative rounding error of a Gram matrix in float32. */
+const EPSILON = 1e-5;
+
+export interface DominantPartOptions {
+  /** The number of peers whose changes are summed. One that publishes only a part may count as a fraction. */
+  readonly peers: number;
+  /** Rows of a recent gradient, whose directions replace those of the change. */
+  readonly gradient: Matrix | null;
+  /** Seeds the random projection. */
+  readonly seed: number;
+}
+
+/**
+ * Returns the part of a change that lies in its top singular directions. A direction of energy `e` counts with the
+ * weight `e / (e + knee)`. It takes one step of randomized subspace iteration, and keeps no state.
+ */
+export function dominantPart(
+  { change, energies }: Pick<Difference, 'change' | 'energies'>,
+  { peers, gradient, seed }: DominantPartOptions,
+): Matrix {
+  const energy = gradient ? energyOf(gradient) : sumOf(energies);
+  // Beyond this range, the Gram matrices would underflow or overflow.
+  if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
+  const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
+  const knee = ((gradient ? GRADIENT_KNEE : KNEE) / peers) * meanEnergy;
+  // The factor has few rows, and about the same top singular values and right singular vectors as the change.
+  const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
+  const directions = whitenRows(factor, knee);
+  const multiply = productFor(change);
+  return multiply(multiply(change, transpose(directions)), directions);
+}
+
+/** Rounding the factors pays off most at the full rank. Gram matrices need the precision of float32. */
+function productFor(block: Matrix): typeof int16Matmul {
+  return rankOf(block) === RANK.most ? int16Matmul : matmul;
+}
+
+function rankOf({ values, columns }: Matrix): number {
+  const rank = Math.round(RANK.perSide * Math.sqrt(values.length));
+  return Math.min(columns, RANK.most, Math.max(RANK.least, rank));
+}
+
+function lowRankFactor(matrix: Matrix, rank: number, seed: number): Matrix {
+  if (matrix.rows <= rank) return matrix;
+  const multiply = productFor(matrix);
+  const projected = multiply(matrix, transpose(whitenRows(countSketch(matrix, rank, seed), 0)));
+  const left = matmul(inverseCholesky(matmul(transpose(projected), projected), 0), transpose(projected));
+  return multiply(left, matrix);
+}
+
+/** Adds the rows of a matrix into fewer ones, with random weights. */
+function countSketch(matrix: Matrix, rows: number, seed: number): Matrix {
+  const sketch = empty(rows, matrix.columns);
+  sketch.values.fill(0);
+  const routes = empty(matrix.rows, 2);
+  for (let row = 0; row < matrix.rows; row++) {
+    routes.values[2 * row] = (row + mixedBits(~seed, Math.floor(row / rows))) % rows;
+    routes.values[2 * row + 1] = mixedBits(seed, row) / 2 ** 31 - 1;
+  }
+  addRows(sketch, matrix, routes);
+  return sketch;
+}
+
+/** Returns `W` with `W'W = M'(MM' + ridge)^-1 M`. Without a ridge, its rows are an orthonormal basis of those of `M`. */
+export function whitenRows(matrix: Matrix, ridge: number): Matrix {
+  return matmul(inverseCholesky(matmul(matrix, transpose(matrix)), ridge), matrix);
+}
+
+/** Returns the inverse of the Cholesky factor of `gram + ridge * I`. A row that depends on earlier ones becomes zero. */
+function inverseCholesky({ values: gram, rows: size }: Matrix, ridge: number): Matrix {
+  const inverse = new Float64Array(size * size);
+  for (let i = 0; i < size; i++) {
+    const row = i * size;
+    let pivot = (1 + EPSILON) * gram[row + i]! + ridge;
+    inverse[row + i] = 1;
+    for (let j = 0; j < i; j++) {
+      let entry = 0;
+      for (let k = 0; k <= j; k++) entry += inverse[j * size + k]! * gram[row + k]!;
+      for (let k = 0; k <= j; k++) inverse[row + k]! -= entry * inverse[j * size + k]!;
+      pivot -= entry * entry;
+    }
+    const scale = pivot > EPSILON * gram[row + i]! ? 1 / Math.sqrt(pivot) : 0;
+    for (let k = 0; k <= i; k++) inverse[row + k]! *= scale;
+  }
+  return matrixOf(inverse, size);
+}

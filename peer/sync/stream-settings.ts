@@ -1,0 +1,38 @@
+import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { sliceSizeOf } from '../../src/sum/tensor-layout.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { RoundPlannerInit } from '../planner/round-planner.ts';
+import type { Streaming } from '../planner/time-to-result.ts';
+
+/** An update covers at most this many parameters, so that none takes long to encode. */
+export const PARTITION_PARAMETERS = 2 ** 20;
+/** Copying a larger model would hold up the loop, so it is streamed on any link. */
+const MAX_WHOLE_PARAMETERS = 2 ** 23;
+/** A smaller model learns more from a dense update after every step, if its link allows that. */
+const MIN_PREFERRED_PARAMETERS = 2 ** 15;
+/** The partitions of a smaller model would be mostly headers. */
+const MIN_STREAMED_PARAMETERS = 2 ** 11;
+
+/** Returns the fewest updates that cover a model. */
+export function updatesPerPass(layout: TensorLayout): number {
+  return Math.ceil(layout.size / Math.min(PARTITION_PARAMETERS, sliceSizeOf(layout)));
+}
+
+export function streamingOf(parameters: number): Streaming {
+  if (parameters > MAX_WHOLE_PARAMETERS) return 'always';
+  if (parameters >= MIN_PREFERRED_PARAMETERS) return 'auto';
+  return parameters < MIN_STREAMED_PARAMETERS ? 'never' : 'slow-link';
+}
+
+/** Returns the planner's settings that all clients of the default exchange share. */
+export function streamPlanningOf(
+  { exchange, maxUpdateNorm }: SwarmConfig,
+  streaming: Streaming,
+): Pick<RoundPlannerInit, 'partitions' | 'maxRate' | 'streaming'> {
+  const { partitions } = exchange;
+  // The limit on an untrusted update and the poisoning detector assume sparse rounds over the whole model.
+  return maxUpdateNorm === null
+    ? { partitions, maxRate: MAX_RATE, streaming }
+    : { partitions, maxRate: MAX_SPARSE_RATE, streaming: 'never' };
+}

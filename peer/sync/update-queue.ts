@@ -1,0 +1,151 @@
+import { findNonzero, shiftEntries } from '../../src/compute/simd/vectors.ts';
+import type { Delta, Range } from '../../src/sum/delta.ts';
+import { countBelow } from '../../src/support/count-below.ts';
+
+/** The queue holds at most this fraction of the model's entries, or the minimum, at 8 bytes each. */
+const MAX_SHARE = 1 / 8;
+const MIN_CAPACITY = 2 ** 22;
+/** Entries are stored and merged in blocks of this many positions, whose sums fit in the level 2 cache. */
+export const BLOCK_POSITIONS = 2 ** 16;
+
+const sums = new Float32Array(BLOCK_POSITIONS);
+const occupied = new Int32Array(BLOCK_POSITIONS / 32);
+
+/** A top-k update, or a part of one. */
+interface SparseUpdate extends Delta {
+  readonly positions: Uint32Array;
+}
+
+/** Memory for sums of entries, in fixed-point units. */
+export interface EntrySums {
+  readonly positions: Uint32Array;
+  readonly values: Float32Array;
+}
+
+/**
+ * The updates that are in the shared sum, but not yet in the loop's weights. An update that does not
+ * fit is skipped, and reaches the weights when their partition is synced next.
+ */
+export class UpdateQueue {
+  readonly #blocks: SparseUpdate[][];
+  #entries = 0;
+  readonly #capacity: number;
+
+  constructor(parameters: number) {
+    this.#capacity = Math.max(MIN_CAPACITY, MAX_SHARE * parameters);
+    this.#blocks = Array.from({ length: Math.ceil(parameters / BLOCK_POSITIONS) }, () => []);
+  }
+
+  add(delta: Delta): void {
+    if (this.#entries + delta.values.length > this.#capacity) return;
+    for (const part of splitByBlock(delta)) {
+      this.#blocks[blockOf(part.offset + part.positions[0]!)]!.push(part);
+      this.#entries += part.values.length;
+    }
+  }
+
+  /** Yields the parts of a range that may have entries, each within one block and with a bound on their number. */
+  *filledParts({ low, high }: Range): Generator<Range & { readonly count: number }> {
+    for (let block = blockOf(low); low < high && block * BLOCK_POSITIONS < high; block++) {
+      const updates = this.#blocks[block]!;
+      if (updates.length === 0) continue;
+      const part = { low: Math.max(low, block * BLOCK_POSITIONS), high: Math.min(high, (block + 1) * BLOCK_POSITIONS) };
+      const entries = updates.reduce((sum, { values }) => sum + values.length, 0);
+      yield { ...part, count: Math.min(part.high - part.low, entries) };
+    }
+  }
+
+  /** Removes the entries of a range, and visits their sum at each position. */
+  drain(range: Range, visit: (position: number, sum: number) => void): void {
+    for (const part of this.filledParts(range)) {
+      const into = { positions: new Uint32Array(part.count), values: new Float32Array(part.count) };
+      const count = this.take(part, part.low, into);
+      for (let k = 0; k < count; k++) visit(part.low + into.positions[k]!, into.values[k]!);
+    }
+  }
+
+  /** Drops the entries of a range whose weights have been computed from the shared sum. */
+  drop(range: Range): void {
+    for (const part of this.filledParts(range)) this.#remove(part);
+  }
+
+  /**
+   * Removes the entries of one of the `filledParts`, writes their sums by ascending position, and returns their number.
+   *
+   * @param origin The position from which the written ones count.
+   */
+  take(part: Range, origin: number, into: EntrySums): number {
+    const updates = this.#remove(part);
+    if (updates.length > 1) return merge(updates, blockOf(part.low) * BLOCK_POSITIONS, origin, into);
+    for (const update of updates) shiftEntries(into, update, update.offset - origin);
+    return updates[0]?.values.length ?? 0;
+  }
+
+  #remove({ low, high }: Range): SparseUpdate[] {
+    const kept: SparseUpdate[] = [];
+    const removed: SparseUpdate[] = [];
+    for (const update of this.#blocks[blockOf(low)]!) {
+      const { positions, offset } = update;
+      if (offset + positions[0]! >= low && offset + positions.at(-1)! < high) removed.push(update);
+      else {
+        const [before, rest] = splitAt(update, low);
+        const [inside, after] = splitAt(rest, high);
+        kept.push(...[before, after].filter(({ values }) => values.length > 0));
+        if (inside.values.length > 0) removed.push(inside);
+      }
+    }
+    this.#blocks[blockOf(low)] = kept;
+    for (const { values } of removed) this.#entries -= values.length;
+    return removed;
+  }
+}
+
+function blockOf(position: number): number {
+  return Math.floor(position / BLOCK_POSITIONS);
+}
+
+/** Adds up updates of the block that begins at `first`. */
+function merge(updates: readonly SparseUpdate[], first: number, origin: number, into: EntrySums): number {
+  for (const { positions, offset, values } of updates) {
+    const shift = offset - first;
+    for (let k = 0; k < values.length; k++) {
+      const at = shift + positions[k]!;
+      sums[at]! += values[k]!;
+      occupied[at >> 5]! |= 1 << at;
+    }
+  }
+  let count = 0;
+  for (let word = 0; word < occupied.length; word++) {
+    for (let bits = occupied[word]!; bits !== 0; bits &= bits - 1) {
+      const at = 32 * word + 31 - Math.clz32(bits & -bits);
+      into.positions[count] = first - origin + at;
+      into.values[count++] = sums[at]!;
+      sums[at] = 0;
+    }
+  }
+  occupied.fill(0);
+  return count;
+}
+
+/** Yields the entries of an update in each block that has any. The zeros of a dense update are left out. */
+function* splitByBlock({ positions, offset, values }: Delta): Generator<SparseUpdate> {
+  for (let low = 0; low < values.length; ) {
+    const end = (blockOf(offset + (positions?.[low] ?? low)) + 1) * BLOCK_POSITIONS - offset;
+    const high = positions === null ? end : countBelow(positions, end);
+    const part =
+      positions === null
+        ? { ...findNonzero(values.subarray(low, high)), offset: offset + low }
+        : { positions: positions.subarray(low, high), values: values.subarray(low, high), offset };
+    if (part.values.length > 0) yield part;
+    low = high;
+  }
+}
+
+/** Returns the entries below a position, and the others. */
+function splitAt({ positions, offset, values }: SparseUpdate, position: number): [SparseUpdate, SparseUpdate] {
+  const count = countBelow(positions, position - offset);
+  return [
+    { positions: positions.subarray(0, count), offset, values: values.subarray(0, count) },
+    { positions: positions.subarray(count), offset, values: values.subarray(count) },
+  ];
+}

@@ -1,0 +1,183 @@
+import type { Network } from '../../../protocols/network.ts';
+import type { Announcement } from '../../../protocols/variates/messages.ts';
+import {
+  announcementBytes,
+  type Factors,
+  factorsLength,
+  MAX_RANK,
+  ranksUpTo,
+  type Sides,
+  sidesOf,
+} from '../../../protocols/variates/messages.ts';
+import { magnitudeRange } from '../../../src/compute/simd/dead-zone.ts';
+import type { PeerName } from '../../../src/sum/origin.ts';
+import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
+import type { Clock } from '../../../src/support/clock.ts';
+import { MAX_DIRECT_PEERS } from '../../../src/swarm-config.ts';
+import type { Engine } from '../../engine/engine.ts';
+import type { ConflictBoard } from '../conflict-board.ts';
+import { MAX_SIDE } from '../rule/blocks.ts';
+import { AnnouncementRoutes } from './announcement-routes.ts';
+import { correctionOf, type Measured, measure, sampleOf, strengthOf } from './factors.ts';
+import { ShardDifference } from './shard-difference.ts';
+
+/** A peer announces its mean gradient at this interval of steps. An announcement expires after this many intervals. */
+const INTERVAL_STEPS = 8;
+const LIFETIME = 6;
+/** In gossip, the correction is recomputed at most once in this many steps. */
+const GOSSIP_CORRECTION_STEPS = INTERVAL_STEPS / 2;
+/** Announcements may take this fraction of the link. If that allows less than this rank, the updates make better use of it. */
+const LINK_SHARE = 1 / 3;
+const MIN_RANK = 2;
+/** Larger factors could overflow in a client's arithmetic. */
+const MAX_MAGNITUDE = 1e18;
+
+/** What the loop has to do after a sync. Both lists have a rank for each trainable tensor. */
+export interface VariateOrders {
+  /** Present if the loop should upload the factors of its mean gradient now. It tracks only the tensors with a rank. */
+  readonly announce?: readonly number[];
+  /** Present if the correction has changed, and should be downloaded. */
+  readonly correction?: readonly number[];
+}
+
+export interface ControlVariatesComponents {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly engine: Engine;
+  readonly conflicts: ConflictBoard;
+  /** See `LearningRule.isCommon`. */
+  readonly isCommon: (position: number) => boolean;
+  readonly supervise: (task: Promise<void>) => void;
+}
+
+/** An announcement, with this peer's step count at its arrival. */
+type Held = Measured & { readonly step: number };
+
+/** Corrects each gradient by the difference between the swarm's mean gradient and this peer's. See README.md. */
+export class ControlVariates {
+  /** The factors of the latest correction. */
+  correction: Float32Array = new Float32Array(0);
+  readonly #components: ControlVariatesComponents;
+  readonly #layout: TensorLayout;
+  readonly #sides: readonly Sides[];
+  readonly #routes: AnnouncementRoutes;
+  /** The latest announcement of each peer, including this one. */
+  readonly #held = new Map<PeerName, Held>();
+  /** Null while this peer announces nothing. */
+  #difference: ShardDifference | null = null;
+  #requestedStep = Number.NEGATIVE_INFINITY;
+  #correctedStep = Number.NEGATIVE_INFINITY;
+  #uploaded = new Float32Array(0);
+  #hasChanged = false;
+
+  /** Registers a protocol handler, so it must be called before the network starts. */
+  constructor(components: ControlVariatesComponents, layout: TensorLayout) {
+    this.#components = components;
+    this.#layout = layout;
+    this.#sides = sidesOf(layout);
+    const deliver = (author: PeerName, announcement: Announcement) => this.#hold(author, announcement);
+    this.#routes = new AnnouncementRoutes({ ...components, node: components.engine.node, deliver }, this.#sides);
+  }
+
+  /** How much of the difference between the shards is being corrected, from 0 to 1. */
+  get coverage(): number {
+    const own = this.#own;
+    if (own === undefined) return 0;
+    const total = this.#others.reduce((sum, other) => sum + strengthOf(own, other), 0);
+    return total / Math.max(1, this.#others.length, this.#routes.receivers.length);
+  }
+
+  /** Call once after each sync. */
+  takeOrders(): VariateOrders {
+    this.#expire();
+    const announce = this.#step >= this.#requestedStep + INTERVAL_STEPS ? this.#request() : null;
+    // In gossip, some announcement arrives in every step, and a correction has a term for each peer.
+    const isDue = !this.#routes.isGossip || this.#step >= this.#correctedStep + GOSSIP_CORRECTION_STEPS;
+    const correction = this.#hasChanged && isDue ? this.#correct() : null;
+    return { ...(announce && { announce }), ...(correction && { correction }) };
+  }
+
+  /** Takes a chunk of the factors that an order has asked for, and announces them after the last one. */
+  upload(chunk: Float32Array, offset: number, ranks: readonly number[]): void {
+    if (offset === 0) this.#uploaded = new Float32Array(factorsLength(ranks, this.#sides));
+    this.#uploaded.set(chunk, offset);
+    const isWhole = offset + chunk.length === this.#uploaded.length;
+    if (isWhole && this.#difference !== null) this.#announce({ ranks, values: this.#uploaded }, this.#difference);
+  }
+
+  get #step(): number {
+    return this.#components.engine.steps;
+  }
+
+  get #own(): Held | undefined {
+    return this.#held.get(this.#components.network.self);
+  }
+
+  get #others(): Held[] {
+    return [...this.#held.values()].filter((each) => each !== this.#own);
+  }
+
+  #hold(peer: PeerName, announcement: Announcement): void {
+    this.#held.set(peer, { ...measure(announcement, this.#sides), step: this.#step });
+    this.#hasChanged = true;
+  }
+
+  #expire(): void {
+    if (this.#held.size === 0) return;
+    const current = [this.#components.network.self, ...this.#routes.receivers];
+    for (const [peer, { step }] of this.#held) {
+      if (current.includes(peer) && this.#step <= step + LIFETIME * INTERVAL_STEPS) continue;
+      this.#held.delete(peer);
+      this.#hasChanged = true;
+    }
+  }
+
+  #request(): readonly number[] | null {
+    const { conflicts, engine, network } = this.#components;
+    const evidence = Math.max(conflicts.mean, ...[...this.#held.values()].map(({ strength }) => strength));
+    const affordable = evidence > 0 && this.#routes.receivers.length > 0 ? this.#affordableRanks() : null;
+    if (affordable === null && this.#difference === null) return null;
+    this.#difference = affordable && (this.#difference ?? new ShardDifference(evidence));
+    if (affordable === null && this.#held.delete(network.self)) this.#hasChanged = true;
+    if (this.#own === undefined) engine.planner.reservedBytesPerStep = 0;
+    this.#requestedStep = this.#step;
+    return affordable ?? ranksUpTo(0, this.#sides);
+  }
+
+  #affordableRanks(): number[] | null {
+    const { engine, isCommon } = this.#components;
+    const { sustainedBytesPerSecond, copies, stepMs } = engine.planner;
+    const perReceiver = (sustainedBytesPerSecond * Math.min(1, copies / this.#routes.receivers.length)) / 1000;
+    // Factors do not compress a long vector. In a table, their noise would move the rows that no batch has touched.
+    const isWanted = this.#layout.tensors.map(({ offset, size }, tensor) => {
+      const { rows, columns } = this.#sides[tensor]!;
+      return size > 0 && rows + columns <= Math.max(MAX_SIDE, size) && isCommon(offset);
+    });
+    // The rank of a correction is the sum over all peers, so a large swarm uses lower ones.
+    const share = Math.min(1, MAX_DIRECT_PEERS / this.#routes.receivers.length);
+    for (let rank = Math.max(MIN_RANK, Math.floor(share * MAX_RANK)); rank >= MIN_RANK; rank--) {
+      const ranks = ranksUpTo(rank, this.#sides).map((each, tensor) => (isWanted[tensor] ? each : 0));
+      if (announcementBytes(ranks, this.#sides) <= LINK_SHARE * perReceiver * stepMs * INTERVAL_STEPS) return ranks;
+    }
+    return null;
+  }
+
+  #announce(factors: Factors, measured: ShardDifference): void {
+    const { engine } = this.#components;
+    const { most } = magnitudeRange(factors.values);
+    if (!(most > 0 && most < MAX_MAGNITUDE)) return;
+    const bytes = this.#routes.announce({ ...factors, strength: measured.strength });
+    engine.planner.reservedBytesPerStep = (this.#routes.receivers.length * bytes) / INTERVAL_STEPS;
+    const difference = correctionOf({ ...this.#own!, strength: 1 }, this.#others, this.#sides);
+    measured.add(sampleOf(difference, this.#sides));
+  }
+
+  #correct(): readonly number[] {
+    const nothing = { ranks: ranksUpTo(0, this.#sides), values: new Float32Array(0), strength: 0, norm: 0 };
+    const { ranks, values } = correctionOf(this.#own ?? nothing, this.#others, this.#sides);
+    this.correction = values;
+    this.#correctedStep = this.#step;
+    this.#hasChanged = false;
+    return ranks;
+  }
+}

@@ -1,0 +1,127 @@
+import type { Factors, Sides } from '../../../protocols/variates/messages.ts';
+import { factorsLength, sidesOf } from '../../../protocols/variates/messages.ts';
+import type { Matrix } from '../../../src/compute/simd/matrices.ts';
+import { empty, matmul, transpose } from '../../../src/compute/simd/matrices.ts';
+import { withWorkspace } from '../../../src/compute/simd/workspace.ts';
+import { addScaled } from '../../../src/compute/vectors.ts';
+import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
+import type { Random } from '../../../src/support/random.ts';
+import { BLOCK_ENTRIES, MAX_SIDE } from '../rule/blocks.ts';
+import { whitenRows } from '../rule/dominant-part.ts';
+import { byTensor } from './factors.ts';
+
+/** The weight of the latest gradient in the running mean. The Python clients use the same two values. */
+const MEAN_RATE = 0.1;
+const POWER_ITERATIONS = 2;
+
+/** The arithmetic of control variates for a flat gradient. `ControlVariates` decides the ranks and the correction. */
+export class GradientCorrector {
+  readonly #layout: TensorLayout;
+  readonly #sides: readonly Sides[];
+  readonly #random: Random;
+  #isTracking = false;
+  #mean: Float32Array | null = null;
+  #correction: Float32Array | null = null;
+
+  constructor(layout: TensorLayout, random: Random) {
+    this.#layout = layout;
+    this.#sides = sidesOf(layout);
+    this.#random = random;
+  }
+
+  /** Records `scale * gradient`, and adds the correction to that product. */
+  correct(gradient: Float32Array, scale: number): void {
+    if (this.#mean !== null) {
+      addScaled(this.#mean, this.#mean, -MEAN_RATE);
+      addScaled(this.#mean, gradient, MEAN_RATE * scale);
+    } else if (this.#isTracking) this.#mean = gradient.map((value) => scale * value);
+    if (this.#correction !== null) addScaled(gradient, this.#correction, 1 / scale);
+  }
+
+  /** Forgets the recorded gradients. */
+  reset(): void {
+    this.#mean = null;
+  }
+
+  /** Approximates the mean gradient, with zeros where it is unknown. Gradients are recorded while any rank is above 0. */
+  factorize(ranks: readonly number[]): Factors {
+    this.#isTracking = ranks.some(Boolean);
+    if (!this.#isTracking) this.reset();
+    const factors = { ranks, values: new Float32Array(factorsLength(ranks, this.#sides)) };
+    if (this.#mean !== null)
+      for (const [mean, vectors] of this.#tensors(this.#mean, factors))
+        withWorkspace(() => approximate(mean, vectors, this.#random));
+    return factors;
+  }
+
+  setCorrection(factors: Factors): void {
+    this.#correction =
+      factors.values.length === 0 ? null : (this.#correction?.fill(0) ?? new Float32Array(this.#layout.size));
+    if (this.#correction === null) return;
+    for (const [correction, vectors] of this.#tensors(this.#correction, factors))
+      for (const [, some] of stripsOf(vectors)) withWorkspace(() => addOuterProducts(correction, some));
+  }
+
+  /** Yields each tensor that has a rank and fits the kernels, with a matrix whose rows are its pairs of vectors. */
+  *#tensors(flat: Float32Array, factors: Factors): Generator<[Matrix, Matrix]> {
+    for (const [tensor, values] of byTensor(factors, this.#sides).entries()) {
+      const { offset, size } = this.#layout.tensors[tensor]!;
+      const { rows, columns } = this.#sides[tensor]!;
+      if (values.length === 0 || Math.max(rows, columns) > MAX_SIDE) continue;
+      yield [
+        { values: flat.subarray(offset, offset + size), rows, columns },
+        { values, rows: factors.ranks[tensor]!, columns: rows + columns },
+      ];
+    }
+  }
+}
+
+/** Writes a low-rank approximation of a matrix to `vectors`, by randomized subspace iteration. */
+function approximate(matrix: Matrix, vectors: Matrix, random: Random): void {
+  const [left, right] = [empty(vectors.rows, matrix.rows), empty(vectors.rows, matrix.columns)];
+  for (let k = 0; k < right.values.length; k++) right.values[k] = random.uniform() - 0.5;
+  for (let iteration = 0; iteration < POWER_ITERATIONS; iteration++) {
+    orthonormalizeRows(right);
+    for (const [first, strip] of stripsOf(matrix))
+      withWorkspace(() => setColumns(left, first, matmul(right, transpose(strip))));
+    orthonormalizeRows(left);
+    right.values.fill(0);
+    for (const [first, strip] of stripsOf(matrix))
+      withWorkspace(() => addScaled(right.values, matmul(columnsOf(left, first, strip.rows), strip).values, 1));
+  }
+  setColumns(vectors, 0, left);
+  setColumns(vectors, matrix.rows, right);
+}
+
+function addOuterProducts(into: Matrix, vectors: Matrix): void {
+  const right = columnsOf(vectors, into.rows, into.columns);
+  for (const [first, strip] of stripsOf(into))
+    withWorkspace(() =>
+      addScaled(strip.values, matmul(transpose(columnsOf(vectors, first, strip.rows)), right).values, 1),
+    );
+}
+
+function orthonormalizeRows(matrix: Matrix): void {
+  withWorkspace(() => matrix.values.set(whitenRows(matrix, 0).values));
+}
+
+/** Yields runs of rows that fit in the kernels' workspace, each with the index of its first row. */
+function* stripsOf({ values, rows, columns }: Matrix): Generator<[number, Matrix]> {
+  const height = Math.floor(BLOCK_ENTRIES / columns);
+  for (let first = 0; first < rows; first += height) {
+    const strip = values.subarray(first * columns, (first + height) * columns);
+    yield [first, { values: strip, rows: strip.length / columns, columns }];
+  }
+}
+
+function columnsOf({ values, rows, columns }: Matrix, first: number, count: number): Matrix {
+  const part = empty(rows, count);
+  for (let row = 0; row < rows; row++)
+    part.values.set(values.subarray(row * columns + first, row * columns + first + count), row * count);
+  return part;
+}
+
+function setColumns(into: Matrix, first: number, { values, rows, columns }: Matrix): void {
+  for (let row = 0; row < rows; row++)
+    into.values.set(values.subarray(row * columns, (row + 1) * columns), row * into.columns + first);
+}

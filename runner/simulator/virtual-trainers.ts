@@ -1,0 +1,59 @@
+import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
+import type { LearnerCall, SendCall } from '../../peer/learner/streamed/learner-link.ts';
+import { answerCall } from '../../peer/learner/streamed/learner-link.ts';
+import type { StepsRequest } from '../../peer/learner/streamed/learner-runner.ts';
+import { LearnerRunner } from '../../peer/learner/streamed/learner-runner.ts';
+import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/learner/whole/round-runner.ts';
+import { RoundRunner } from '../../peer/learner/whole/round-runner.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { sleep } from '../../src/support/clock.ts';
+import type { Machine, VirtualTrainer } from './virtual-replica.ts';
+
+/**
+ * Starts a call to a simulated learner, whose result is needed at `dueMs`. Returns a function that gives the result without
+ * letting virtual time pass.
+ */
+export type VirtualLearner = (call: LearnerCall, dueMs: number) => () => unknown;
+
+/** Creates the training side of each simulated process. */
+export interface VirtualTrainers {
+  /** The initial shared sum. */
+  readonly start: Int32Array;
+  /** For the default exchange. */
+  createLearner(shard: number, clock: Clock): VirtualLearner;
+  /**
+   * For a pinned plan or a baseline. A runner in another thread ignores the environment's reader and replica factory, so its
+   * replica cannot be inspected.
+   */
+  createRunner(init: RoundRunnerInit, around: Required<RunnerEnvironment> & { readonly clock: Clock }): VirtualTrainer;
+}
+
+/** Runs the learners in the simulation's own thread. */
+export function inlineTrainers(setupOf: (shard: number) => LearnerSetup): VirtualTrainers {
+  return {
+    start: setupOf(0).start,
+    createLearner(shard, clock) {
+      const runner = new LearnerRunner(setupOf(shard), clock, shard);
+      return (call) => () => answerCall(runner, call);
+    },
+    createRunner: (init, around) => new RoundRunner({ ...setupOf(init.shard), ...around }, init),
+  };
+}
+
+/** Delivers calls to a learner, whose steps and evaluations take as much virtual time as the machine specifies. */
+export function onVirtualTime(createLearner: () => VirtualLearner, clock: Clock, machine: Machine): SendCall {
+  let learner: VirtualLearner | undefined;
+  return async (call) => {
+    learner ??= createLearner();
+    const tookMs = durationOf(call, machine);
+    const result = learner(call, clock.nowMs() + (tookMs ?? 0));
+    // Each call ends in an event of its own, so that the order of events does not depend on where the learner runs.
+    await sleep(clock, tookMs ?? 0);
+    return tookMs === null ? result() : { ...((await result()) as object), tookMs };
+  };
+}
+
+function durationOf({ method, argument }: LearnerCall, machine: Machine): number | null {
+  if (method === 'train') return machine.stepsMs((argument as StepsRequest).steps);
+  return method === 'evaluate' ? machine.evaluationMs() : null;
+}

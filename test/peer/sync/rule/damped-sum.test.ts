@@ -1,0 +1,260 @@
+import { describe, expect, test } from 'vitest';
+import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
+import { DampedSum, type SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
+import { dominantPart } from '../../../../peer/sync/rule/dominant-part.ts';
+import { matrixOf, rowEnergies } from '../../../../src/compute/simd/matrices.ts';
+import { withWorkspace } from '../../../../src/compute/simd/workspace.ts';
+import { seededRandom } from '../../../../src/support/random.ts';
+import { LoopWorld } from '../../../support/loop-world.ts';
+
+function differenceOf(values: Float32Array, columns: number) {
+  const change = matrixOf(values, columns);
+  return { change, energies: rowEnergies(change), cosines: new Float32Array(change.rows) };
+}
+
+const SIDE = 96;
+const SIZE = SIDE ** 2;
+const random = seededRandom('damped sum');
+const normals = (length: number) => Float32Array.from({ length }, () => random.normal());
+const dot = (a: Float32Array, b: Float32Array) => a.reduce((sum, value, at) => sum + value * b[at]!, 0);
+/** Returns the multiple of a direction that a vector contains. */
+const multipleOf = (direction: Float32Array, vector: Float32Array) =>
+  dot(direction, vector) / dot(direction, direction);
+
+describe.each([SIDE, 520])('the dominant part of a matrix with %i rows', (side) => {
+  const [left, right, noise] = [normals(side), normals(side), normals(side ** 2)];
+  const spike = noise.map((_, at) => left[Math.floor(at / side)]! * right[at % side]!);
+  const partOf = (change: Float32Array, rows: Float32Array | null = null) =>
+    withWorkspace(() => {
+      const gradient = rows && matrixOf(rows, side);
+      return dominantPart(differenceOf(change, side), {
+        peers: 4,
+        gradient,
+        seed: 1,
+      }).values.slice();
+    });
+
+  test.each([1e-9, 1, 1e6])('holds a strong direction and little noise, at a scale of %f', (scale) => {
+    const part = partOf(spike.map((value, at) => scale * (5 * value + noise[at]!)));
+    expect(multipleOf(spike, part) / 5 / scale).toBeCloseTo(1, 1);
+    expect(Math.abs(multipleOf(noise, part) / scale)).toBeLessThan(0.3);
+  });
+
+  test('of a change of rank 1 is that change', () => {
+    expect(multipleOf(spike, partOf(spike))).toBeCloseTo(1, 1);
+  });
+
+  test('follows the gradient if there is one', () => {
+    const other = noise.map((_, at) => left[Math.floor(at / side)]! * noise[at % side]!);
+    const gradient = spike.subarray(0, 8 * side);
+    expect(multipleOf(spike, partOf(spike, gradient))).toBeCloseTo(1, 1);
+    expect(multipleOf(other, partOf(other, gradient))).toBeLessThan(0.1);
+  });
+});
+
+test.each([
+  ['a convolution', [64, 32, 3, 3], 'first', 288, 1],
+  ['a convolution with its outputs last', [3, 3, 32, 64], 'last', 64, 1],
+  ['a stack of experts', [8, 128, 64], undefined, 64, 8],
+  ['a projection to attention heads', [256, 4, 64], 'last', 256, 1],
+  ['a bias', [1, 100], undefined, 1, 1],
+] as const)('%s is split into matrices', (_, shape, outputAxis, columns, matrices) => {
+  const size = shape.reduce((product: number, side) => product * side, 1);
+  const tensor = { name: 'w', shape: [...shape], outputAxis, probe: [], offset: 0, size };
+  const view = matrixViewOf({ ...tensor, precision: 'float32' });
+  expect([view.columns, size / view.entries]).toEqual([columns, matrices]);
+});
+
+test('blocks end at cut rows, and between stacked matrices', () => {
+  const blocks = [...blocksOf({ columns: 10, entries: 50, isVector: false }, 100, { low: 113, high: 175 })];
+  expect(blocks).toEqual([
+    { low: 113, high: 120, columns: 7, firstRow: 1 },
+    { low: 120, high: 150, columns: 10, firstRow: 2 },
+    { low: 150, high: 170, columns: 10, firstRow: 5 },
+    { low: 170, high: 175, columns: 5, firstRow: 7 },
+  ]);
+});
+
+describe.each(['never', 'auto'] as const)('four peers (streaming: %s)', (streaming) => {
+  const [start, target] = [normals(SIZE), normals(SIZE)];
+
+  /** Returns the change of the final model. */
+  async function train(steps: number, stepOf: (weight: number, at: number, shard: number, step: number) => number) {
+    const init = { size: SIZE, shapes: [[SIDE, SIDE]], start, initial: 0, stepMs: 50, streaming };
+    const world = new LoopWorld(undefined, init);
+    await world.run(async () => {
+      const loops = await world.joinAll(4);
+      await Promise.all(
+        loops.map((loop, shard) => {
+          const { weights } = loop;
+          return loop.train(steps, () => {
+            const step = loop.steps;
+            weights.set(weights.map((weight, at) => weight + stepOf(weight, at, shard, step)));
+          });
+        }),
+      );
+      await Promise.all(loops.map((loop) => loop.finish()));
+    });
+    return world.loops[0]!.weights.map((weight, at) => weight - start[at]!);
+  }
+
+  test('apply a weight decay once', async () => {
+    expect(1 + multipleOf(start, await train(40, (weight) => -0.01 * weight))).toBeCloseTo(0.99 ** 40, 1);
+  });
+
+  test('apply a common edit once, although it is too small to be a jump', async () => {
+    const change = await train(40, (_, at, __, step) => 1e-3 * (random.normal() + (step === 21 ? 7 * target[at]! : 0)));
+    expect(Math.abs(multipleOf(target, change) / 7e-3 - 1)).toBeLessThan(0.25);
+  });
+
+  test('converge if each of them nearly does in every step', async () => {
+    const change = await train(60, (weight, at) => 0.8 * (start[at]! + target[at]! - weight));
+    const error = change.map((value, at) => value - target[at]!);
+    expect(dot(error, error) / SIZE).toBeLessThan(1e-3);
+  });
+
+  test('keep the steps of a head that only one of them trains', async () => {
+    const change = await train(60, (_, at, shard) => (shard === 0 ? 1e-3 * target[at]! : 0));
+    expect(multipleOf(target, change) / 60e-3).toBeGreaterThan(0.8);
+  });
+});
+
+test.each([
+  [50, 10_000],
+  [50, 40_000],
+  [6, 400_000],
+  [12, 400_000],
+])('two peers with the same %i steps and a budget of %i do not overshoot', (steps, budget) => {
+  const init = { size: 2 ** 17, shapes: [[512, 256]], initial: 0, stepMs: 50, budget, overlapsSync: true };
+  const world = new LoopWorld(undefined, { ...init, streaming: 'always' });
+  const pull = (weights: Float32Array) => {
+    for (let at = 0; at < weights.length; at++) weights[at]! += (steps < 50 ? 0.6 : 0.2) * (0.01 - weights[at]!);
+  };
+  return world.run(async () => {
+    const loops = await world.joinAll(2);
+    await Promise.all(loops.map((loop) => loop.train(steps, () => pull(loop.weights))));
+    await Promise.all(loops.map((loop) => loop.finish()));
+    expect(loops[0]!.weights.reduce((sum, value) => sum + value) / init.size / 0.01).toBeCloseTo(1, 0.7);
+  });
+});
+
+test.each([
+  { latencyMs: 60, pauseMs: 5 },
+  { latencyMs: 30, pauseMs: 30 },
+])('a small model settles within 60 steps although updates are late: %o', ({ latencyMs, pauseMs }) => {
+  const world = new LoopWorld({ latencyMs, jitterMs: latencyMs }, { size: 300, initial: 3, stepMs: 20, pauseMs });
+  return world.run(async () => {
+    const loops = await world.joinAll(3);
+    await Promise.all(loops.map((loop) => loop.finish(60)));
+    expect(loops[0]!.error).toBeLessThan(0.01);
+  });
+});
+
+/** One peer's rule for a square layer, without a swarm. */
+function layerOf(side: number, conditions: Partial<SyncConditions>) {
+  const size = side ** 2;
+  const tensor = { name: 'w', shape: [side, side], probe: [], offset: 0, size };
+  const rule = new DampedSum({ ...tensor, outputAxis: 'first', precision: 'float32' }, 2 ** -24);
+  const residual = new Float32Array(size);
+  const block = { low: 0, high: size, columns: side, firstRow: 0, steps: 1, holdsEdit: false, residual };
+  const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
+  const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
+  const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
+    withWorkspace(() => {
+      const synced = { ...block, ...differenceOf(values, side), isEdit };
+      rule[finalOthers === null ? 'accumulate' : 'conclude'](synced, { ...swarm, finalOthers });
+    });
+  return { rule, residual, sync };
+}
+
+test('a common edit counts once at the end, even if only the other peer has published its half', () => {
+  const { rule, residual, sync } = layerOf(1, { members: 2 });
+  sync(Float32Array.of(40), { isEdit: true });
+  rule.sharing.recordUpdate('received', { positions: null, offset: 0, values: Int32Array.of(20) });
+  sync(Float32Array.of(0), { finalOthers: 1 });
+  expect(residual[0]).toBe(20);
+});
+
+describe('the factor on a direction', () => {
+  const [left, right] = [normals(SIDE), normals(SIDE)];
+  const spike = Float32Array.from({ length: SIZE }, (_, at) => left[Math.floor(at / SIDE)]! * right[at % SIDE]!);
+
+  /** Syncs noise and a spike, after an update that has published this fraction of the residual's energy. */
+  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false }) {
+    const { rule, residual, sync } = layerOf(SIDE, { members });
+    const noise = normals(SIZE);
+    sync(
+      normals(SIZE).map((value) => value * Math.hypot(1, strength)),
+      { isEdit: true },
+    );
+    residual.set(residual.map((value) => value * Math.sqrt(1 - published)));
+    const before = residual.slice();
+    rule.gradient = isOrthogonalized ? spike.slice(0, 8 * SIDE) : null;
+    sync(noise.map((value, at) => value + strength * spike[at]!));
+    const added = residual.map((value, at) => value - before[at]!);
+    return { dominant: multipleOf(spike, added) / strength, flat: multipleOf(noise, added) };
+  }
+
+  test('is that of a mean if it is strong, also on a slow link', () => {
+    for (const published of [1, 0.25]) expect(factorsOf({ published }).dominant).toBeCloseTo(1 / 4, 1);
+  });
+
+  test('rises on a slow link if it is only moderately strong', () => {
+    const [fast, slow] = [1, 0.1].map((published) => factorsOf({ published, strength: 0.4 }).dominant);
+    expect(slow! / fast!).toBeGreaterThan(1.5);
+  });
+
+  test('rises with the root of the backlog under Muon', () => {
+    expect(factorsOf({ isOrthogonalized: true }).dominant).toBeCloseTo(1 / 4, 1);
+    expect(factorsOf({ isOrthogonalized: true, published: 0.25 }).dominant).toBeCloseTo(1 / 2, 1);
+  });
+
+  test('that is not dominant is halved from four peers to sixteen', () => {
+    expect(factorsOf({ members: 16 }).flat / factorsOf({ members: 4 }).flat).toBeCloseTo(1 / 2, 0.7);
+  });
+});
+
+describe('a rare row of a table', () => {
+  const [rows, columns, unit] = [512, 4, 2 ** -24];
+
+  /** Returns a sync that changes two rows and returns their factors. Another peer has just changed the first of them. */
+  function sharedTable() {
+    const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
+    const rule = new DampedSum({ ...tensor, precision: 'float32' }, unit);
+    const swarm = { receivedPasses: 0, rate: 0.1, takenSteps: 100, finalOthers: null };
+    const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
+    const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false };
+    const sync = ({ members = 2, isEdit = false, cosine = 0, isBacklogged = false } = {}) =>
+      withWorkspace(() => {
+        const residual = new Float32Array(tensor.size);
+        const difference = differenceOf(residual.slice().fill(1, 0, 2 * columns), columns);
+        difference.cosines.fill(cosine);
+        if (isBacklogged) residual.fill(1, 2 * columns);
+        rule.accumulate({ ...block, ...difference, residual, isEdit }, { ...swarm, ...steady, members });
+        return { shared: residual[0]!, private: residual[columns]! };
+      });
+    sync();
+    const values = new Int32Array(columns).fill(1 / unit);
+    rule.sharing.recordUpdate('received', { positions: null, offset: 0, values });
+    return sync;
+  }
+
+  test('keeps exactly its change if it is private', () => {
+    const sync = sharedTable();
+    expect([sync().private, sync().private]).toEqual([expect.closeTo(1, 2), expect.closeTo(1, 2)]);
+  });
+
+  test('gets the gain if it is shared, and half as much if another peer has just changed it', () => {
+    const sync = sharedTable();
+    expect([sync().shared, sync().shared]).toEqual([expect.closeTo(0.62, 2), expect.closeTo(1.21, 2)]);
+  });
+
+  test.each([
+    ['an edit', { isEdit: true }, 0.5],
+    ['weight decay', { cosine: -1 }, 0.5],
+    ['updates that are a backlog', { isBacklogged: true }, 1],
+    ['the steps of the last remaining peer', { members: 1 }, 1],
+  ])('gets no gain for %s', (_, conditions, factor) => {
+    expect(sharedTable()(conditions).shared).toBe(factor);
+  });
+});
