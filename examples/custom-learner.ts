@@ -40,7 +40,6 @@ const results = await simulate({
   createLearner,
   peers: PEERS,
   batchSize: 1,
-  exchange: { partitions: 1, density: 0.5 },
   target: { metric: 'loss', value: 1e-5 },
   limits: { samples: 20_000 },
 });

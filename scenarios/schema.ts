@@ -149,7 +149,7 @@ export const scenarioSchema = z.strictObject({
         doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with `untrusted`, and if `control` or any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
       }),
       control: exchange.shape.control.default(defaultExchange.control).meta({
-        doc: 'With `partial` and `trellis`, `auto` lets the planner choose the local steps and the density, for one partition. `fixed` keeps them as set.',
+        doc: 'With `partial` and `trellis`, `auto` selects the default exchange, and `fixed` keeps the plan as set.',
       }),
       budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond.default(defaultExchange.budgetBytesPerSecond).meta({
         doc: "Caps each peer's average upload rate, with the `adaptive` strategy or when `control` is `auto`.",

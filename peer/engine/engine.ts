@@ -29,10 +29,7 @@ export interface EngineComponents extends SwarmNodeComponents {
 
 export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress'> {
   readonly run: RunIdentity;
-  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'batchSize' | 'logBytes' | 'isGossip'> & {
-    /** The limit on the average upload rate in bytes per second, or null for none. */
-    readonly budget: number | null;
-  };
+  readonly planning: Omit<RoundPlannerInit, 'parameters' | 'batchSize' | 'logBytes' | 'isGossip'>;
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
   readonly checkpointSeconds?: number | undefined;
   /** Returns the client's part of the status message. */
@@ -132,7 +129,7 @@ export class Engine {
     await node.listen(details);
     await startUp(
       { ...this.#components, node, checkpoints: this.checkpoints },
-      { ...this.#init, ...hooks, absorb: () => this.rounds.absorb(), signal },
+      { ...this.#init, ...hooks, sumsSteps: !this.planner.isPinned, absorb: () => this.rounds.absorb(), signal },
     );
     // An untrusted forwarder could withhold updates, and in gossip every peer forwards already.
     const mayForward = this.#init.config.maxUpdateNorm === null && node.exchange.fingerTable === null;

@@ -1,5 +1,5 @@
 import type { Clock } from '../../src/support/clock.ts';
-import { isGossip, type SwarmConfig } from '../../src/swarm-config.ts';
+import { isGossip, MAX_DIRECT_PEERS, type SwarmConfig } from '../../src/swarm-config.ts';
 import { Bootstrap } from '../membership/bootstrap.ts';
 import { agreeOnShard, type OwnShard } from '../membership/shard-assignment.ts';
 import type { ReplicaHost, ReplicaInfo } from '../replica/replica-host.ts';
@@ -32,6 +32,8 @@ export interface StartupInit extends StartupHooks {
   readonly join: readonly string[];
   readonly shard: OwnShard;
 
+  /** Whether the peer uses the default exchange. */
+  readonly sumsSteps: boolean;
   /** Applies the received updates. */
   readonly absorb: () => Promise<void>;
   readonly signal: AbortSignal;
@@ -72,6 +74,7 @@ export async function startUp(components: StartupComponents, init: StartupInit):
     const count = `only ${members.contributing()} of ${config.peers} planned peers joined`;
     reporter.warn('PEERS_MISSING', `${count}; starting without shard ${bootstrap.missingShards().join(', ')}`);
   }
+  if (init.sumsSteps && isGossip(config) && config.peers > MAX_DIRECT_PEERS) await bootstrap.waitForRoutes();
   if (init.onMet !== undefined) await init.onMet();
   // Snapshot requests start only now, so that a joiner can choose the fastest source among all peers.
   catchUp.start();

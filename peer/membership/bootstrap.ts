@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { Network } from '../../protocols/network.ts';
 import { statusMaxIntervalMs } from '../../protocols/status/constants.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
@@ -26,6 +27,11 @@ export function startupTimeoutMs(planned: number): number {
 /** Errors that dialing again cannot fix. */
 const PERMANENT_FAILURES: readonly FailureCode[] = ['MANIFEST_MISMATCH', 'TENSORS_DIFFER', 'CONFIG_INVALID'];
 
+/**
+ * Once the last peer has joined, the others take this long to dial their neighbors and subscribe to them. Until then, parts
+ * of the swarm would learn the same apart, and the sum of their updates would overshoot.
+ */
+const GOSSIP_SETTLING_MS = 5_000;
 /** Interval between `waiting` events. */
 export const WAITING_MS = 10_000;
 /** After this long, a warning is reported for each peer that has joined but is not ready. */
@@ -73,6 +79,8 @@ export class Bootstrap {
     this.#timeoutMs = startupTimeoutMs(planned);
     this.#byGossip = byGossip;
     this.#signal = signal;
+    // The dial of each join address adds a listener, and Node warns about more than ten.
+    setMaxListeners(0, signal);
   }
 
   /**
@@ -128,6 +136,15 @@ export class Bootstrap {
     timeout.cancel();
     stopReporting();
     return !timeout.hasElapsed;
+  }
+
+  /** Waits for the routes of a new gossip swarm to form, unless some peer trains already. */
+  async waitForRoutes(): Promise<void> {
+    const { clock, members } = this.#components;
+    const settled = new Timeout(clock, GOSSIP_SETTLING_MS);
+    while (!this.#signal.aborted && !settled.hasElapsed && !members.anyTrains())
+      await firstNotified([members.changes, settled], this.#signal);
+    settled.cancel();
   }
 
   /** Dials an address until it leads to a peer of this run, or to this peer itself. */

@@ -96,7 +96,8 @@ export class Neighbors {
     for (const names of classes) {
       for (const name of names.slice(0, DIALS_PER_BUCKET)) {
         if (isConnected(name)) break;
-        const isServed = () => names.some(isConnected) || areEnough();
+        // No other neighbor can replace the next peer on the ring, without which relays form cycles.
+        const isServed = () => names !== classes[0] && (names.some(isConnected) || areEnough());
         const mayDial = !dialer.isDialing(name) && (!isServed() || this.#mayUpgrade());
         if (mayDial) dialer.dialPeer(name, members.get(name)?.status?.addresses ?? []);
         if (!dialer.lastDialFailed(name)) break;

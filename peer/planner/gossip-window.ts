@@ -1,13 +1,20 @@
 import type { Clock } from '../../src/support/clock.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
+import { ROUND_OVERHEAD_BYTES } from './round-plan.ts';
 
 /** The first limit, in bytes per second. It is a quarter of an uplink of 1 Mbit/s. */
 const FIRST_LIMIT = 32_000;
+/** A budget suggests that the link carries it, so it replaces the first limit, up to 10 Mbit/s. */
+const MAX_FIRST_LIMIT = 1_250_000;
 const MIN_LIMIT = 1_000;
 /** The limit changes at most this often. Until the first queue, it doubles after this time plus a few deliveries. */
 const INTERVAL_MS = 1_000;
 const SLOW_START_MS = 50;
 const SLOW_START_DELIVERIES = 4;
+/** The limit changes only between rounds, so until the first queue they last at most this long. */
+const SLOW_START_ROUND_MS = 100;
+/** They last longer if their updates would otherwise be less than this multiple of their headers. */
+const HEADER_MULTIPLE = 3;
 /** A longer queue means that the uplink is full. Batching alone delays an update by less than half of it. */
 const QUEUE_MS = 600;
 const QUEUE_MS_PER_PEER = 4;
@@ -35,8 +42,9 @@ export interface GossipLoad {
  */
 export class GossipWindow {
   /** The limit on the load, in bytes per second. */
-  limit = FIRST_LIMIT;
+  limit: number;
   readonly #clock: Clock;
+  readonly #budget: number;
   #isStarting = true;
   #nextMs = 0;
   #changed = { atMs: 0, arrivedBytes: 0 };
@@ -44,8 +52,16 @@ export class GossipWindow {
   /** The time between rounds, relative to that of their steps. Forwarding, or peers that share cores, raise it. */
   readonly #dilation = new MovingAverage(SMOOTHING);
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, budget: number | null) {
     this.#clock = clock;
+    this.#budget = budget ?? Number.POSITIVE_INFINITY;
+    this.limit = Math.max(FIRST_LIMIT, Math.min(MAX_FIRST_LIMIT, budget ?? 0));
+  }
+
+  /** Returns how long a round may last while the limit is still a low guess. The limit has to cover the headers. */
+  maxRoundMs(peers: number): number | undefined {
+    if (!this.#isStarting || this.limit >= Math.min(this.#budget, MAX_FIRST_LIMIT)) return undefined;
+    return Math.max(SLOW_START_ROUND_MS, (1000 * HEADER_MULTIPLE * peers * ROUND_OVERHEAD_BYTES) / this.limit);
   }
 
   get dilation(): number {

@@ -61,6 +61,8 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
   /** The steps per peer of the run, if they are known. */
   readonly maxSteps?: number | null;
   readonly isGossip: boolean;
+  /** The limit on the average upload rate in bytes per second, or null for none. */
+  readonly budget: number | null;
 }
 
 export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
@@ -111,7 +113,7 @@ export class RoundPlanner {
     this.#components = components;
     this.#init = init;
     this.streamCosts = new StreamCostMeter(init.parameters);
-    this.#window = init.isGossip && init.pinned === undefined ? new GossipWindow(clock) : null;
+    this.#window = init.isGossip && init.pinned === undefined ? new GossipWindow(clock, init.budget) : null;
   }
 
   get isPinned(): boolean {
@@ -232,7 +234,13 @@ export class RoundPlanner {
       this.link.isMeasured ? this.link.bandwidth : Number.POSITIVE_INFINITY,
     ).bytesPerMs;
     const plan = planStream(
-      { ...conditions, takenSteps, measuredBytesPerMs, trainsTables: this.trainsTables },
+      {
+        ...conditions,
+        takenSteps,
+        measuredBytesPerMs,
+        probingRoundMs: this.#window?.maxRoundMs(receivers + 1),
+        trainsTables: this.trainsTables,
+      },
       this.estimate?.plan,
     );
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;

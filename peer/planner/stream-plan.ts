@@ -113,17 +113,18 @@ function fastestOf(plans: readonly RoundPlan[], conditions: StreamConditions, la
 }
 
 function candidates(conditions: StreamConditions): RoundPlan[] {
-  const { parameters, link, stepMs, fixedMs, mayWait } = conditions;
+  const { parameters, link, stepMs, fixedMs, mayWait, probingRoundMs = Number.POSITIVE_INFINITY } = conditions;
   const counts = partitionCounts(conditions);
   const plans: RoundPlan[] = [];
   let most = 1;
   while (most < MAX_STEPS && 2 * most * stepMs <= MAX_ROUND_MS) most *= 2;
   for (let steps = 1; steps <= most; steps *= 2) {
     const allowed = linkRate(steps, conditions);
+    const isProbing = 2 * steps * stepMs > probingRoundMs;
     for (const passRounds of counts) {
       const isWhole = passRounds === 1;
       const leastBytes = Math.min(LEAST_BYTES, parameters / MIN_STREAMED_PARTITIONS / 8);
-      if (!isWhole && steps < most && (allowed * parameters) / 8 < leastBytes) continue;
+      if (!isWhole && !isProbing && steps < most && (allowed * parameters) / 8 < leastBytes) continue;
       if (
         steps < most &&
         link.latencyMs > (isWhole ? WHOLE_ROUNDS_IN_FLIGHT : STREAMED_ROUNDS_IN_FLIGHT) * steps * stepMs

@@ -33,6 +33,8 @@ export interface StreamConditions extends PlanningConditions {
   readonly maxSteps?: number | null | undefined;
   /** The rate of the link without any queue, which is infinite until it has been measured. Defaults to the current rate. */
   readonly measuredBytesPerMs?: number;
+  /** Set while the link's rate is a low guess that grows with each round. It then does not lengthen a round beyond this. */
+  readonly probingRoundMs?: number | undefined;
   /** Whether most of the change is in sparse tables. */
   readonly trainsTables?: boolean;
   /** The `loopWorkOf` the rounds in which `fixedMs` was measured. By default, every round pauses the loop for that long. */

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { type Learner, type LocalWeights, runPeer, type SwarmDefinition, simulate } from '../../api/swarm.ts';
+import { seededRandom } from '../../src/support/random.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: checkout });
@@ -77,7 +78,34 @@ test('with no exchange setting, a custom learner trains with the adaptive strate
   expect(second!.tensors).toEqual(first!.tensors);
 });
 
-test('two real peers train a custom learner over TCP', async () => {
+test('the steps in a tensor with a shape are summed, and those in a vector are averaged', async () => {
+  const [side, steps] = [200, 80];
+  const [result] = await simulate({
+    tensors: { matrix: new Float32Array(side * side), vector: new Float32Array(side * side) },
+    shapes: { matrix: [side, side] },
+    peers: 4,
+    batchSize: 1,
+    limits: { samples: 4 * steps },
+    createLearner(weights, shard) {
+      const random = seededRandom(shard);
+      return {
+        train(round) {
+          for (let step = 0; step < round.steps; step++)
+            weights.applyStep(new Float32Array(weights.layout.size).map(() => 1e-3 * (random.uniform() - 0.5)));
+          return 1;
+        },
+        evaluate: () => ({ loss: 1 }),
+      };
+    },
+  });
+  const normOf = (name: string) => Math.sqrt(result!.tensors[name]!.reduce((sum, value) => sum + value ** 2, 0));
+  expect(normOf('matrix') / normOf('vector')).toBeGreaterThan(3);
+});
+
+test.each([
+  ['a pinned plan', definition],
+  ['the default exchange', { ...definition, exchange: {} }],
+])('two real peers train a custom learner over TCP with %s', async (_, definition) => {
   const common = { listen: ['/ip4/127.0.0.1/tcp/0'], key: new Uint8Array(32).fill(7) };
   let listening!: (addresses: readonly string[]) => void;
   const addresses = new Promise<readonly string[]>((resolve) => (listening = resolve));
@@ -93,6 +121,8 @@ test('two real peers train a custom learner over TCP', async () => {
 test.each([
   [{ tensors: {} }, 'tensors'],
   [{ tensors: { a: Float32Array.of(Number.NaN) } }, 'tensors'],
+  [{ shapes: { a: [2, 2] } }, 'shapes'],
+  [{ shapes: { c: [1] } }, 'shapes'],
   [{ peers: 0 }, 'peers'],
   [{ exchange: { density: 2 } }, 'exchange.density'],
   [{ exchange: { strategy: 'other' } }, 'exchange.strategy'],

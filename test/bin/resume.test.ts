@@ -69,3 +69,18 @@ test.each(['checkpoint-3/state', 'checkpoint-4/learner'])('the stored sample %s 
   const { peer } = await train(state, released('7f0b7f7/alone.json'));
   expect(peer.event('restored')).toMatchObject({ samples: 2000 });
 });
+
+test('two peers finish a run of the default exchange that 177162f stopped halfway', async () => {
+  await cp(released('177162f'), workplace.path('half'), { recursive: true });
+  const flags = ['--run', 'half/manifest.json', '--listen', '/ip4/127.0.0.1/tcp/0', '--threads', '1', '--json'];
+  const first = workplace.start('peer', ...flags, '--state', 'half/state-0');
+  const { addresses } = await first.told('listening');
+  const peers = [first, workplace.start('peer', ...flags, '--state', 'half/state-1', '--join', addresses[0]!)];
+  await Promise.all(peers.map(({ ended }) => ended));
+  expect(peers.map((peer) => peer.event('restored')?.samples)).toEqual([7120, 8912]);
+  const [a, b] = peers.map((peer) => peer.event('finished')!.report);
+  expect(a!.samples + b!.samples).toBeGreaterThanOrEqual(32_000);
+  expect(a!.fingerprint).toBe(b!.fingerprint);
+  // The stored model has a loss of 1.136.
+  expect(a!.loss).toBeLessThan(1.1);
+});

@@ -3,8 +3,8 @@ import type { Manifest } from '../manifest.ts';
 
 /** In least squares, the noise of SGD grows without bound beyond this multiple of `loss / |gradient|^2`. */
 const STABLE_MULTIPLE = 4;
-/** The averages span about fifty steps. */
-const SMOOTHING = 0.02;
+/** The averages span about ten steps. */
+const SMOOTHING = 0.1;
 
 /**
  * Limits the learning rate of SGD to a multiple of the Polyak step size. A scenario's rate suits the batches of all peers

@@ -4,7 +4,7 @@ import { GossipWindow } from '../../../peer/planner/gossip-window.ts';
 /** Returns a window, and a function that ends a round of some length in which the peer has used its whole limit. */
 function gossip() {
   let nowMs = 0;
-  const window = new GossipWindow({ nowMs: () => nowMs, after: () => () => {} });
+  const window = new GossipWindow({ nowMs: () => nowMs, after: () => () => {} }, null);
   const round = (ms: number, queuedMs: number) => {
     nowMs += ms;
     window.update({ peers: 64, queuedMs, bytes: (window.limit * ms) / 1000, computeMs: ms, arrivedBytes: 0 });

@@ -33,39 +33,43 @@ const tracesOf = ({ events, reports, survivors, replicas }: VirtualSwarmResult) 
 });
 
 describe.skipIf(!existsSync(built))('trainers in a thread (built by npm run build)', () => {
-  test('give byte-identical results to a single thread, including a crash and a restart', async () => {
-    const { manifest, compute } = await prepared({
-      ...fourPeers,
-      name: 'distant',
-      data: { kind: 'digits', train: 1_000, test: 500 },
-      evaluation: { everySamples: 4_000, samples: 200 },
-      limits: { samples: samplesOf(120) },
-    });
-    const init = {
-      manifest,
-      link: { latencyMs: 5, jitterMs: 20 },
-      model: { stepMs: 40, evaluationMs: 5, spread: 0.2 },
-      checkpointSeconds: 1,
-      // A small log forces the restarted peer to fetch a snapshot in addition to its checkpoint.
-      logBytes: 105_000,
-      faults: [
-        { kind: 'freeze-disk', peer: 3, atMs: 1_500 },
-        { kind: 'crash', peer: 3, atMs: 2_500 },
-        { kind: 'start', peer: 3, atMs: 6_500 },
-      ],
-    } as const;
-    const { seed, evaluation } = manifest;
-    const dataset = digitsDataset({ seed, train: 1_000, test: 500 });
-    const samples = evaluationSamples(dataset, evaluation.samples, seededRandom(seed).fork('evaluation'));
-    const inline = tracesOf(await runVirtualSwarm({ compute, dataset, samples }, init));
-    compute.dispose();
-    const kinds = inline.events.map((event) => JSON.parse(event).type);
-    expect(kinds).toEqual(expect.arrayContaining(['checkpointed', 'restored', 'adopted', 'evaluation', 'finished']));
+  test.each([fourPeers.exchange, { budgetBytesPerSecond: 50_000 }])(
+    'give byte-identical results to a single thread with the exchange %j, including a crash and a restart',
+    async (exchange) => {
+      const { manifest, compute } = await prepared({
+        ...fourPeers,
+        name: 'distant',
+        exchange,
+        data: { kind: 'digits', train: 1_000, test: 500 },
+        evaluation: { everySamples: 4_000, samples: 200 },
+        limits: { samples: samplesOf(120) },
+      });
+      const init = {
+        manifest,
+        link: { latencyMs: 5, jitterMs: 20 },
+        model: { stepMs: 40, evaluationMs: 5, spread: 0.2 },
+        checkpointSeconds: 1,
+        // A small log forces the restarted peer to fetch a snapshot in addition to its checkpoint.
+        logBytes: 105_000,
+        faults: [
+          { kind: 'freeze-disk', peer: 3, atMs: 1_500 },
+          { kind: 'crash', peer: 3, atMs: 2_500 },
+          { kind: 'start', peer: 3, atMs: 6_500 },
+        ],
+      } as const;
+      const { seed, evaluation } = manifest;
+      const dataset = digitsDataset({ seed, train: 1_000, test: 500 });
+      const samples = evaluationSamples(dataset, evaluation.samples, seededRandom(seed).fork('evaluation'));
+      const inline = tracesOf(await runVirtualSwarm({ compute, dataset, samples }, init));
+      compute.dispose();
+      const kinds = inline.events.map((event) => JSON.parse(event).type);
+      expect(kinds).toEqual(expect.arrayContaining(['checkpointed', 'restored', 'adopted', 'evaluation', 'finished']));
 
-    const trainers = await remoteTrainers();
-    await trainers.load(manifest);
-    expect(tracesOf(await runVirtualPeers(trainers, { ...init, config: swarmConfigOf(manifest) }))).toEqual(inline);
-  });
+      const trainers = await remoteTrainers();
+      await trainers.load(manifest);
+      expect(tracesOf(await runVirtualPeers(trainers, { ...init, config: swarmConfigOf(manifest) }))).toEqual(inline);
+    },
+  );
 
   test('errors keep their code and fields', async () => {
     const trainers = await remoteTrainers();
