@@ -63,7 +63,7 @@ export class Engine {
       progress: () => ({
         ...init.status(),
         isStopped: this.#completion.isStopped,
-        capacity: this.planner.capacity,
+        capacity: this.planner.announcedCapacity,
         forwarder: this.planner.forwarder?.name,
       }),
     });

@@ -9,12 +9,6 @@ const FIRST_ROUND_BYTES = 512;
 const FIRST_BYTES_PER_MS = 1_024;
 /** A round may be this many times as large as the recently delivered ones. */
 const MAX_GROWTH = 64;
-/**
- * Until the link has been measured, the last delivery may have been all transfer. Even then, the next should take only this
- * long, because a peer whose messages are stuck for five seconds counts as inactive. Rounds may always grow by `MIN_GROWTH`.
- */
-const MAX_UNMEASURED_MS = 2_000;
-const MIN_GROWTH = 4;
 /** Weight of the latest round in the moving average of their size. */
 const SMOOTHING = 0.3;
 /** Rounds are no longer tracked beyond this many, which only happens while no subscriber confirms any. */
@@ -72,8 +66,6 @@ export class LinkEstimate implements Link {
   /** The moving average of the size of a delivered round. */
   #bytes: number | null = null;
   #lastTransferMs = 0;
-  /** Whether a round much larger than the first ones has been delivered. */
-  #hasGrown = false;
   /** The times of the latest round, receipt, measurement, probe and fall of the estimate. */
   #sentMs = Number.NEGATIVE_INFINITY;
   #receiptMs = Number.NEGATIVE_INFINITY;
@@ -117,9 +109,7 @@ export class LinkEstimate implements Link {
   }
 
   get maxRoundBytes(): number {
-    if (this.#bytes === null) return FIRST_ROUND_BYTES;
-    const safe = this.isMeasured ? MAX_GROWTH : MAX_UNMEASURED_MS / (this.latencyMs + this.#lastTransferMs);
-    return Math.max(MIN_GROWTH, Math.min(MAX_GROWTH, safe)) * Math.max(FIRST_ROUND_BYTES, this.#bytes);
+    return this.#bytes === null ? FIRST_ROUND_BYTES : MAX_GROWTH * Math.max(FIRST_ROUND_BYTES, this.#bytes);
   }
 
   /** Records a round whose first update was published at `atMs`, and whose last one has the number `sequence`. */
@@ -156,7 +146,6 @@ export class LinkEstimate implements Link {
     const isGrowing = round.bytes > 2 * (this.#bytes ?? 0);
     if (this.#bytes === null) this.bandwidth = FIRST_BYTES_PER_MS;
     else this.#measure(delivered, isGrowing, nowMs);
-    this.#hasGrown ||= isGrowing && this.#bytes !== null;
     this.#receiptMs = nowMs;
     this.#bytes = isGrowing ? round.bytes : (1 - SMOOTHING) * this.#bytes! + SMOOTHING * round.bytes;
   }
@@ -180,11 +169,7 @@ export class LinkEstimate implements Link {
       if (proven <= 0) this.bandwidth = Math.max(this.bandwidth, round.bytes / (nowMs - round.atMs + noiseMs));
       if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;
-    } else if (
-      isGrowing &&
-      !this.isMeasured &&
-      (!round.isAppLimited || !this.#hasGrown || this.bandwidth === FIRST_BYTES_PER_MS)
-    ) {
+    } else if (isGrowing && !this.isMeasured && (!round.isAppLimited || this.bandwidth === FIRST_BYTES_PER_MS)) {
       // The estimate was a guess, and the first large round says more.
       this.#lowerTo(bytes / busyMs, nowMs);
     } else {

@@ -31,6 +31,8 @@ const SMOOTHING = 0.25;
 /** A `tuned` event is emitted at most this often, and only if the steps change or the rate changes by this factor. */
 const EVENT_MS = 1_000;
 const NOTICED_FACTOR = 1.25;
+/** A delivery that takes longer shows that a link which has not been measured yet may be far slower than assumed. */
+const REFUTING_DELAY_MS = 500;
 /** The step time that is assumed until one has been measured. It is long, so that the first round has one step. */
 const FIRST_STEP_MS = 60_000;
 
@@ -109,7 +111,12 @@ export class RoundPlanner {
     const receivedCounts = () =>
       source.receivedCounts((peer) => members.isActive(peer) || peer === this.forwarder?.name);
     const isLinkBound = () => this.isLinkBound;
-    this.link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts, isLinkBound });
+    this.link = new LinkEstimate({
+      clock,
+      receipts: source.receipts,
+      receivedCounts,
+      isLinkBound,
+    });
     this.#components = components;
     this.#init = init;
     this.streamCosts = new StreamCostMeter(init.parameters);
@@ -140,6 +147,13 @@ export class RoundPlanner {
     const measured = this.#window?.limit ?? 1000 * this.link.bandwidth * Math.max(1, this.copies);
     const capacity = Math.min(measured, this.#components.budget() ?? Number.POSITIVE_INFINITY);
     return Number.isFinite(capacity) ? capacity : undefined;
+  }
+
+  /** The capacity for the status message. A guess that a queue refutes would make an equally slow peer choose this one as its forwarder. */
+  get announcedCapacity(): number | undefined {
+    const isRefuted =
+      this.#window === null && !this.link.isMeasured && this.link.latencyMs + this.link.queuedMs > REFUTING_DELAY_MS;
+    return isRefuted ? undefined : this.capacity;
   }
 
   /** The bytes per second at which this peer may publish. */

@@ -37,6 +37,8 @@ const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
 /** The latency may span this many rounds. With more in flight, the publisher would soon have to skip some. */
 const WHOLE_ROUNDS_IN_FLIGHT = 2;
 const STREAMED_ROUNDS_IN_FLIGHT = 8;
+/** If the first small update takes longer, the link may be so slow that a dense one would clog it before it is measured. */
+const SLOW_LATENCY_MS = 250;
 /** Other partitions disturb the order of a pass, so a new plan has to be faster by this factor. */
 const HYSTERESIS = 1.01;
 /** On the CPU, costs lengthen a pass to at most these steps or this share of the horizon, so that a short run has several. */
@@ -67,6 +69,7 @@ export function planStream(conditions: StreamConditions, last: RoundPlan | null 
 /** Whether the link or the budget rules out a dense update after every step. */
 function isSlow(conditions: StreamConditions): boolean {
   const { link, measuredBytesPerMs: bytesPerMs = link.bytesPerMs } = conditions;
+  if (link.latencyMs > Math.max(SLOW_LATENCY_MS, WHOLE_ROUNDS_IN_FLIGHT * conditions.stepMs)) return true;
   return linkRate(1, { ...conditions, link: { ...link, bytesPerMs } }) < MIN_DENSE_RATE;
 }
 

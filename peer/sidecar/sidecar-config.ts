@@ -63,8 +63,10 @@ export function sidecarConfigOf(
 
 /** Returns the settings of a sidecar that depend on the size of its model. */
 export function sidecarLimits(parameters: number): { logBytes: number; streaming: Streaming } {
+  const streaming = streamingOf(parameters);
   return {
     logBytes: Math.max(MIN_LOG_BYTES, LOG_BYTES_PER_PARAMETER * parameters),
-    streaming: streamingOf(parameters),
+    // A sidecar skips whole rounds on a full link, and so measures it too late to choose by it.
+    streaming: streaming === 'slow-link' ? 'never' : streaming,
   };
 }

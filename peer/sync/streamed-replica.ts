@@ -44,14 +44,16 @@ export interface CodingThreads extends EncodingThreads {
   readonly decode: (frame: Frame) => Promise<Delta>;
 }
 
+export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress'>;
+
 /** The loop's part in starting a replica and in its checkpoints. */
 export interface ReplicaClient {
   /** See `ReplicaHost.prepare`. */
   prepare?(): Promise<void>;
   /** Restores whatever the checkpoint holds besides the replica. */
   start(checkpoint: Checkpoint | null): Promise<LearnerInfo>;
-  /** Returns the optimizer state. A checkpoint is then encoded at once, so that it is consistent with the residual. */
-  state?(): Promise<Pick<CheckpointContent, 'optimizer' | 'progress'>>;
+  /** Returns the optimizer state. The loop then waits while a checkpoint is encoded in memory, so that the residual matches. */
+  state?(): Promise<ClientState>;
 }
 
 export interface StreamedReplicaComponents
@@ -183,20 +185,21 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
 
   async checkpoint(head: CheckpointHead): Promise<EncodedCheckpoint> {
     const { client } = this.#components;
-    if (client.state === undefined) return this.#streamCheckpoint(head);
-    const state = await client.state();
-    return this.mutex.run(() => joinPieces(this.core.checkpoint(head, state)));
+    if (client.state === undefined) return this.#streamCheckpoint(head, { optimizer: [], progress: NO_PROGRESS });
+    const pieces: Uint8Array[] = [];
+    for await (const piece of this.#streamCheckpoint(head, await client.state())) pieces.push(piece);
+    return joinPieces(pieces);
   }
 
   check(): Promise<SumCheck> {
     return this.#runLong(() => runInSlices(this.core.check(), this.#components.pause));
   }
 
-  async *#streamCheckpoint(head: CheckpointHead): AsyncGenerator<Uint8Array> {
+  async *#streamCheckpoint(head: CheckpointHead, state: ClientState): AsyncGenerator<Uint8Array> {
     this.#longOperations++;
     const release = await this.mutex.acquire();
     try {
-      for (const piece of this.core.checkpoint(head, { optimizer: [], progress: NO_PROGRESS })) {
+      for (const piece of this.core.checkpoint(head, state)) {
         yield piece;
         await this.#components.pause();
       }

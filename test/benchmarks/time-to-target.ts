@@ -110,7 +110,7 @@ async function trialOf(
       training: { batchSize, learningRate },
       exchange: { strategy, partitions },
       target: { value: 0.97 },
-      limits: { epochs: 3 },
+      limits: { samples: 180_000 },
       simulation: {
         links: { uplinkMbits: MBITS, downlinkMbits: MBITS, latencyMs: 10 },
         step: { ms: (STEP_MS * batchSize) / BATCH_SIZE },

@@ -1,6 +1,6 @@
 import { BYTES_PER_MBIT } from '../../api/swarm/simulate.ts';
 import { formatBytes } from '../../src/support/format.ts';
-import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
+import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { simulateNoisyLearners, simulateNoisyLoops } from './noise-swarms.ts';
 import { mean } from './suite/mean.ts';
@@ -31,7 +31,7 @@ export const forwarding: Benchmark = {
 /** Simulates ever larger swarms on the same slow uplink. */
 export const swarmSize: Benchmark = {
   name: 'swarm-size',
-  page: DETAILS_PAGE,
+  page: null,
   minutes: 8,
   isOptional: true,
   async run({ cachedOnly }) {

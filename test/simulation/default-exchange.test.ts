@@ -162,7 +162,9 @@ test.each([
         layers.batchNormalization(),
         layers.activation({ activation: 'relu' }),
         layers.flatten(),
-        layers.dense({ units: 80, activation: 'relu' }),
+        layers.dense({ units: 80 }),
+        layers.batchNormalization(),
+        layers.activation({ activation: 'relu' }),
         layers.dense({ units: 10 }),
       ],
     });

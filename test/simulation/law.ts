@@ -7,6 +7,7 @@ import {
   type VirtualSwarmComponents,
 } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import { trainableLayout } from '../../src/variable-layout.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import type { SwarmState } from '../campaign/checker.ts';
 import { applicableTo, fingerprints, law, ledger, once } from '../campaign/checkers.ts';
@@ -19,7 +20,10 @@ export interface Outcome extends VirtualSwarmResult, SwarmState {
 }
 
 export async function runAudited(components: VirtualSwarmComponents, init: TrainerSwarmInit): Promise<Outcome> {
-  const published = new PublishedUpdates(components.compute.layout, fixedPointUnit(init.manifest.exchange.latticeBits));
+  const published = new PublishedUpdates(
+    trainableLayout(components.compute.layout),
+    fixedPointUnit(init.manifest.exchange.latticeBits),
+  );
   const watch = new Instrumentation();
   let all: readonly VirtualPeer[] = [];
   const result = await runVirtualSwarm(components, {

@@ -1,4 +1,5 @@
 import type { Factors } from '../../../protocols/variates/messages.ts';
+import { requireFinite } from '../../../src/sum/fixed-point.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
@@ -46,6 +47,7 @@ export class LearnerSync {
     const { loss, localSteps } = report;
     const isUploaded = await this.guarded(async () => {
       await host.guard.checkLoss(loss, localSteps * this.#config.batchSize);
+      requireFinite(stepSize);
       host.guard.checkStep(stepSize);
       this.#copying(() => transfer.upload(upload, localSteps));
     });

@@ -7,12 +7,11 @@ import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import { peerRandom } from '../../../src/swarm-config.ts';
 import type { Checkpoint } from '../../checkpoint/checkpoint.ts';
-import type { CheckpointContent } from '../../checkpoint/checkpoint-format.ts';
 import type { OwnShard } from '../../membership/shard-assignment.ts';
 import { createPoisoningDetector } from '../../replica/guards/poisoning-detector.ts';
 import { UpdateGuard } from '../../replica/guards/update-guard.ts';
 import type { LearnerInfo } from '../../replica/replica-host.ts';
-import type { ReplicaClient, StreamedReplicaComponents } from '../../sync/streamed-replica.ts';
+import type { ClientState, ReplicaClient, StreamedReplicaComponents } from '../../sync/streamed-replica.ts';
 import { StreamedReplica } from '../../sync/streamed-replica.ts';
 import { BestWeights } from '../best-weights.ts';
 import type { EvaluationScope } from '../learner.ts';
@@ -136,7 +135,7 @@ export class StreamedHost implements ModelHost {
     return traits.info;
   }
 
-  async #state(): Promise<Pick<CheckpointContent, 'optimizer' | 'progress'>> {
+  async #state(): Promise<ClientState> {
     // An unreadable checkpoint must never replace a good one.
     requireRange(this.#sum.values);
     const { optimizer, drawn } = await this.learner.call('state');

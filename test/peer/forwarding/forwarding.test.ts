@@ -39,7 +39,7 @@ async function expectOneModel(loops: readonly SimulatedLoop[]) {
 }
 
 test('eight homes upload each update once, and it is five times as large', async () => {
-  const noise = { parameters: 100_000, steps: 120 };
+  const noise = { parameters: 600_000, steps: 100 };
   const homes = { peers: 8, stepMs: 200, latencyMs: 10, uplinkMbits: 0.4, downlinkMbits: 4 };
   const direct = await simulateNoisyLoops(noise, homes);
   const forwarded = await simulateNoisyLoops(noise, { ...homes, relayMbits: 40 });
@@ -50,7 +50,7 @@ test('eight homes upload each update once, and it is five times as large', async
 
 test('in gossip, no peer uploads more than its link carries', async () => {
   const link = { stepMs: 1_000, uplinkMbits: 0.2 };
-  const { sentPerSecond, isOneModel } = await simulateNoisyLearners({ parameters: 20_000, steps: 60 }, 24, link);
+  const { sentPerSecond, isOneModel } = await simulateNoisyLearners({ parameters: 60_000, steps: 60 }, 24, link);
   expect(isOneModel).toBe(true);
   expect(Math.max(...sentPerSecond)).toBeLessThan(25_000);
   expect(mean(sentPerSecond)).toBeGreaterThan(5_000);

@@ -44,11 +44,16 @@ async function settling(world: SimulatedWorld) {
   };
   const names = Array.from({ length: 7 }, (_, n) => `peer-${n}`);
   for (const name of names) await guestOf(world, name);
+  const successors = [];
   for (const name of names) {
     members.onStatus(name, statusOf(name, { addresses: [`/simulated/${name}`] }));
+    if (fingerTable.buckets()[0]![0] === name) successors.push(name);
     await tend();
   }
-  expect(dials).toHaveLength(3);
+  // Beyond the first three, only a new next peer on the ring is dialed at once.
+  const wanted = new Set([...names.slice(0, 3), ...successors]);
+  expect(wanted.size).toBeGreaterThan(3);
+  expect(dials).toHaveLength(wanted.size);
   return { network, members, fingerTable, dials, tend };
 }
 
@@ -67,7 +72,8 @@ test('under constant churn, preferred neighbors are still dialed occasionally', 
   return world.run(async () => {
     const { members, dials, tend } = await settling(world);
     const startMs = world.clock.nowMs();
-    for (let n = 0; dials.length === 3 && n < 100; n++) {
+    const { length } = dials;
+    for (let n = 0; dials.length === length && n < 100; n++) {
       for (const { name } of members.live()) members.seen(name);
       members.onStatus(`passer-${n}`, statusOf(`passer-${n}`));
       members.onStatus(`passer-${n}`, statusOf(`passer-${n}`, { state: 'left' }));
