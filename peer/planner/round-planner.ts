@@ -149,11 +149,14 @@ export class RoundPlanner {
     return Number.isFinite(capacity) ? capacity : undefined;
   }
 
-  /** The capacity for the status message. A guess that a queue refutes would make an equally slow peer choose this one as its forwarder. */
+  /**
+   * The capacity for the status message. The rounds of a small model measure a slow link late, and meanwhile its guessed
+   * capacity would make an equally slow peer choose this one as its forwarder.
+   */
   get announcedCapacity(): number | undefined {
-    const isRefuted =
-      this.#window === null && !this.link.isMeasured && this.link.latencyMs + this.link.queuedMs > REFUTING_DELAY_MS;
-    return isRefuted ? undefined : this.capacity;
+    const { isMeasured, latencyMs, queuedMs } = this.link;
+    const isGuess = this.#init.streaming === 'slow-link' && this.#window === null && !isMeasured;
+    return isGuess && latencyMs + queuedMs > REFUTING_DELAY_MS ? undefined : this.capacity;
   }
 
   /** The bytes per second at which this peer may publish. */

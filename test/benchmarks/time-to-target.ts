@@ -44,8 +44,9 @@ const SYSTEMS: readonly System[] = [
     title: 'Ako',
     strategy: 'ako',
     candidates: [
-      ...atRates([0.05, 0.1], { partitions: 32 }),
-      ...atRates([0.1, 0.2], { batchSize: 128, partitions: 8 }),
+      ...atRates([0.025, 0.05], { partitions: 32 }),
+      ...atRates([0.025, 0.05], { partitions: 8 }),
+      ...atRates([0.05], { partitions: 4 }),
     ],
   },
   { title: 'all-reduce', strategy: 'all-reduce', candidates: SYNCHRONOUS },
