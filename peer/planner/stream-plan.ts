@@ -1,4 +1,4 @@
-import { MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { MAX_RATE, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import {
   FEW_STEPS,
   linkRate,
@@ -66,11 +66,11 @@ export function planStream(conditions: StreamConditions, last: RoundPlan | null 
   };
 }
 
-/** Whether the link or the budget rules out a dense update after every step. */
+/** Whether the link or the budget rules out a nearly dense update after every step. */
 function isSlow(conditions: StreamConditions): boolean {
   const { link, measuredBytesPerMs: bytesPerMs = link.bytesPerMs } = conditions;
   if (link.latencyMs > Math.max(SLOW_LATENCY_MS, WHOLE_ROUNDS_IN_FLIGHT * conditions.stepMs)) return true;
-  return linkRate(1, { ...conditions, link: { ...link, bytesPerMs } }) < MIN_DENSE_RATE;
+  return linkRate(1, { ...conditions, link: { ...link, bytesPerMs } }) < MAX_SPARSE_RATE;
 }
 
 function pinnedPlan({ receivers, maxRate = MAX_RATE }: StreamConditions): RoundPlan {
