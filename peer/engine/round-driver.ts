@@ -15,8 +15,8 @@ import { maxBacklogOf, RoundPublisher } from './round-publisher.ts';
 const RECHECK_MS = 250;
 /** A synchronous round waits only for peers that are at most this many rounds behind. */
 const AWAITED_ROUNDS = 2;
-/** Updates that are queued for longer pause a learner even if only two are in flight. */
-const LONG_QUEUE_MS = 400;
+/** Deliveries that take longer pause a learner even if only two are in flight. */
+const LONG_QUEUE_MS = 250;
 /** After waiting this long for a slow peer, the driver warns about it. */
 const LATE_MS = 10_000;
 
@@ -252,7 +252,10 @@ export class RoundDriver {
     const { isPinned, link } = this.#components.planner;
     if (isPinned) return this.#config.exchange.staleness - 1;
     // Behind a short queue, a whole round is only skipped, and training goes on as in a stream.
-    return maxBacklogOf(partitions, link.queuedMs > LONG_QUEUE_MS ? passRounds : Math.max(2, passRounds));
+    return maxBacklogOf(
+      partitions,
+      link.latencyMs + link.queuedMs > LONG_QUEUE_MS ? passRounds : Math.max(2, passRounds),
+    );
   }
 
   #conditions(): RoundConditions {
