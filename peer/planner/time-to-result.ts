@@ -21,7 +21,7 @@ export const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0 };
 
 /**
  * Whether a client splits its model into partitions. With `auto`, it does unless it is alone. `slow-link` is like `auto` if
- * the link cannot carry a dense update after every step, and otherwise like `never`. `pinned` is for the clients'
+ * the link cannot carry a nearly dense update after every step, and otherwise like `never`. `pinned` is for the clients'
  * tests: a model of any size gets the same short passes on any machine.
  */
 export type Streaming = 'never' | 'slow-link' | 'auto' | 'always' | 'pinned';
