@@ -1,4 +1,5 @@
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
+import { encodeFixed16 } from '../../formats/mur/sixteen-bits.ts';
 import type { GraphLayer } from '../../models/layer-graph.ts';
 import { elementCount } from '../../models/layers/layer.ts';
 import { isReparameterized } from '../../models/layers/reparameterized-weights.ts';
@@ -27,7 +28,7 @@ const FOLDABLE_LAYERS = ['Dense', 'Conv2D', 'DepthwiseConv2D', 'SeparableConv2D'
 /**
  * Folds each batch norm into the weights and bias of the preceding layer. Outputs are unchanged apart from rounding.
  *
- * Folding is not possible if those weights are quantized (scaling would break the codebook) or if another layer also
+ * Folding is not possible if those weights are quantized (scaling would break their levels) or if another layer also
  * uses the output. The batch norm then becomes a 1x1 depthwise convolution, with two parameters per channel instead of
  * four.
  */
@@ -86,7 +87,11 @@ function isOnlyConsumer({ inputs: [from] }: ModelNode, nodes: readonly ModelNode
 
 function canFoldInto({ className, config, tensors }: StoredLayer): boolean {
   const isPlain = config['activation'] === 'linear' && config['lora_rank'] === undefined && !isReparameterized(config);
-  return FOLDABLE_LAYERS.includes(className) && isPlain && tensors.every((tensor) => tensor instanceof Float32Array);
+  return FOLDABLE_LAYERS.includes(className) && isPlain && !tensors.some(isQuantized);
+}
+
+function isQuantized(tensor: StoredTensor): boolean {
+  return !(tensor instanceof Float32Array) || encodeFixed16(tensor) !== null;
 }
 
 function foldInto(layer: StoredLayer, { factors, shifts }: Affine): StoredLayer {
