@@ -39,6 +39,10 @@ export async function expectApiToWork(cwd: string): Promise<void> {
   const flags = ['--strict', '--skipLibCheck', '--module', 'nodenext', '--target', 'es2022', ...types];
   const compiled = await exec(join(modules, '.bin/tsc'), [...flags, 'program.mts'], { cwd }).catch((error) => error);
   expect(compiled.stdout).toBe('');
-  const { stdout, stderr } = await exec(process.execPath, ['program.mjs'], { cwd });
+  const { stdout, stderr } = await exec(process.execPath, ['program.mjs'], {
+    cwd,
+    timeout: 660_000,
+    killSignal: 'SIGKILL',
+  });
   expect({ stdout, stderr }).toEqual({ stdout: 'true true low,high FILE_INVALID function\n', stderr: '' });
 }

@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process';
+import { type ExecFileOptions, execFile } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,10 +8,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { expectApiToWork } from '../api/installed.ts';
 import { shellOf } from '../support/container-file.ts';
 
-const run = promisify(execFile);
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 /** Packing and installing 30 MB is slow on a busy machine. */
 const TIMEOUT_MS = 1_200_000;
+
+/** A command that hangs is killed before the test times out, so that the failure names it and shows its output. */
+const run = (command: string, args: string[], options: ExecFileOptions) =>
+  promisify(execFile)(command, args, { ...options, encoding: 'utf8', timeout: TIMEOUT_MS / 2, killSignal: 'SIGKILL' });
 
 interface Lock {
   readonly packages: Readonly<Record<string, { readonly version: string; readonly resolved?: string }>>;
@@ -48,7 +51,8 @@ test('a container installs the tested dependency versions from the packed packag
   await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder], { cwd: checkout });
   const root = join(folder, 'root');
   await mkdir(join(root, 'tmp'), { recursive: true });
-  const env = { ...process.env, npm_config_prefer_offline: 'true' };
+  // By default, npm waits five minutes for a stalled request before it tries again.
+  const env = { ...process.env, npm_config_prefer_offline: 'true', npm_config_fetch_timeout: '60000' };
   const { stderr } = await run('sh', ['-ec', shellOf('installed', root)], { cwd: folder, env });
   expect(stderr).not.toContain('EBADENGINE');
   const place = join(root, 'opt', 'murmuration', 'lib');

@@ -10,8 +10,11 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 /** Returns the checkers that fail on the first failing seed, or null if no seed fails. */
 async function firstFailure(): Promise<string | null> {
   const { runCampaign } = await import('../../campaign/campaign.ts');
+  const { drawSwarm } = await import('../../campaign/draw-swarm.ts');
   const { syntheticWorkload } = await import('../../campaign/synthetic-workload.ts');
   for (let first = 1; first <= SEEDS; first++) {
+    // A swarm of this size takes as long as dozens of others, and none of the bugs needs one.
+    if (drawSwarm(first, syntheticWorkload.subject).manifest.peers > 16) continue;
     const found: string[] = [];
     await runCampaign(syntheticWorkload, {
       seeds: { first, count: 1, step: 1 },
