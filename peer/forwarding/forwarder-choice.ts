@@ -111,6 +111,13 @@ export class ForwarderChoice {
     return names.sort((a, b) => dueMs(a) - dueMs(b)).find((name) => dueMs(name) <= clock.nowMs());
   }
 
+  /** A member may have been chosen while this peer underestimated its own link. A relay announces no capacity. */
+  #isFaster(name: PeerName): boolean {
+    const { members, planner } = this.#components;
+    const theirs = members.get(name)?.status?.capacity ?? Number.POSITIVE_INFINITY;
+    return theirs >= (members.contributing() - 1) * (planner.capacity ?? 0);
+  }
+
   async #use(name: PeerName): Promise<void> {
     const { network, members, exchange, planner } = this.#components;
     try {
@@ -155,7 +162,7 @@ export class ForwarderChoice {
         planner.useForwarder({ name, bytesPerSecond });
         if (isFirst) this.#init.onChange();
         // The peer's own uplink may be congested, so only the offer is compared with the median rate.
-        const isPoor = bytesPerSecond < minOffer || planner.allowedBytesPerSecond < directRate;
+        const isPoor = bytesPerSecond < minOffer || planner.allowedBytesPerSecond < directRate || !this.#isFaster(name);
         poorOffers = isPoor ? poorOffers + 1 : Math.max(0, poorOffers - GOOD_OFFER_CREDIT);
         const isDelivered = this.#init.isStopped() && exchange.source.hasAcknowledged(name, exchange.published);
         finalOffers = isDelivered ? finalOffers + 1 : 0;
