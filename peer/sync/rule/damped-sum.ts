@@ -17,6 +17,8 @@ import { RowSharing, type SwarmCounts } from './row-sharing.ts';
 
 /** Beyond this many peers, the sum grows only with the root of their number, as the best learning rate does with the batch. */
 export const LINEAR_PEERS = 4;
+/** Beyond this many, it no longer grows, because weaker directions would overshoot. More peers then only reduce its noise. */
+const MAX_SUMMED_PEERS = 16;
 /** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
 const SETBACK = 0.5;
 /** A row whose change has a lower cosine with its weights has only decayed. */
@@ -143,15 +145,16 @@ export class DampedSum {
     const left = energyOf({ values: residual, columns });
     const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
     const ownBacklog = backlogOf(left / offered, rate);
+    const summed = Math.min(members, MAX_SUMMED_PEERS);
     // A peer that publishes a fraction of its residual counts as that fraction of a peer.
-    const publishers = members / ownBacklog;
-    const crowding = Math.max(1, Math.sqrt(publishers / LINEAR_PEERS));
-    const backlog = Math.max(1, ownBacklog * Math.min(1, LINEAR_PEERS / members));
+    const publishers = summed / ownBacklog;
+    const crowding = Math.max(1, Math.sqrt(publishers / LINEAR_PEERS)) * (members / summed);
+    const backlog = Math.max(1, ownBacklog * Math.min(1, LINEAR_PEERS / summed));
     const gradient = directions === 'gradient' ? matrixOf(this.gradient!, columns) : null;
     // A sparse update is a damping too. A higher knee makes up for it without letting the strongest directions overshoot.
     const dominant =
       gradient || directions === 'change'
-        ? dominantPart(block, { peers: gradient ? members : members / backlog, gradient, seed: this.#syncs++ })
+        ? dominantPart(block, { peers: gradient ? summed : summed / backlog, gradient, seed: this.#syncs++ })
         : change;
     const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual);
     const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
