@@ -5,6 +5,7 @@ import {
   energyOf,
   int16Matmul,
   type Matrix,
+  maskRows,
   matmul,
   matrixOf,
   sumOf,
@@ -47,7 +48,10 @@ export function dominantPart(
   const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
   const directions = whitenRows(factor, knee);
   const multiply = productFor(change);
-  return multiply(multiply(change, transpose(directions)), directions);
+  const dominant = multiply(multiply(change, transpose(directions)), directions);
+  // A projection is dense, and would move the entries that the loop has masked.
+  maskRows(dominant, change);
+  return dominant;
 }
 
 /** Rounding the factors pays off most at the full rank. Gram matrices need the precision of float32. */

@@ -54,6 +54,7 @@ static void adviseHugePages(char* data, int64_t bytes) {
   PROCEDURE(addRows, A(0), A(1), A(2), I(3), I(4)) \
   PROCEDURE(rowEnergies, A(0), A(1), I(2), I(3)) \
   PROCEDURE(subtractRows, A(0), A(1), A(2), A(3), A(4), I(5), I(6)) \
+  PROCEDURE(maskRows, A(0), A(1), I(2), I(3)) \
   PROCEDURE(combineRows, A(0), A(1), A(2), A(3), A(4), I(5), I(6)) \
   PROCEDURE(nextWeights, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), F(8)) \
   PROCEDURE(countBins, A(0), A(1), I(2), I(3), I(4), I(5)) \

@@ -134,3 +134,17 @@ void KERNEL(combineRows)(
       rowEnergies(energies + row - earlier, a - earlier * columns, 1 + earlier, columns);
   }
 }
+
+void KERNEL(maskRows)(float* a, const float* mask, int rows, int columns) {
+  for (int row = 0; row < rows; row++, a += columns, mask += columns) {
+    int hasZero = 0, i;
+    for (i = 0; i < columns; i++) hasZero |= mask[i] == 0;
+    if (!hasZero) continue;
+    float before, after;
+    rowEnergies(&before, a, 1, columns);
+    for (i = 0; i < columns; i++) a[i] = mask[i] == 0 ? 0 : a[i];
+    rowEnergies(&after, a, 1, columns);
+    const float factor = after > 0x1p-20f * before ? before / after : 1;
+    for (i = 0; i < columns; i++) a[i] *= factor;
+  }
+}

@@ -113,6 +113,13 @@ export function combineRows(a: Float32Array, b: Matrix, c: Matrix, factors: Matr
   return energies;
 }
 
+/** Zeroes a matrix where `mask` is zero, and scales the rest of each row, so that its component along the original stays. */
+export function maskRows(matrix: Matrix, mask: Matrix): void {
+  forEachStrip(mask.rows, mask.columns, (rows, of) => {
+    run('maskRows', [of(matrix.values)], [of(mask.values)], rows, mask.columns);
+  });
+}
+
 /** Visits a few rows at a time. `of` returns those rows of an array. */
 function forEachStrip(
   rows: number,
