@@ -1,7 +1,8 @@
 /** Builds the JavaScript of the Python package. python/hatch_build.py calls this without the rest of the build. */
-import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build, type Plugin } from 'esbuild';
+import { bundledPackages, NOTICES_FILE, noticesOf, packageIn, WEBRTC_LIBRARIES } from './build-notices.ts';
 
 const PACKAGE = 'python/src/murmuration';
 export const SIMD_ADDONS = ['avx2', 'avx512'].map((build) => `src/compute/simd/simd-${build}.node`);
@@ -21,7 +22,7 @@ export const optionalAddon: Plugin = {
 
 /** Bundles each process of the Python package with all its dependencies into one file. */
 export async function bundleForPython(): Promise<void> {
-  await build({
+  const { metafile } = await build({
     entryPoints: {
       sidecar: 'runner/sidecar/sidecar-process.ts',
       'coding-worker': 'runner/sidecar/coding-worker.ts',
@@ -43,6 +44,7 @@ export async function bundleForPython(): Promise<void> {
     minifyWhitespace: true,
     minifySyntax: true,
     logLevel: 'warning',
+    metafile: true,
   });
   for (const addon of SIMD_ADDONS) {
     // Overwriting the file in place would crash a sidecar that has loaded it.
@@ -50,6 +52,9 @@ export async function bundleForPython(): Promise<void> {
     cpSync(addon, join(PACKAGE, basename(addon)));
   }
   copyAddon();
+  const copied = ['node-datachannel', 'detect-libc'].map((name) => join('node_modules', name)).filter(existsSync);
+  const components = [...bundledPackages(metafile), ...copied.map(packageIn), ...WEBRTC_LIBRARIES];
+  writeFileSync(join(PACKAGE, NOTICES_FILE), noticesOf(components));
 }
 
 /** Copies this platform's WebRTC addon next to the bundles. A wheel for another platform gets that one's instead. */

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
+import { bundledPackages, NOTICES_FILE, noticesOf } from './build-notices.ts';
 import { bundleForPython, optionalAddon, SIMD_ADDONS } from './build-python.ts';
 import { VERSION } from './src/version.ts';
 
@@ -190,6 +191,7 @@ cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true
 for (const addon of SIMD_ADDONS) cpSync(addon, join(made, addon));
 const external = 'runner/trainer/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
+writeFileSync(join(made, NOTICES_FILE), noticesOf(bundledPackages(metafile)));
 await bundleForPython();
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
 if (existsSync('dist')) renameSync('dist', join(staging, 'former'));

@@ -51,7 +51,7 @@ def try_wheel(folder: Path) -> None:
     venv.create(folder, symlinks=os.name != "nt")
     paths = sysconfig.get_paths("nt" if os.name == "nt" else "posix_prefix", vars={"base": folder})
     python = Path(paths["scripts"], "python.exe" if os.name == "nt" else "python")
-    wheel = OUTPUT / f"murmuration_swarm-{VERSION}-py3-none-{TAGS[this_platform()]}.whl"
+    wheel = OUTPUT / f"murmuration_swarm-{VERSION}-py3-none-{TAGS.get(this_platform(), 'any')}.whl"
     run(folder, sys.executable, "-m", "pip", "--python", python, "install", "--no-compile", wheel)
     # Installing PyTorch again would take minutes.
     Path(paths["purelib"], "pytorch.pth").write_text("\n".join(site.getsitepackages()), encoding="utf-8")
@@ -69,7 +69,7 @@ def try_archive(folder: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--all-platforms", action="store_true", help="also build the wheels of the other platforms")
-    platforms = TAGS if parser.parse_args().all_platforms else [this_platform()]
+    platforms = [*TAGS, "any"] if parser.parse_args().all_platforms else [this_platform()]
     OUTPUT.mkdir(exist_ok=True)
     npm(ROOT, "run", "--silent", "build")
     npm(ROOT, "pack", "--silent", f"--pack-destination={OUTPUT}")

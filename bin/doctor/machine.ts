@@ -4,6 +4,7 @@ import { statfs } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { homedir } from 'node:os';
 import { promisify } from 'node:util';
+import { nativeProblem } from '../../src/compute/simd/workspace.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 
@@ -17,6 +18,7 @@ const LEAST_FREE_BYTES = 2 ** 30;
 export function machineFindings(port: number): Promise<Finding>[] {
   return [
     nodeVersion(),
+    kernels(),
     gpu(),
     freePort(port),
     clock(),
@@ -30,6 +32,13 @@ async function nodeVersion(): Promise<Finding> {
   return Number(process.versions.node.split('.')[0]) >= LEAST_NODE
     ? good('node', found)
     : bad('node', found, `install Node ${LEAST_NODE} or later`);
+}
+
+async function kernels(): Promise<Finding> {
+  const problem = nativeProblem();
+  if (problem === null) return good('exchange kernels', 'native');
+  const hint = 'the results are the same, but syncs of a large model take longer';
+  return unknown('exchange kernels', `WebAssembly, because the native ones did not load: ${problem}`, hint);
 }
 
 async function gpu(): Promise<Finding> {

@@ -1,9 +1,12 @@
 /** @module-tag long */
+
 import { expect, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';
+import { machineFindings } from '../../bin/doctor/machine.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
 import { readRunKey } from '../../runner/run-key.ts';
 import { readManifest } from '../../runner/trainer/manifest-file.ts';
+import { withBuild } from '../../src/compute/simd/workspace.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { testManifest } from '../support/manifest.ts';
@@ -40,4 +43,11 @@ test('distinguishes a reachable peer, a peer of another run and an unreachable p
   const other = { manifest: await readManifest(workplace.path('other.json')), addresses: [address!], relays: [] };
   const [finding] = await peerFindings(systemClock, { ...other, key: await readRunKey(workplace.path('swarm.key')) });
   expect(finding).toMatchObject({ state: 'bad', hint: expect.stringContaining('same manifest') });
+});
+
+test('says when the native kernels did not load', async () => {
+  const findings = await withBuild('wasm', () => Promise.all(machineFindings(0)));
+  expect(findings).toContainEqual(
+    expect.objectContaining({ found: expect.stringContaining('native ones did not load') }),
+  );
 });

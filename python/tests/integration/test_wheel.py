@@ -1,5 +1,7 @@
+import importlib.metadata
 import json
 import os
+import re
 import shutil
 import site
 import subprocess
@@ -31,6 +33,17 @@ def run(*command, **options):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT, **options).stdout
 
 
+def assert_licensed(packages):
+    [distribution] = importlib.metadata.distributions(path=[str(packages)])
+    assert distribution.read_text("licenses/LICENSE") == (ROOT / "LICENSE").read_text()
+    assert "murmuration.join" in distribution.metadata["Description"]
+    notices = (packages / "murmuration/THIRD-PARTY-NOTICES.txt").read_text()
+    assert all(f"\n{name} " in notices for name in ("libp2p", "ws", "zod", "node-datachannel"))
+    declared = set(distribution.metadata["License-Expression"].split(" AND "))
+    for expression in re.findall(r"^License: \(?(.*?)\)?\nSource", notices, re.MULTILINE):
+        assert any(set(choice.split(" AND ")) <= declared for choice in expression.split(" OR ")), expression
+
+
 def test_a_wheel_from_the_sdist_trains_in_a_fresh_environment_without_node(tmp_path):
     version = json.loads((ROOT / "package.json").read_text())["version"]
     # Building in the checkout would rewrite the bundles while other tests run them.
@@ -54,7 +67,10 @@ def test_a_wheel_from_the_sdist_trains_in_a_fresh_environment_without_node(tmp_p
     (packages / "dependencies.pth").write_text("\n".join([*site.getsitepackages(), site.getusersitepackages()]))
     assert (packages / "murmuration/py.typed").exists()
     assert (packages / "murmuration/simd-avx2.node").exists()
-    assert len(list((packages / "murmuration").glob("node_modules/**/node_datachannel.node"))) == 1
+    [addon] = (packages / "murmuration").glob("node_modules/**/node_datachannel.node")
+    for minor in re.findall(rb"GLIBC_2\.(\d+)", addon.read_bytes()):
+        assert int(minor) <= int(re.search(r"manylinux_2_(\d+)", wheel.name)[1])
+    assert_licensed(packages)
 
     place = {"cwd": tmp_path, "env": {**environment, "PATH": str(python.parent)}}
     assert run(murmur, "--version", **place) == f"{version}\n"

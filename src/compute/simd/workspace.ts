@@ -13,6 +13,7 @@ type Addon = Readonly<Record<string, (...operands: (Vector | number)[]) => numbe
 
 let wasm: ReturnType<typeof instantiate> | undefined;
 let addon: Addon | null | undefined;
+let loadProblem = 'they are built only for Linux on x64';
 let usedBytes = PAGE_BYTES;
 
 /** Runs a computation, and then frees what it has allocated in the workspace. */
@@ -83,6 +84,11 @@ export function isNative(): boolean {
   return addon !== null;
 }
 
+/** Returns why the kernels run in WebAssembly, or null if they are native. */
+export function nativeProblem(): string | null {
+  return isNative() ? null : loadProblem;
+}
+
 /** Runs a computation with one build of the kernels, or in WebAssembly if this machine cannot run that. */
 export async function withBuild<T>(build: Build, compute: () => T | Promise<T>): Promise<T> {
   addon = loadAddon(build);
@@ -97,10 +103,12 @@ function loadAddon(build: Build): Addon | null {
   if (build === 'wasm' || process.platform !== 'linux' || process.arch !== 'x64') return null;
   try {
     const loaded: Addon = createRequire(import.meta.url)(`./simd-${build}.node`);
-    return 'matmul' in loaded ? loaded : null;
-  } catch {
-    return null;
+    if ('matmul' in loaded) return loaded;
+    loadProblem = `the processor lacks ${build.toUpperCase()}`;
+  } catch (error) {
+    loadProblem = (error as Error).message.split('\n')[0]!;
   }
+  return null;
 }
 
 function floatsOf({ buffer, byteOffset, length }: Vector): Float32Array {
