@@ -63,7 +63,10 @@ export class Completion {
     // The updates of a peer that joins from now on would reach only some of the finishing peers.
     rounds.stop();
     const completeness = this.#conclude(isCovered);
-    return completeness.complete ? { ...completeness, complete: this.#agreesWithDeparted(companions) } : completeness;
+    return {
+      ...completeness,
+      complete: completeness.complete && this.#agreesWithDeparted(companions) && this.#hasSeenAllEnd(),
+    };
   }
 
   /**
@@ -200,6 +203,18 @@ export class Completion {
     }
     const { complete, cutOff } = split.conclude();
     return { complete: complete && isCovered, cutOff };
+  }
+
+  /** Warns and returns false if a peer may have finished with another model while this one was paused or cut off. */
+  #hasSeenAllEnd(): boolean {
+    const { split, exchange, reporter } = this.#components.node;
+    const mayDiffer = ({ status }: Member) =>
+      status?.loop ? status.applied?.digest !== exchange.inbox.taken.digest() : !status?.applied;
+    const unseen = split.unaccountedFor().find(mayDiffer);
+    if (unseen === undefined) return true;
+    const problem = `peer ${unseen.name} ended while this one could not reach it`;
+    reporter.warn('INCOMPLETE', `${problem}, so their final models may differ`);
+    return false;
   }
 
   /**

@@ -1,5 +1,6 @@
 import type { Clock } from '../../src/support/clock.ts';
 import { isGossip, MAX_DIRECT_PEERS, type SwarmConfig } from '../../src/swarm-config.ts';
+import { awaitLostSwarm } from '../catch-up/lost-swarm.ts';
 import { Bootstrap } from '../membership/bootstrap.ts';
 import { agreeOnShard, type OwnShard } from '../membership/shard-assignment.ts';
 import type { ReplicaHost, ReplicaInfo } from '../replica/replica-host.ts';
@@ -54,7 +55,8 @@ export async function startUp(components: StartupComponents, init: StartupInit):
     { planned: config.peers, shard: () => shard.known, byGossip: isGossip(config), signal },
   );
   await checkpoints.load();
-  init.onLoaded?.(checkpoints.isRestoring);
+  const { isRestoring } = checkpoints;
+  init.onLoaded?.(isRestoring);
   const joined = bootstrap.join(init.join);
   if (shard.known === null) {
     const agreed = joined.then(() =>
@@ -78,7 +80,10 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   if (init.onMet !== undefined) await init.onMet();
   // Snapshot requests start only now, so that a joiner can choose the fastest source among all peers.
   catchUp.start();
-  if (!(await catchUp.reachSwarm(absorb, signal))) {
+  let isCaughtUp: boolean;
+  do isCaughtUp = await catchUp.reachSwarm(absorb, signal);
+  while (!isRestoring && (await awaitLostSwarm({ members, inbox: exchange.inbox, clock }, signal)));
+  if (!isCaughtUp) {
     reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
   }
   reporter.emit({ type: 'started', members: members.contributing() });

@@ -166,7 +166,9 @@ export class SwarmNode {
           init.onStatus?.(from);
         },
         decode: readStatus,
-        onInvalid,
+        // A peer of another version shares the topic until the handshake refuses it, which is reported on its own.
+        onInvalid: (peer, problem) =>
+          members.get(peer) === undefined ? connector.recordViolation(peer) : onInvalid(peer, problem),
       },
     );
     const { inbox, log, feeds } = this.exchange;

@@ -252,6 +252,14 @@ export class Members {
     return nowMs - this.#oldestMessageMs < withinMs;
   }
 
+  /** Returns whether a member's latest status was sent so long ago that it may have given up on this peer since. */
+  isOutOfTouch({ status, failureDetector }: Member): boolean {
+    return (
+      status !== null &&
+      this.#clock.nowMs() - status.sentAtMs - (failureDetector.clockLeadMs ?? 0) > 2 * this.#intervalMs
+    );
+  }
+
   /** Returns whether a member's next status message is overdue. */
   isOverdue({ failureDetector }: Member): boolean {
     return failureDetector.isOverdue(this.#ageMs, this.#intervalMs);

@@ -39,6 +39,8 @@ export class SplitWatch {
   /** The time of the first check that found this peer cut off, or null if the last one did not. */
   #cutOffSinceMs: number | null = null;
   #hasWarned = false;
+  /** The members that have exited while this peer was in touch with them. Any other may have finished without it. */
+  readonly #seenExits = new Set<Member>();
 
   constructor(components: SplitWatchComponents) {
     this.#components = components;
@@ -72,6 +74,7 @@ export class SplitWatch {
   check(): void {
     const { clock, reporter } = this.#components;
     const nowMs = clock.nowMs();
+    this.#recordExits();
     this.#cutOffSinceMs = this.isCutOff ? (this.#cutOffSinceMs ?? nowMs) : null;
     const warns = this.#cutOffSinceMs !== null && nowMs - this.#cutOffSinceMs >= REDIAL_GRACE_MS;
     if (warns === this.#hasWarned) return;
@@ -125,9 +128,29 @@ export class SplitWatch {
     return result;
   }
 
-  /** Returns the contributing peers that are missing, and have neither exited nor been replaced on their shard. */
-  #lost(isMissing = ({ live }: Member) => !live): Member[] {
+  /** Returns the peers that are gone, and of which this one has seen neither a farewell nor a crash. */
+  unaccountedFor(): Member[] {
+    this.#recordExits();
+    return this.#missing().filter((member) => !this.#seenExits.has(member));
+  }
+
+  #recordExits(): void {
     const { network, members } = this.#components;
+    for (const member of members.all()) {
+      if (members.isOutOfTouch(member)) continue;
+      if (network.hasExited(member.name)) this.#seenExits.add(member);
+      else if (member.live) this.#seenExits.delete(member);
+    }
+  }
+
+  /** Returns the missing peers that have not exited. */
+  #lost(isMissing?: (member: Member) => boolean): Member[] {
+    return this.#missing(isMissing).filter(({ name }) => !this.#components.network.hasExited(name));
+  }
+
+  /** Returns the contributing peers that are missing, and have not been replaced on their shard. */
+  #missing(isMissing = ({ live }: Member) => !live): Member[] {
+    const { members } = this.#components;
     const all = [...members.all()];
     const shards = new Set(all.flatMap((member) => (isMissing(member) ? [] : [member.status?.shard])));
     // A replacement may finish and exit a moment before this peer does.
@@ -135,9 +158,7 @@ export class SplitWatch {
     const isReplaced = ({ status, failureDetector: { lastMs } }: Member) =>
       shards.has(status?.shard) ||
       finished.some((other) => other.status?.shard === status?.shard && other.failureDetector.lastMs > lastMs);
-    return all
-      .filter(isMissing)
-      .filter((member) => contributes(member.status) && !isReplaced(member) && !network.hasExited(member.name));
+    return all.filter(isMissing).filter((member) => contributes(member.status) && !isReplaced(member));
   }
 
   /** Whether a contributing peer may still publish, or has published updates that have not arrived. */

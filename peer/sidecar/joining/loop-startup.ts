@@ -68,7 +68,8 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
     status.advance(0);
   } else if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
     // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
-    metrics.swarm.recordOwn(Math.max(0, ...members.live().map(({ samples }) => samples)));
+    const others = members.live().length > 0 || isRestoring ? members.live() : [...members.all()];
+    metrics.swarm.recordOwn(Math.max(0, ...others.map(({ samples }) => samples)));
   }
   const source = sourceOf(components, { isLate, isRestoring, sourceShard, ownStep });
   warnOfReplacedWeights(components, init, source);

@@ -10,6 +10,7 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { type Clock, sleep } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
+import { lostSwarmError, lostTrainers } from '../../catch-up/lost-swarm.ts';
 import { stateError } from '../../checkpoint/checkpoint-store.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { startupTimeoutMs } from '../../membership/bootstrap.ts';
@@ -37,7 +38,8 @@ interface Candidate {
 /**
  * Makes this peer adopt the initial weights of the swarm. They are those of a peer that is already training, or else of
  * one that resumed from its state folder, or else of the loop with the latest checkpoint of its own, or else of the
- * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's state folder began from other weights.
+ * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's state folder began from other weights, and
+ * JOIN_FAILED if all peers that had the weights are gone.
  *
  * @param statePlace The path of this peer's state, for use in messages.
  * @param listed See `discoverMembers`.
@@ -63,6 +65,11 @@ export async function agreeOnStart(
       const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
       const self = { name: network.self, shard, precedence: tensors.precedence, launch };
       const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
+      const [lost] = lostTrainers(node.members);
+      const hasStart = [self, ...holders].some(
+        ({ precedence }) => precedence === 'settled' || precedence === 'restored',
+      );
+      if (lost !== undefined && !hasStart) throw lostSwarmError(lost);
       if (leader === undefined || byPrecedence(self, leader) < 0) break;
       // Without a connection to every peer, the best neighbor may itself be about to adopt other weights.
       const seesAll = connected.length === node.members.live().length;
@@ -81,7 +88,8 @@ export async function agreeOnStart(
       break;
     } catch (error) {
       // The leader may have left or changed its weights, so ask again.
-      if (!isFailure(error) || error.code === 'STATE_UNUSABLE' || tries >= MAX_TRIES) throw error;
+      if (!isFailure(error) || ['STATE_UNUSABLE', 'JOIN_FAILED'].includes(error.code) || tries >= MAX_TRIES)
+        throw error;
       await sleep(clock, RETRY_MS);
     }
   }
