@@ -20,29 +20,68 @@ export interface PooledScores {
 
 export type ScoreFunction = () => PooledScores['scores'] | Promise<PooledScores['scores']>;
 
+interface EvaluationParts {
+  readonly client: SidecarLink;
+  readonly transfer: TensorTransfer;
+  readonly model: LoopModel;
+  readonly keepsBest: boolean;
+}
+
+type EvaluationRequest = EvaluateOptions & { readonly steps: number; readonly progress: number };
+type Evaluated = PooledScores & { readonly progress: number; readonly failure: { readonly error: unknown } | null };
+
 /** Runs a function on the shared weights. An error of that function is returned, because the peer can train on. */
 export async function evaluateShared(
-  { client, transfer, model }: { client: SidecarLink; transfer: TensorTransfer; model: LoopModel },
+  parts: EvaluationParts,
   score: ScoreFunction,
-  { weight = 1, timeout, steps, progress }: EvaluateOptions & { readonly steps: number; readonly progress: number },
-): Promise<PooledScores & { readonly progress: number; readonly failure: { readonly error: unknown } | null }> {
+  request: EvaluationRequest,
+): Promise<Evaluated> {
+  const preemption = new AbortController();
+  const interrupt = () => {
+    preemption.abort();
+    parts.client.interrupt?.();
+  };
+  // Unless the script listens too, the signal has to end the process.
+  if (process.listenerCount('SIGTERM') > 0) process.prependOnceListener('SIGTERM', interrupt);
+  try {
+    return await evaluateUntil(preemption.signal, parts, score, request);
+  } finally {
+    process.off('SIGTERM', interrupt);
+  }
+}
+
+async function evaluateUntil(
+  signal: AbortSignal,
+  { client, transfer, model, keepsBest }: EvaluationParts,
+  score: ScoreFunction,
+  { weight = 1, timeout, steps, progress }: EvaluationRequest,
+): Promise<Evaluated> {
   const untrained = await Promise.all(model.untrained.map(describeTensor));
-  const tensors = model.named((await client.request({ op: 'prepare', tensors: untrained })).names);
-  await transfer.upload('replica', tensors);
-  await client.request({ op: 'meet', timeout: timeout === undefined ? null : Math.min(timeout, Number.MAX_VALUE) });
-  await transfer.download('evaluated', tensors);
+  const changed = keepsBest ? await model.changed() : [];
+  const { names, local } = await client.request({ op: 'prepare', tensors: untrained, changed });
+  const tensors = model.named(names);
+  await transfer.upload('replica', model.named([...names, ...local]));
+  const seconds = timeout === undefined ? null : Math.min(timeout, Number.MAX_VALUE);
+  const { hasModel } = await client.request({ op: 'meet', timeout: seconds, isInterrupted: signal.aborted });
+  if (hasModel) await transfer.download('evaluated', tensors);
   let own: [string, number][] = [];
   let failure: { error: unknown } | null = null;
   try {
-    if (weight > 0) own = checkedScores(await score());
+    if (hasModel && weight > 0) own = checkedScores(await score());
   } catch (error) {
     failure = { error };
   }
   await transfer.download('replica', tensors);
   const scores = Object.fromEntries(own.filter(([, value]) => Number.isFinite(value)));
-  const pooled = await client.request({ op: 'pool', scores, weight, steps, progress });
+  const pooled = await client.request({ op: 'pool', scores, weight, steps, progress, isInterrupted: signal.aborted });
   const unknown = Object.fromEntries(own.map(([name]) => [name, Number.NaN]));
-  return { ...pooled, failure, scores: { ...unknown, ...pooled.scores } };
+  return {
+    shards: pooled.shards,
+    weight: pooled.weight,
+    progress: pooled.progress,
+    failure,
+    scores: { ...unknown, ...pooled.scores },
+  };
 }
 
 function checkedScores(scores: unknown): [string, number][] {

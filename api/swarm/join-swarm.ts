@@ -46,7 +46,7 @@ export interface JoinOptions<Batch = unknown> {
   readonly batchSize?: number | undefined;
   /** The name of a score of `evaluate`. `finish` then ends with the evaluated model that was best in it. */
   readonly keepBest?: string | undefined;
-  /** Defaults to true, unless the name is that of a loss or an error. */
+  /** Required with `keepBest`, unless that names a standard metric, such as `loss` or `accuracy`. */
   readonly greaterIsBetter?: boolean | undefined;
   /** Prunes this peer's replica gradually to this fraction of zeros, or to `'2:4'`. It needs `maxSteps`. */
   readonly sparsity?: number | '2:4' | undefined;
@@ -135,7 +135,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
   }
   const loopModel = new LoopModel(() => {
     const all = listTensors({ model, tensors });
-    return all.filter(({ role }) => broadcastBuffers || role !== 'buffer');
+    return all.map((tensor) => (broadcastBuffers || tensor.role !== 'buffer' ? tensor : { ...tensor, role: 'local' }));
   });
   const { listen, announce, join, relay } = place;
   const lists = { listen: listOf(listen), announce: listOf(announce), join: listOf(join), relay: listOf(relay) };
@@ -160,7 +160,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
       broadcastsBuffers: broadcastBuffers,
       inGroup: false,
       options: loopOptions,
-      tensors: await Promise.all(loopModel.all.map(describeTensor)),
+      tensors: await Promise.all(loopModel.all.filter(({ role }) => role !== 'local').map(describeTensor)),
     });
     const weights = loopModel.named(opening.regions.weights);
     const constants = loopModel.named(opening.regions.constants);
@@ -182,6 +182,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         probe: untrusted ? new ClientProbe(untrusted) : null,
         passStep: host.passStep,
         maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
+        keepsBest: options.keepBest !== undefined,
         stopFitting,
         resources,
         allTensors: () => listTensors({ model, tensors }),

@@ -5,11 +5,13 @@ import type { LogLevel } from '../../runner/sidecar/loop-log.ts';
 import type { FailureResponse, Request, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
+/** Otherwise each WebAssembly memory reserves 10 GB of addresses, which fails under `ulimit -v`. */
+const NODE_FLAGS = process.platform === 'linux' ? ['--disable-wasm-trap-handler'] : [];
 /** Number of lines of the sidecar's standard error that an exception quotes. */
 const QUOTED_LINES = 10;
 
 /** A connection to a sidecar, which may be a child process or simulated. */
-export type SidecarLink = Pick<SidecarClient, 'request' | 'close'>;
+export type SidecarLink = Pick<SidecarClient, 'request' | 'close'> & Partial<Pick<SidecarClient, 'interrupt'>>;
 
 interface Pending {
   readonly resolve: (response: never) => void;
@@ -28,7 +30,7 @@ export class SidecarClient {
   constructor(log: Readonly<Record<LogLevel, (line: string) => void>>) {
     const script = fileURLToPath(new URL('../../runner/sidecar/sidecar-process.js', import.meta.url));
     // The loop's options, such as an inspector port or a loader, are not meant for the sidecar.
-    const child = spawn(process.execPath, [script], { env: { ...process.env, NODE_OPTIONS: '' } });
+    const child = spawn(process.execPath, [...NODE_FLAGS, script], { env: { ...process.env, NODE_OPTIONS: '' } });
     this.#child = child;
     // The `close` event reports why a write failed.
     child.stdin.on('error', () => {});
@@ -54,6 +56,12 @@ export class SidecarClient {
     this.#keepAlive(true);
     this.#child.stdin.write(`${JSON.stringify(request)}\n`);
     return new Promise((resolve, reject) => this.#pending.push({ resolve, reject }));
+  }
+
+  /** Ends the waits of the current evaluation. */
+  interrupt(): void {
+    // On Windows, the signal would kill the process.
+    if (process.platform !== 'win32') this.#child.kill('SIGTERM');
   }
 
   /** Makes the sidecar leave the swarm for this reason, and waits until it has exited. */

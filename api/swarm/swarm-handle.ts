@@ -25,6 +25,7 @@ interface SwarmParts {
   readonly weightNames: readonly string[];
   readonly optimizer: () => 'linear' | 'adaptive';
   readonly maxSteps: number;
+  readonly keepsBest: boolean;
   /** Ends `model.fit` after the current batch. */
   readonly stopFitting: () => void;
   /** See `resourcesOf`. */
@@ -56,6 +57,8 @@ export class Swarm {
   /** The multiaddrs that other peers can pass as `join`. */
   readonly addresses: readonly string[];
   readonly #parts: SwarmParts;
+  /** The codes of the warnings that the sidecar leaves to its client. */
+  readonly #warnings = new Set<string>();
   #steps: number;
   #unsyncedSteps = 0;
   #next: SyncPlan;
@@ -209,7 +212,7 @@ export class Swarm {
       this.#isMain = result.isMain;
       this.#run = { fingerprint: result.summary.fingerprint, grids: result.grids };
       await this.#leaveBecause('the run has finished');
-      return result.summary;
+      return { ...result.summary, warnings: [...this.#warnings, ...result.summary.warnings] };
     });
     return this.#finished;
   }
@@ -242,12 +245,13 @@ export class Swarm {
     const { partition } = this.#next;
     const commit = async () => {
       const synced = { steps: this.#unsyncedSteps, optimizer: optimizer(), gradient: [] };
-      const { next, done, progress, probes } = await client.request({ op: 'sync', ...synced });
+      const { next, done, progress, probes, isUncorrected } = await client.request({ op: 'sync', ...synced });
       this.#next = next;
       this.#isDone ||= done;
       this.#synced = progress;
       this.#unsyncedSteps = 0;
       this.#advance();
+      if (isUncorrected) this.#warnOfUncorrectedGradients();
       return probes;
     };
     if (partition !== null) return transfer.stream(weights, partition, commit);
@@ -263,6 +267,13 @@ export class Swarm {
     const estimate = this.#synced === null ? this.#steps : this.#synced.steps + this.#synced.pace * this.#unsyncedSteps;
     this.#progress = Math.min(maxSteps, Math.max(this.#progress, Math.floor(estimate)));
     this.#isDone ||= this.#progress === maxSteps;
+  }
+
+  #warnOfUncorrectedGradients(): void {
+    if (this.#warnings.has('GRADIENTS_UNCORRECTED')) return;
+    this.#warnings.add('GRADIENTS_UNCORRECTED');
+    const hint = 'mix the data, or train in a scenario, which has control variates';
+    this.#parts.warn(`the data of the peers differs, which slows training; ${hint}`);
   }
 
   async #warnOfUncountedSteps(): Promise<void> {

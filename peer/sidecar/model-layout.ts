@@ -22,8 +22,11 @@ const tensorSchema = z.strictObject({
   name: z.string().max(MAX_TENSOR_NAME_LENGTH),
   /** The shape in 32-bit words. A client adds a last dimension of 2 to a tensor of 64-bit integers. */
   shape: z.array(z.int().min(0)).max(MAX_TENSOR_RANK),
-  /** The loop's optimizer changes `trainable` tensors, its forward pass may change buffers, and nothing else changes. */
-  role: z.enum(['trainable', 'frozen', 'buffer']),
+  /**
+   * The loop's optimizer changes `trainable` tensors, and its forward pass may change buffers. A `local` buffer is never
+   * shared, and is listed only so that the best model includes it.
+   */
+  role: z.enum(['trainable', 'frozen', 'buffer', 'local']),
   /** The precision in which the loop stores the tensor. Floats are always transferred as float32. */
   precision: z.enum(['float32', 'bfloat16', 'float16', 'integer']),
   /** For a tensor that is not trainable: evenly spaced values, or a checksum if it holds integers. */

@@ -1,5 +1,4 @@
-import type { Result, Scores } from '../../protocols/evaluation/messages.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import type { Scores } from '../../protocols/evaluation/messages.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { linkedAbort, rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../src/support/score-names.ts';
@@ -11,8 +10,9 @@ import type { LoopWeights } from '../sync/loop-weights.ts';
 import type { StreamedReplica } from '../sync/streamed-replica.ts';
 import type { ControlVariates } from '../sync/variates/control-variates.ts';
 import type { BestModelKeeper } from './evaluation/best-model.ts';
-import type { LoopEvaluation } from './evaluation/loop-evaluation.ts';
-import { meanLoss } from './evaluation/pooling.ts';
+import type { LoopEvaluation, Pooled } from './evaluation/loop-evaluation.ts';
+import { meanLoss, scoredShards } from './evaluation/pooling.ts';
+import type { UntrainedTensors } from './evaluation/scored-tensors.ts';
 import type { Outcome } from './finishing/final-model.ts';
 import type { LoopEnding, SidecarResult } from './finishing/loop-ending.ts';
 import type { LoopProbe } from './guards/loop-probe.ts';
@@ -21,7 +21,6 @@ import type { StepMonitor } from './guards/step-monitor.ts';
 import { type StartSource, startLoop } from './joining/loop-startup.ts';
 import type { BestModel, SharedTensors } from './joining/shared-tensors.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
-import type { ModelTensor } from './model-layout.ts';
 import { createSidecarParts, type SidecarComponents, type SidecarInit } from './sidecar-parts.ts';
 import type { LoopState } from './storage/loop-state.ts';
 import type { LoopCompression } from './syncing/loop-compression.ts';
@@ -201,7 +200,7 @@ export class Sidecar {
   }
 
   /** See `LoopEvaluation.begin`. */
-  beginEvaluation(timeoutMs: number | null): Promise<void> {
+  beginEvaluation(timeoutMs: number | null): Promise<boolean> {
     return this.#guarded(this.evaluation.begin(timeoutMs, this.#stop.signal));
   }
 
@@ -210,7 +209,7 @@ export class Sidecar {
     scores: Scores,
     weight: number,
     { steps, progress }: { steps: number; progress: number },
-  ): Promise<Result> {
+  ): Promise<Pooled> {
     const result = await this.#guarded(
       this.evaluation.pool(scores, weight, this.status.schedule === null ? 0 : progress),
     );
@@ -222,24 +221,32 @@ export class Sidecar {
   }
 
   /**
-   * Prepares the last upload, and returns the layout of its `buffers` region. See `SharedTensors.offer`.
+   * Prepares the last upload. Returns the names of the tensors in the `best` region, which the loop then downloads, and of
+   * those to upload as the `buffers` region. See `SharedTensors.offer`.
    *
    * @param steps The number of steps since the last sync.
+   * @param checkpoint The trainer's own best checkpoint, which may be from before a restart.
    */
-  end(
+  async end(
     steps: number,
-    untrained: readonly ModelTensor[],
-    changed: ReadonlySet<string>,
-    best: BestModel | null = null,
-  ): TensorLayout {
-    const frozen = untrained.find(({ name, role }) => role === 'frozen' && changed.has(name));
+    untrained: UntrainedTensors,
+    checkpoint: Omit<BestModel, 'sites'> | null = null,
+  ): Promise<Record<'best' | 'buffers', readonly string[]>> {
+    const kept = this.#best?.kept ?? null;
+    const usesKept = kept !== null && !(checkpoint?.hasWeights && checkpoint.loss < meanLoss(kept.sites));
+    const best = usesKept ? await this.evaluation.restore(kept, untrained, this.tensors.regions.constants) : [];
+    const shared = untrained.tensors.filter(({ role }) => role !== 'local');
+    const changed = new Set([...untrained.changed, ...best]);
+    const frozen = shared.find(({ name, role }) => role === 'frozen' && changed.has(name));
     if (frozen !== undefined && this.#node.members.live().length > 0) {
       const problem = `frozen tensors such as ${frozen.name} have changed, as a moving average does`;
       this.#node.reporter.warn('FROZEN_TENSORS_CHANGED', `${problem}, so all peers take those of one peer`);
     }
     this.sync.beginLast(steps);
-    const kept = this.#best?.kept;
-    return this.tensors.offer(untrained, changed, kept ? { loss: meanLoss(kept.sites), hasWeights: true } : best);
+    const offer = usesKept ? { loss: meanLoss(kept.sites), hasWeights: true } : checkpoint;
+    const sites = scoredShards(kept?.sites ?? []).length;
+    const { tensors } = this.tensors.offer(shared, changed, offer && { ...offer, sites });
+    return { best, buffers: tensors.map(({ name }) => name) };
   }
 
   /**
@@ -264,7 +271,7 @@ export class Sidecar {
     } finally {
       cancel?.();
     }
-    if (outcome.bestLoss === null) this.#best?.warnIfEmpty([]);
+    if (outcome.bestLoss === null) this.#best?.warnIfEmpty();
     return this.#ending.report(outcome, this.#scores);
   }
 

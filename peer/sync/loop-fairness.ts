@@ -1,11 +1,15 @@
 import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
+import type { Member } from '../membership/member.ts';
 import type { PlannedRound } from '../planner/round-planner.ts';
 import { WorkMeter } from '../progress/work-meter.ts';
 import { fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
 import { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
+import { missingUpdates } from './closing/arrivals.ts';
 import type { ConflictBoard } from './conflict-board.ts';
+import { lerp } from './rule/row-factors.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
 /** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */
@@ -13,6 +17,11 @@ const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
 /** Up to this many bits per entry, updates are mostly a backlog. From twice as many, they carry the latest steps. */
 const BACKLOG_RATE = 0.3;
+/**
+ * A loop that trains on a finished peer's last updates undoes what it had learned twice, so its replica comes to stand for
+ * both. The finished one's weight in the final model shrinks by this factor with each such step.
+ */
+const FINISHED_RETENTION = 0.5;
 
 /** How a loop's training has ended. */
 export interface Ending {
@@ -43,6 +52,8 @@ export class LoopFairness {
   readonly #init: LoopFairnessInit;
   readonly #variates: ControlVariates | null;
   readonly #work: WorkMeter;
+  /** For each finished peer, the steps that the loop has taken with all of its updates. */
+  #stepsAfter = new Map<Member, number>();
   /** The swarm's sample count at which the open window may end. */
   #windowEnd = 0;
   #windowSteps = FIRST_WINDOW_STEPS;
@@ -77,6 +88,14 @@ export class LoopFairness {
     return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
   }
 
+  /** Call after each streamed sync, with its steps. */
+  advance(steps: number): void {
+    const finished = this.#node.members
+      .live()
+      .filter((member) => isFinishing(member) && missingUpdates(this.#node, member) === 0);
+    this.#stepsAfter = new Map(finished.map((member) => [member, (this.#stepsAfter.get(member) ?? -steps) + steps]));
+  }
+
   /** Call when the loop has synced the whole model. See `ShardConflict.endWindow`. */
   endPass(isCommon: (position: number) => boolean): void {
     const { swarm, members } = this.#node.metrics;
@@ -93,12 +112,13 @@ export class LoopFairness {
    * its recent steps, and at least as much as this one if it will train on.
    */
   weightOfOthers({ lastSteps, roundSteps, isRunOver }: Ending): number {
-    const { conflict } = this;
+    const { conflict, skew } = this;
     const { batchSize } = this.#init.config;
     return this.#work.recentWork(lastSteps * batchSize, roundSteps * batchSize).reduce((sum, { member, work }) => {
       const bySample = isRunOver || member.status?.loop?.final ? work : Math.max(1, work);
       const byShard = Math.min(1, MAX_WEIGHT * bySample);
-      return sum + bySample + conflict * (byShard - bySample);
+      const retained = FINISHED_RETENTION ** (this.#stepsAfter.get(member) ?? 0);
+      return sum + lerp(bySample, byShard, conflict) * lerp(retained, 1, skew);
     }, 0);
   }
 

@@ -18,6 +18,9 @@ import { SyncQueue } from './sync-queue.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 import { ControlVariates } from './variates/control-variates.ts';
 
+/** Mixed shards may look different for a few passes, but not this much for this many steps. */
+const LASTING_CONFLICT = { level: 0.5, steps: 64 };
+
 export interface PartitionSyncComponents {
   readonly network: Network;
   readonly clock: Clock;
@@ -69,6 +72,7 @@ export class PartitionSync {
   /** See `SyncConditions`. */
   #finalOthers: number | null = null;
   #isFirstPass = true;
+  #uncorrectedSteps = 0;
 
   /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(components: PartitionSyncComponents, init: PartitionSyncInit) {
@@ -114,6 +118,11 @@ export class PartitionSync {
   /** The range of the current or last sync. */
   get range(): Range {
     return this.partition ?? { low: 0, high: this.#init.layout.size };
+  }
+
+  /** Whether the shards differ, but the loop's gradients are out of reach, or the peers do not trust each other. */
+  get isUncorrected(): boolean {
+    return this.#uncorrectedSteps >= LASTING_CONFLICT.steps;
   }
 
   /** Plans the first sync. The loop has to download all weights next. */
@@ -186,6 +195,9 @@ export class PartitionSync {
   /** Records the upload. If it ends a pass, returns the energy of the changes in that pass, and otherwise null. */
   advance(steps: number): number | null {
     const endsPass = this.cursor.advance(this.range, steps);
+    if (this.partition !== null) this.fairness.advance(steps);
+    const lacksVariates = (this.variates?.lacksGradients ?? true) && this.conflicts.mean >= LASTING_CONFLICT.level;
+    this.#uncorrectedSteps = lacksVariates ? this.#uncorrectedSteps + steps : 0;
     // A loop with short steps does not wait for its first pass, which may then take a third of the run.
     if (endsPass || this.#isFirstPass) this.#components.engine.planner.trainsTables = this.rule.trainsTables;
     if (!endsPass) return null;

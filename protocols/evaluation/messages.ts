@@ -42,8 +42,8 @@ export interface Opening {
   readonly ticket: Ticket;
   readonly participants: readonly Ticket[];
   readonly vector: readonly (readonly [OriginKey, number])[];
-  /** The digests of the names and shapes of the author's buffers, and of their values. */
-  readonly buffers: { readonly layout: string; readonly values: string };
+  /** The author's tensors that are not trainable, as it serves them. */
+  readonly buffers: { readonly digest: string; readonly bytes: number };
 }
 
 export interface Report {
@@ -81,9 +81,9 @@ const schema = z.union([
       return { kind: 'waiting', ticket, origin, published, rank, isOverdue: overdue === 1 };
     }),
   z
-    .tuple([z.literal(OPENING), countField, ticketsField, vectorField(MAX_ORIGINS), hexField(32), hexField(32)])
-    .transform(([, ticket, participants, vector, layout, values]): Opening => {
-      return { kind: 'opening', ticket, participants, vector, buffers: { layout, values } };
+    .tuple([z.literal(OPENING), countField, ticketsField, vectorField(MAX_ORIGINS), hexField(32), countField])
+    .transform(([, ticket, participants, vector, digest, bytes]): Opening => {
+      return { kind: 'opening', ticket, participants, vector, buffers: { digest, bytes } };
     }),
   z.tuple([z.literal(REPORT), countField, countField, countField, siteField, scoresField]).transform(
     ([, ticket, evaluation, progress, site, scores]): Report => ({
@@ -110,8 +110,15 @@ export function encodeEvaluationMessage(message: EvaluationMessage): Uint8Array 
       return packTuple([WAITING, ticket, origin, published, rank, Number(isOverdue)]);
     }
     case 'opening': {
-      const digests = [message.buffers.layout, message.buffers.values].map((each) => Buffer.from(each, 'hex'));
-      return packTuple([OPENING, message.ticket, message.participants, message.vector, ...digests]);
+      const { digest, bytes } = message.buffers;
+      return packTuple([
+        OPENING,
+        message.ticket,
+        message.participants,
+        message.vector,
+        Buffer.from(digest, 'hex'),
+        bytes,
+      ]);
     }
     case 'report':
       return packTuple([

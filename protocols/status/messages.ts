@@ -27,14 +27,20 @@ export interface FinalDigests {
   readonly buffers: string;
 }
 
+/** The loss of a peer's best model, and the number of sites that have scored it together. */
+export interface BestScore {
+  readonly loss: number;
+  readonly sites: number;
+}
+
 export interface FinalStatus extends FinalDigests {
   /** See `FinalAverage`. */
   readonly averages: boolean;
   readonly hasLoadedModel?: boolean;
   /** The buffers of a compressed replica fit only its own weights, so it neither copies nor offers any. */
   readonly isCompressed: boolean;
-  /** The loss of the peer's best checkpoint, if its loop wants to end with the best model of all peers. */
-  readonly bestLoss?: number | undefined;
+  /** Set if the peer's loop wants to end with the best model of all peers. */
+  readonly best?: BestScore | undefined;
 }
 
 /** The work that own loops with `maxSteps` share: `maxSteps` steps of `peers` peers, from `firstStep` on. */
@@ -126,10 +132,10 @@ const loopField = z
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
-    z.number().nullable().optional(),
+    z.tuple([z.number(), countField]).nullable().optional(),
     z.tuple([countField, countField.nullable()]).optional(),
   ])
-  .transform(([done, sketch, digests, flags, stepSize, batchSize, schedule, bestLoss = null, idle]): LoopStatus => {
+  .transform(([done, sketch, digests, flags, stepSize, batchSize, schedule, best = null, idle]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
     return {
       isDone: done === 1,
@@ -144,7 +150,7 @@ const loopField = z
               averages: (flags & AVERAGES) > 0,
               ...((flags & LOADED_MODEL) > 0 && { hasLoadedModel: true }),
               isCompressed: (flags & COMPRESSED) > 0,
-              ...(bestLoss !== null && { bestLoss }),
+              ...(best !== null && { best: { loss: best[0], sites: best[1] } }),
             },
       stepSize,
       batchSize,
@@ -216,7 +222,7 @@ function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, idle
   const { averages = false, isCompressed = false } = final ?? {};
   const flags =
     (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0) | (final?.hasLoadedModel ? LOADED_MODEL : 0);
-  const best = final?.bestLoss === undefined ? [] : [final.bestLoss];
+  const best = final?.best === undefined ? [] : [[final.best.loss, final.best.sites]];
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
   const optional = idle ? [best[0] ?? null, [idle.earlier, idle.since]] : best;
   return [

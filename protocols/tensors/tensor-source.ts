@@ -1,7 +1,7 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import type { ByteStore } from '../../src/support/spool.ts';
+import type { ReadableBytes } from '../../src/support/spool.ts';
 import type { Channel, Network } from '../network.ts';
 import { PIECE_BYTES } from '../snapshot/constants.ts';
 import { withStallTimeout } from '../snapshot/stall.ts';
@@ -19,7 +19,7 @@ export interface TensorSourceInit {
   readonly admits: (peer: PeerName) => Promise<boolean>;
   readonly describe: () => Description;
   /** Returns the content of a region, or null if it does not have this digest. */
-  readonly contentOf: (region: RegionName, digest: string) => ByteStore | null;
+  readonly contentOf: (region: RegionName, digest: string) => ReadableBytes | null;
   readonly onProgress?: (peer: PeerName, region: RegionName, sentBytes: number, totalBytes: number) => void;
 }
 

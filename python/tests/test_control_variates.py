@@ -10,9 +10,11 @@ import torch
 from torch import nn
 
 import murmuration
+from murmuration._torch import gradient_hook
 from murmuration._torch.control_variates import ControlVariates
 from murmuration._torch.gradient_hook import GradientHook
-from support import assert_agree, in_process, places
+from support import assert_agree, in_process, places, wait_until
+from test_gpu import on_gpu
 from test_other_optimizers import private
 
 SHAPE = (384, 352)
@@ -63,6 +65,52 @@ def test_an_accumulated_gradient_is_recorded_and_corrected_once_with(way):
     torch.testing.assert_close(weight.data, torch.full((3, 2), -1 - expected))
 
 
+@pytest.mark.parametrize("bad_step", [0, 2])
+def test_a_step_that_overflows_is_not_recorded(bad_step):
+    weight = nn.Parameter(torch.zeros(3, 2))
+    optimizer, scaler = torch.optim.AdamW([weight], fused=True), torch.amp.GradScaler("cpu")
+    with correcting_by_one(weight) as announced:
+        for step in range(4):
+            optimizer.zero_grad()
+            scaler.scale((weight * torch.tensor([1e38, 1e9] if step == bad_step else 1)).sum()).backward()
+            scaler.step(optimizer)
+            scaler.update()
+            gradient_hook._hooks[-1].after_step()
+        torch.testing.assert_close(announced(), torch.ones(3, 2))
+
+
+def test_a_masked_gradient_stays_zero():
+    weight = nn.Parameter(torch.zeros(2, 2))
+    with correcting_by_one(weight):
+        weight.grad = torch.eye(2)
+        torch.optim.SGD([weight], 1.0).step()
+    assert weight.tolist() == [[-2, 0], [0, -2]]
+
+
+def correct_on_gpu(gpu):
+    torch.manual_seed(0)
+    gradients = [torch.randn(64, 4) @ torch.randn(4, 48), torch.ones(64, 48), torch.randn(9)]
+    parameters, ranks = [nn.Parameter(each.to("sim:1")) for each in gradients], [4, 4, 1]
+    for parameter, gradient in zip(parameters, gradients):
+        parameter.grad = gradient.to("sim:1")
+    variates, found_inf = ControlVariates(parameters), torch.zeros(()).to("sim:1")
+    gpu.counts.clear()
+    variates.factorize(ranks)
+    variates.correct(parameters, None, found_inf)
+    factors = variates.factorize(ranks)
+    wait_until(variates.has_factors)
+    variates.set_correction(ranks, factors)
+    variates.correct(parameters)
+    waits = gpu.counts["reads"] + gpu.counts["blocking_copies"]
+    for parameter, gradient in zip(parameters, gradients):
+        torch.testing.assert_close(parameter.grad.cpu(), 2 * gradient, atol=1e-3, rtol=0)
+    return waits, gpu.races, gpu.contexts
+
+
+def test_no_step_waits_for_the_gpu():
+    assert on_gpu(correct_on_gpu) == (0, [], {1})
+
+
 @pytest.mark.filterwarnings("ignore")
 def test_under_opacus_only_the_noised_gradient_is_announced():
     model, optimizer = private()
@@ -86,6 +134,30 @@ def pytorch_loop(place):
         return model.w.grad.numpy()
 
     return murmuration.join(model, optimizer, **place), step
+
+
+def lbfgs_loop(place):
+    model = nn.ParameterDict({"w": torch.zeros(SHAPE)})
+    optimizer = torch.optim.LBFGS(model.parameters(), 0.01, max_iter=1, history_size=1)
+
+    def step(minimum):
+        model.w.grad = model.w.data - torch.tensor(minimum)
+        optimizer.step(lambda: model.w.grad.square().sum() / 2)
+        return model.w.grad.numpy()
+
+    return murmuration.join(model, optimizer, **place), step
+
+
+def manual_loop(place):
+    model = nn.ParameterDict({"w": torch.zeros(SHAPE)})
+    swarm = murmuration.join(model, **place)
+
+    def step(minimum):
+        model.w.data -= 0.01 * (gradient := model.w.data - torch.tensor(minimum))
+        swarm.step()
+        return gradient.numpy()
+
+    return swarm, step
 
 
 def jax_loop(place, corrects=True):
@@ -140,6 +212,14 @@ def test_peers_with_opposite_data_follow_their_mean_gradient_or_warn(other):
         summaries, norms = zip(*(receive() for _, receive in peers))
     assert_agree(summaries)
     assert ("GRADIENTS_UNCORRECTED" in summaries[1]["warnings"]) == (max(norms) > 0.5) == (other is uncorrected_loop)
+
+
+@pytest.mark.integration
+def test_pytorch_loops_that_cannot_be_corrected_warn():
+    with contextlib.ExitStack() as stack:
+        loops = zip(places(2), [lbfgs_loop, manual_loop])
+        peers = [stack.enter_context(in_process(pull_apart, *each)) for each in loops]
+        assert all("GRADIENTS_UNCORRECTED" in receive()[0]["warnings"] for _, receive in peers)
 
 
 def pull_apart_in_keras(send, place, backend, bypasses=False):

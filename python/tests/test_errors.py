@@ -4,12 +4,14 @@ import os
 import pickle
 import signal
 import socket
+import sys
 
 import pytest
 import torch
 
 import murmuration
 from murmuration import MurmurationError
+from murmuration._core import node
 from support import ANY_PORT, mlp, sgd, train, write_key
 
 
@@ -79,3 +81,14 @@ def test_a_layer_that_is_unfrozen_after_joining():
     with pytest.raises(MurmurationError, match=r"0\.weight was frozen"), murmuration.join(model, optimizer):
         model.requires_grad_(True)
         train(model, optimizer, 1)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces the limit")
+def test_the_sidecar_runs_under_a_limit_on_its_address_space(monkeypatch):
+    command_of = node.command_of
+    limited = ["sh", "-c", f'ulimit -v {16 * 2**20}; exec "$@"', "sh"]
+    monkeypatch.setattr(node, "command_of", lambda script: [*limited, *command_of(script)])
+    model = mlp(hidden=8192)
+    with murmuration.join(model, optimizer := sgd(model, 1e-4)) as swarm:
+        train(model, optimizer, 20)
+    assert swarm.finish()["complete"]

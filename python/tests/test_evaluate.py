@@ -1,10 +1,14 @@
 """Pooled scores and the best model in a PyTorch loop. test_keep_best.py has the other clients."""
 
+import copy
 import math
 
 import pytest
+import schedulefree
 import torch
 from torch import nn
+from torch.nn.utils import prune
+from torch.optim.swa_utils import AveragedModel
 
 import murmuration
 from support import assert_agree, assert_same_bits, in_threads, mlp, places, sgd, state_of, train, whole_and_streamed
@@ -69,6 +73,48 @@ def test_an_exception_or_a_nan_on_one_peer_loses_nothing():
     summaries = in_threads(loop, places(2), [mlp(), mlp()])
     assert_agree(summaries)
     assert [each["steps"] for each in summaries] == [10, 10]
+
+
+@pytest.mark.parametrize("broadcast_buffers", [True, False])
+def test_the_best_model_has_every_tensor_that_was_scored(broadcast_buffers):
+    def loop(place, student):
+        frozen = {name: copy.deepcopy(student).requires_grad_(False) for name in ("teacher", "late")}
+        model, optimizer, seen = nn.ModuleDict({"student": student, **frozen}), sgd(student), []
+        average = AveragedModel(model)
+        everything = nn.ModuleList([model, average])
+        prune.identity(student[1][0], "bias")
+
+        def score():
+            seen.append(state_of(everything))
+            return {"loss": abs(len(seen) - 2)}
+
+        options = {"ema": average, "keep_best": "loss", "broadcast_buffers": broadcast_buffers}
+        with murmuration.join(model, optimizer, **options, **place) as swarm:
+            for epoch in range(4):
+                train(student, optimizer, 10, swarm.shard)
+                average.update_parameters(model)
+                student[1][0].bias_mask[epoch] = 0
+                for name in frozen if epoch > 1 else ["teacher"]:
+                    model[name][1][0].weight.lerp_(student[1][0].weight.data, 0.5)
+                before = state_of(everything)
+                swarm.evaluate(score)
+                assert_same_bits(state_of(everything), before)
+        assert_same_bits(state_of(everything), seen[1])
+        return swarm.finish(), dict(everything.named_parameters())
+
+    students = [nn.Sequential(nn.BatchNorm1d(8), mlp()) for _ in range(2)]
+    summaries, parameters = zip(*in_threads(loop, places(2), students))
+    assert_agree(summaries)
+    assert_same_bits(*parameters)
+    assert torch.equal(*(each[0].running_mean for each in students)) == broadcast_buffers
+
+
+def test_keep_best_refuses_an_unknown_direction_and_a_schedule_free_optimizer():
+    model = mlp()
+    with pytest.raises(murmuration.MurmurationError, match="greater_is_better: is needed"):
+        murmuration.join(model, keep_best="distance")
+    with pytest.raises(murmuration.MurmurationError, match="keep_best: a schedule-free"):
+        murmuration.join(model, schedulefree.AdamWScheduleFree(model.parameters()), keep_best="loss")
 
 
 def overfit(wrapper, place):

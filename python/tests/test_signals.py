@@ -1,9 +1,14 @@
-"""No process outlives the training script."""
+"""No process outlives the training script, and a preempted one waits for nobody."""
 
+import contextlib
+import math
 import os
 import signal
+import sys
+import threading
 
 import psutil
+import pytest
 from torch.utils.data import DataLoader
 
 import murmuration
@@ -67,3 +72,26 @@ def test_sigkill_of_the_parent_while_forked_workers_live_on():
         finally:
             for worker in workers:
                 worker.kill()
+
+
+def evaluate_until_preempted(send, place, exits, is_scoring):
+    def preempt():
+        os.kill(os.getpid(), signal.SIGTERM)
+        return {"loss": 1}
+
+    signal.signal(signal.SIGTERM, lambda *_: exits and sys.exit())
+    with contextlib.suppress(SystemExit), murmuration.join(mlp(), **place) as swarm:
+        if not is_scoring:
+            threading.Timer(2, preempt).start()
+        assert math.isnan(swarm.evaluate(preempt, timeout=math.inf)["loss"])
+        swarm.leave()
+    send({"loss": 2})
+
+
+@pytest.mark.parametrize(("exits", "is_scoring"), [(True, True), (False, True), (False, False)])
+def test_sigterm_ends_an_evaluation_that_waits_for_another_peer(exits, is_scoring):
+    first, second = places(2)
+    with in_process(evaluate_until_preempted, first, exits, is_scoring) as (_, receive):
+        swarm = murmuration.join(mlp(), **second)
+        # This peer reports its score, or even begins to evaluate, only once the other has left.
+        assert (swarm.evaluate(receive) if is_scoring else receive())["loss"] >= 1

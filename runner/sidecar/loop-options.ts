@@ -8,7 +8,7 @@ import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts'
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { type CompressionPlan, compressionOptionsSchema, planCompression } from '../../src/compression/named/plan.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { isLowerBetter } from '../../src/support/score-names.ts';
+import { knownGreaterIsBetter } from '../../src/support/score-names.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
 import { type Invitation, redactInvitations } from '../invitation/invitation.ts';
 import { FIRST_PORT, launchedPlace, launchedRanks } from '../launcher-environment.ts';
@@ -134,10 +134,15 @@ export function compressionOf({ trainable }: ModelLayout, options: LoopOptions):
 /** Throws CONFIG_INVALID. */
 export function criterionOf({ keepBest: name, greaterIsBetter, sparsity, bits }: LoopOptions): Criterion | null {
   if (name === undefined) return null;
-  if (sparsity === undefined && bits === undefined)
-    return { name, isGreaterBetter: greaterIsBetter ?? !isLowerBetter(name) };
-  const problem = 'an earlier dense model cannot replace a compressed replica';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'keepBest', problem, hint: 'omit it on this peer' });
+  if (sparsity !== undefined || bits !== undefined) {
+    const problem = 'an earlier dense model cannot replace a compressed replica';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'keepBest', problem, hint: 'omit it on this peer' });
+  }
+  const isGreaterBetter = greaterIsBetter ?? knownGreaterIsBetter(name);
+  if (isGreaterBetter !== null) return { name, isGreaterBetter };
+  const problem = `is needed, because ${JSON.stringify(name)} is not the name of a standard metric`;
+  const hint = 'say whether a higher score is better';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'greaterIsBetter', problem, hint });
 }
 
 function withInvitation(options: LoopOptions, invitation: Invitation | null): LoopOptions {

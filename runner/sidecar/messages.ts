@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
+import type { Pooled } from '../../peer/sidecar/evaluation/loop-evaluation.ts';
 import type { ProbeRequest } from '../../peer/sidecar/guards/loop-probe.ts';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
@@ -7,7 +8,7 @@ import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
 import type { Collected } from '../../peer/sync/loop-weights.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
-import { MAX_SCORE_NAME_LENGTH, MAX_SCORES, type Scores } from '../../protocols/evaluation/messages.ts';
+import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../scenarios/check.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
@@ -15,7 +16,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 9;
+export const SIDECAR_PROTOCOL_VERSION = 10;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -34,6 +35,11 @@ const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.m
 
 /** The largest optimizer step since the last sync, if the client can measure it. See `relativeStep`. */
 const stepSize = z.number().min(0).nullable().optional();
+
+/** See `UntrainedTensors`. */
+const untrained = { tensors: tensorsSchema, changed: z.array(z.string()).max(MAX_TENSORS) };
+/** Whether the loop is being stopped, and must not wait for the other peers. */
+const isInterrupted = z.boolean();
 
 export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({
@@ -102,10 +108,11 @@ export const requestSchema = z.discriminatedUnion('op', [
       .refine((values) => Object.keys(values).length <= MAX_LOGGED_NAMES, `at most ${MAX_LOGGED_NAMES} values`),
   }),
   z.strictObject({ op: z.literal('probe'), losses: z.array(z.number()).max(PROBE_BATCHES) }),
-  z.strictObject({ op: z.literal('prepare'), tensors: tensorsSchema }),
-  z.strictObject({ op: z.literal('meet'), timeout: z.number().min(0).nullable() }),
+  z.strictObject({ op: z.literal('prepare'), ...untrained }),
+  z.strictObject({ op: z.literal('meet'), isInterrupted, timeout: z.number().min(0).nullable() }),
   z.strictObject({
     op: z.literal('pool'),
+    isInterrupted,
     steps: count,
     progress: count,
     weight: z.number().min(0).max(Number.MAX_SAFE_INTEGER),
@@ -118,9 +125,7 @@ export const requestSchema = z.discriminatedUnion('op', [
     op: z.literal('end'),
     steps: count,
     blockedMs: z.number().min(0).optional(),
-    /** The buffers and frozen tensors that the model has now, and the names of those that are new or have changed. */
-    tensors: tensorsSchema,
-    changed: z.array(z.string()).max(MAX_TENSORS),
+    ...untrained,
     /** See `BestModel`. */
     best: z.strictObject({ loss: z.number(), hasWeights: z.boolean() }).nullable().optional(),
   }),
@@ -192,6 +197,8 @@ export interface Responses {
     readonly progress: SwarmProgress | null;
     /** Whether the steps were discarded. The optimizer's momentum should then be cleared. */
     readonly discarded: boolean;
+    /** See `PartitionSync.isUncorrected`. The client knows why, and warns. */
+    readonly isUncorrected: boolean;
     /** Whether to send `probe` requests before training on. */
     readonly probes: boolean;
     /** `size` is that of the `variates` region to download, if there is a correction. */
@@ -200,22 +207,18 @@ export interface Responses {
   /** `next` is null after the last request. */
   readonly probe: { readonly next: ProbeRequest | null; readonly batches: number };
   readonly log: object;
-  /** The tensors of the `replica` and `evaluated` regions. */
-  readonly prepare: { readonly names: readonly string[] };
-  readonly meet: object;
-  readonly pool: {
-    readonly scores: Scores;
-    readonly shards: readonly number[];
-    readonly weight: number;
-    readonly progress: number;
-  };
+  /** See `LoopEvaluation.prepare`. */
+  readonly prepare: { readonly names: readonly string[]; readonly local: readonly string[] };
+  /** After an interruption, there is no model to download. */
+  readonly meet: { readonly hasModel: boolean };
+  readonly pool: Omit<Pooled, 'sites'> & { readonly shards: readonly number[]; readonly weight: number };
   readonly stop: object;
   /** `buffers` names the tensors to upload as that region, after downloading those of `best`. */
   readonly end: { readonly buffers: readonly string[]; readonly best: readonly string[] };
   readonly finish: {
     readonly summary: LoopSummary;
     readonly isMain: boolean;
-    /** The lowest loss of the best models that the peers have offered, or null if none has. */
+    /** The loss of the best model that the peers have offered, or null if none has. */
     readonly bestLoss: number | null;
     /** False after a timeout, in which case the loop keeps its weights. */
     readonly hasShared: boolean;

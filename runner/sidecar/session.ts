@@ -96,7 +96,13 @@ export class Session {
         const discarded = await sidecar.commit(request);
         const probes = sidecar.probe?.isDue ?? false;
         const variates = { ...sidecar.variates?.takeOrders(), size: sidecar.variates?.correction.length ?? 0 };
-        return { ...this.#outlook, discarded, probes, variates } satisfies Responses['sync'];
+        return {
+          ...this.#outlook,
+          isUncorrected: sidecar.sync.isUncorrected,
+          discarded,
+          probes,
+          variates,
+        } satisfies Responses['sync'];
       }
       case 'probe':
         return { next: await sidecar.probe!.next(request.losses), batches: PROBE_BATCHES } satisfies Responses['probe'];
@@ -104,29 +110,30 @@ export class Session {
         sidecar.log(request.values, request.steps);
         return {};
       case 'prepare':
-        return { names: sidecar.evaluation.prepare(request.tensors) } satisfies Responses['prepare'];
+        return sidecar.evaluation.prepare(request) satisfies Responses['prepare'];
       case 'meet':
-        await sidecar.beginEvaluation(timerMs(request.timeout));
-        return {};
+        if (request.isInterrupted) this.interrupt();
+        return { hasModel: await sidecar.beginEvaluation(timerMs(request.timeout)) } satisfies Responses['meet'];
       case 'pool': {
-        const { scores, sites, progress } = await sidecar.pool(request.scores, request.weight, request);
+        if (request.isInterrupted) this.interrupt();
+        const { sites, ...pooled } = await sidecar.pool(request.scores, request.weight, request);
         const weight = sites.reduce((sum, site) => sum + site.weight, 0);
-        return { scores, shards: sites.map(({ shard }) => shard), weight, progress } satisfies Responses['pool'];
+        return { ...pooled, shards: sites.map(({ shard }) => shard), weight } satisfies Responses['pool'];
       }
       case 'stop':
         sidecar.status.stop();
         return {};
-      case 'end': {
+      case 'end':
         sidecar.blocked(request.blockedMs ?? 0);
-        const offered = sidecar.end(request.steps, request.tensors, new Set(request.changed), request.best);
-        return {
-          buffers: namesOf(offered),
-          best: sidecar.evaluation.namesOfBest(request.tensors),
-        } satisfies Responses['end'];
-      }
+        return sidecar.end(request.steps, request, request.best) satisfies Promise<Responses['end']>;
       case 'finish':
         return this.#finish(request.timeout);
     }
+  }
+
+  /** See `LoopEvaluation.interrupt`. */
+  interrupt(): void {
+    this.#opened.sidecar.evaluation.interrupt();
   }
 
   /** Writes a checkpoint after an unexpected error. Returns the state folder, or null if nothing was saved. */

@@ -115,7 +115,8 @@ function receive(line: string): void {
 }
 
 // Terminals and Slurm signal all processes of a job. The loop may want to handle the signal and finish first.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
+for (const signal of ['SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
+process.on('SIGTERM', () => session?.interrupt());
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 
 // Node passes unhandled rejections to this handler too.

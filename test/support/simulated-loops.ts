@@ -3,6 +3,8 @@ import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { type Streaming, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import { relativeStep, sampleIndex } from '../../peer/replica/guards/step-size.ts';
+import type { Pooled } from '../../peer/sidecar/evaluation/loop-evaluation.ts';
+import type { UntrainedTensors } from '../../peer/sidecar/evaluation/scored-tensors.ts';
 import type { SidecarResult } from '../../peer/sidecar/finishing/loop-ending.ts';
 import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
@@ -11,7 +13,7 @@ import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
 import { CHUNK_VALUES, entriesIn, type SparsePiece } from '../../peer/sync/loop-weights.ts';
 import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
-import type { Result, Scores } from '../../protocols/evaluation/messages.ts';
+import type { Scores } from '../../protocols/evaluation/messages.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
@@ -238,14 +240,14 @@ export class SimulatedLoop {
   /** Trains for some more steps, finishes, and exits. */
   async finish(steps = 0, timeoutMs: number | null = null): Promise<SidecarResult> {
     await this.train(steps);
-    this.sidecar.end(this.#unsyncedSteps, this.#tensors.slice(-2), new Set(['count']));
+    const { best } = await this.sidecar.end(this.#unsyncedSteps, this.#untrained);
     for (const { correction, entries } of this.#pending) {
       if (correction !== null) this.sidecar.weights.takeBack(correction.change, correction.offset);
       for (const { chunk, pieces } of entries) this.sidecar.weights.takeBackEntries(chunk, pieces);
     }
     this.#upload();
     const { evaluation, tensors } = this.sidecar;
-    const hasBest = evaluation.namesOfBest(this.#tensors.slice(-2)).length > 0;
+    const hasBest = best.length > 0;
     if (hasBest) this.#readModel(evaluation.region('best'));
     this.#store('buffers', hasBest ? Float32Array.from([...this.buffer, ...this.weights]) : this.buffer);
     const result = await this.sidecar.finish(timeoutMs);
@@ -256,12 +258,11 @@ export class SimulatedLoop {
     return result;
   }
 
-  async evaluate(score: () => Scores | Promise<Scores>, weight = 1, timeoutMs: number | null = null): Promise<Result> {
+  async evaluate(score: () => Scores | Promise<Scores>, weight = 1, timeoutMs: number | null = null): Promise<Pooled> {
     const { evaluation } = this.sidecar;
-    evaluation.prepare(this.#tensors.slice(-2));
+    evaluation.prepare(this.#untrained);
     evaluation.region('replica').set(Buffer.concat([this.weights, this.buffer].map(bytesOf)), 0);
-    await this.sidecar.beginEvaluation(timeoutMs);
-    this.#readModel(evaluation.region('evaluated'));
+    if (await this.sidecar.beginEvaluation(timeoutMs)) this.#readModel(evaluation.region('evaluated'));
     const scores = await score();
     this.#readModel(evaluation.region('replica'));
     return this.sidecar.pool(scores, weight, { steps: this.#unsyncedSteps, progress: Math.floor(this.progress) });
@@ -270,6 +271,10 @@ export class SimulatedLoop {
   async crash(): Promise<void> {
     this.#world.hub.cut(this.name);
     await this.sidecar.stop();
+  }
+
+  get #untrained(): UntrainedTensors {
+    return { tensors: this.#tensors.slice(-2), changed: ['count'] };
   }
 
   #readModel(region: Spool): void {

@@ -34,6 +34,7 @@ export class LearnerSync {
   /** The interval of `Learner.sharedRefreshes` in which the learner last got the shared sum. */
   #refreshedIn = -1;
   #copyMs = 0;
+  #hasWarned = false;
 
   constructor(components: LearnerSyncComponents, config: SwarmConfig) {
     this.#components = components;
@@ -58,6 +59,7 @@ export class LearnerSync {
     const isPublished = await this.guarded(() => partitions.publish());
     if (isUploaded && isPublished) host.guard.accepted();
     await this.#updateVariates();
+    this.#warnIfUncorrected();
     return report;
   }
 
@@ -134,6 +136,17 @@ export class LearnerSync {
     const { announce, correction } = variates.takeOrders();
     if (correction) this.#correction = { ranks: correction, values: variates.correction };
     if (announce) variates.upload((await host.learner.call('factorize', announce)).values, 0, announce);
+  }
+
+  #warnIfUncorrected(): void {
+    const { engine, partitions } = this.#components;
+    if (this.#hasWarned || !partitions.isUncorrected) return;
+    this.#hasWarned = true;
+    const hint =
+      partitions.variates === null
+        ? 'mix the data, because untrusted peers have no control variates'
+        : 'pass each gradient to correctGradient';
+    engine.node.reporter.warn('GRADIENTS_UNCORRECTED', `the data of the peers differs, which slows training; ${hint}`);
   }
 
   #copying<T>(copy: () => T): T {

@@ -2,31 +2,44 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import * as z from 'zod';
 import type { Site } from '../../../protocols/evaluation/messages.ts';
+import type { TensorSpec } from '../../../src/sum/tensor-layout.ts';
 import type { Disk } from '../../../src/support/disk.ts';
 import { contentOfFile, piecesOf, type Spool, sectionOf } from '../../../src/support/spool.ts';
 import { stateError, withStateErrors } from '../../checkpoint/checkpoint-store.ts';
+import { headerLineOf, tensorSpecsSchema } from './stored-tensors.ts';
 
 const FILE_NAME = 'best-model';
-const VERSION = 1;
+const VERSION = 2;
 const DIGEST_BYTES = 32;
-const MAX_HEADER_BYTES = 2 ** 16;
 
 /** The model with the best pooled score so far. */
 export interface KeptModel {
   /** Names the run and the score. A model that was kept for another is ignored. */
   readonly purpose: string;
   readonly sites: readonly Site[];
-  readonly bufferLayout: string;
-  /** The weights, followed by the buffers. */
+  /** The tensors that are not trainable. Version 1 has only the small buffers, and stores a digest of this list. */
+  readonly untrained: readonly TensorSpec[] | string;
+  /** The trainable tensors, followed by the others. */
   readonly content: Spool;
 }
 
-const headerSchema = z.object({
-  version: z.literal(VERSION),
+const commonFields = {
   purpose: z.string(),
   sites: z.array(z.object({ shard: z.int(), weight: z.number(), loss: z.number().nullable() })),
-  bufferLayout: z.string(),
-});
+};
+const headerSchema = z.union([
+  z.object({ version: z.literal(VERSION), ...commonFields, untrained: tensorSpecsSchema }),
+  z
+    .object({ version: z.literal(1), ...commonFields, bufferLayout: z.string() })
+    .transform(({ bufferLayout, ...header }) => ({ ...header, untrained: bufferLayout })),
+]);
+
+/** Returns the tensors that follow the trainable ones in a kept model. */
+export function untrainedOf({ untrained }: KeptModel, smallBuffers: readonly TensorSpec[]): readonly TensorSpec[] {
+  if (typeof untrained !== 'string') return untrained;
+  const layout = JSON.stringify(smallBuffers.map(({ name, shape }) => [name, shape]));
+  return createHash('sha256').update(layout).digest('hex') === untrained ? smallBuffers : [];
+}
 
 /** The file is a line of JSON, the content, and the SHA-256 of both. Throws STATE_UNUSABLE. */
 export function saveBestModel(disk: Disk, folder: string, { content, ...header }: KeptModel): Promise<void> {
@@ -54,7 +67,7 @@ export async function loadBestModel(
   const file = await withStateErrors(path, disk.open(path));
   if (file === null) return null;
   const [bytes, end] = [contentOfFile(file), Math.max(0, file.size - DIGEST_BYTES)];
-  const line = bytes.subarray(0, 1 + Buffer.from(bytes.subarray(0, MAX_HEADER_BYTES)).indexOf('\n'));
+  const line = headerLineOf(bytes);
   const hash = createHash('sha256').update(line);
   for (const piece of piecesOf(sectionOf(bytes, line.length, end))) {
     hash.update(piece);

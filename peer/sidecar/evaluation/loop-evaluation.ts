@@ -1,27 +1,35 @@
-import { createHash } from 'node:crypto';
+import type { Site } from '../../../protocols/evaluation/messages.ts';
 import { evaluationTopic, type Result, type Scores } from '../../../protocols/evaluation/messages.ts';
 import type { Network } from '../../../protocols/network.ts';
 import { fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
 import { manifestDigest } from '../../../src/run-identity.ts';
-import { concatenate } from '../../../src/sum/tensor-layout.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
+import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
-import { type CreateSpool, PIECE_BYTES, type Spool } from '../../../src/support/spool.ts';
+import type { CreateSpool, ReadableBytes, Spool } from '../../../src/support/spool.ts';
+import { sectionOf } from '../../../src/support/spool.ts';
 import { MAX_PEERS, type SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
+import type { Region } from '../../sync/region.ts';
 import type { StreamedReplica } from '../../sync/streamed-replica.ts';
-import { type ModelLayout, type ModelTensor, sortedByName } from '../model-layout.ts';
+import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import type { BestModelKeeper } from './best-model.ts';
+import type { KeptModel } from './best-model-file.ts';
 import { type Meeting, type Patience, Rendezvous } from './rendezvous.ts';
+import type { ScoredTensors, UntrainedTensors } from './scored-tensors.ts';
+import { restorationOf, scoredTensorsOf } from './scored-tensors.ts';
+import type { PackedTensors, StoredTensors } from './stored-tensors.ts';
+import { byteLengthOf, copyParts, lookupIn, packTensors, specsOf, unpackTensors } from './stored-tensors.ts';
 import { writeWeightsAt } from './weights-at.ts';
 
 /** By default, a peer waits for as long as it has trained since its last evaluation, and at least for this long. */
 const MIN_PATIENCE_MS = 30_000;
-const WORD_BYTES = 4;
+/** Another peer's untrained tensors may take this many times the size of this peer's model, plus this many bytes. */
+const MAX_FETCHED = { models: 4, bytes: 2 ** 25 };
 
 export interface LoopEvaluationComponents {
   readonly network: Network;
@@ -34,8 +42,19 @@ export interface LoopEvaluationComponents {
   readonly best: BestModelKeeper | null;
 }
 
+/** What a loop learns from an evaluation. */
+export interface Pooled extends Pick<Result, 'progress' | 'sites' | 'scores'> {
+  readonly isInterrupted: boolean;
+  /** See `BestModelKeeper.cappedScore`. A trainer chooses its checkpoints by it. */
+  readonly cappedScore: number | null;
+  /** Whether the sites have changed, so that a trainer has to forget its best score. */
+  readonly resetsBest: boolean;
+}
+
+/** The first three hold the trainable tensors, followed by the others. The last two hold `PackedTensors`. */
+type SpoolName = 'replica' | 'evaluated' | 'best' | 'offered' | 'fetched';
+
 interface Current {
-  readonly meeting: Meeting;
   readonly patience: Patience;
   /** Whether the loop has the model that the participants have agreed on. */
   readonly isAgreed: boolean;
@@ -46,10 +65,11 @@ export class LoopEvaluation {
   readonly #components: LoopEvaluationComponents;
   readonly #model: ModelLayout;
   readonly #rendezvous: Rendezvous;
-  /** Each holds the trainable tensors, followed by the buffers. */
-  readonly #spools: Partial<Record<'replica' | 'evaluated', Spool | undefined>> = {};
-  #bufferTensors: readonly ModelTensor[] = [];
-  #ownBuffers: Uint8Array = new Uint8Array(0);
+  readonly #spools: Partial<Record<SpoolName, Spool | undefined>> = {};
+  #scored: ScoredTensors = { shared: [], local: [] };
+  /** The shared tensors of this peer, as the other participants fetch them. */
+  #offered: PackedTensors | null = null;
+  #interruption = new AbortController();
   #current: Current | null = null;
   #resumedMs = 0;
 
@@ -67,91 +87,130 @@ export class LoopEvaluation {
     this.#resumedMs = this.#components.clock.nowMs();
   }
 
-  /** Returns the loop's own tensors, those to evaluate, or the best ones. */
-  region(name: 'replica' | 'evaluated' | 'best'): Spool {
-    const { best, createSpool } = this.#components;
-    if (name === 'best') return best!.kept!.content;
-    this.#spools[name] ??= createSpool();
+  /** Returns a temporary file, which every evaluation reuses. */
+  region(name: SpoolName): Spool {
+    this.#spools[name] ??= this.#components.createSpool();
     return this.#spools[name];
   }
 
-  /** Takes the loop's tensors that are not trainable, and returns the names of those in the regions. */
-  prepare(untrained: readonly ModelTensor[]): string[] {
-    this.#bufferTensors = this.#buffersAmong(untrained);
-    return this.#namesWith(this.#bufferTensors);
+  /** Returns the names of the tensors to exchange for the evaluated ones, and of the `local` ones to upload after those. */
+  prepare(untrained: UntrainedTensors): { names: string[]; local: string[] } {
+    const { shared, local } = scoredTensorsOf(untrained, this.#model);
+    const namesOf = (tensors: readonly ModelTensor[]) => tensors.map(({ name }) => name);
+    this.#scored = { shared, local };
+    this.#interruption = new AbortController();
+    return { names: namesOf([...this.#model.trainable.tensors, ...shared]), local: namesOf(local) };
   }
 
-  /** Like `prepare` for the `best` region, which may be empty. */
-  namesOfBest(untrained: readonly ModelTensor[]): string[] {
-    const [kept, buffers] = [this.#components.best?.kept, this.#buffersAmong(untrained)];
-    return kept ? this.#namesWith(kept.bufferLayout === layoutDigest(buffers) ? buffers : []) : [];
+  /** Ends the waits of the current evaluation. */
+  interrupt(): void {
+    this.#interruption.abort();
   }
 
-  /** Returns the buffers for the other participants, if they have this digest. */
-  buffersWith(digest: string): Uint8Array | null {
-    return sha256(this.#ownBuffers) === digest ? this.#ownBuffers : null;
+  /** Fills the `best` region with a kept model, and returns the names of its tensors. See `restorationOf`. */
+  async restore(
+    kept: KeptModel,
+    untrained: UntrainedTensors,
+    constants: Region | undefined,
+  ): Promise<readonly string[]> {
+    const { engine, pause } = this.#components;
+    const { names, parts, unknown } = restorationOf(kept, untrained, this.#model, constants);
+    // Reusing the replica's file saves the disk space of one model.
+    this.#spools.best = this.#spools.replica;
+    await runInSlices(copyParts(parts, this.region('best')), pause);
+    if (unknown.length > 0) {
+      const problem = `tensors such as ${unknown[0]} were not part of the best evaluation, and keep their latest values`;
+      engine.node.reporter.warn('BEST_MODEL_PARTIAL', `${problem}; evaluate the final model again`);
+    }
+    return names;
   }
 
-  /** Call after the loop has uploaded its `replica`. It waits for the other peers, and fills the `evaluated` region. */
-  async begin(timeoutMs: number | null, signal: AbortSignal): Promise<void> {
-    const { clock, engine, weights } = this.#components;
-    const patience = { ms: timeoutMs ?? Math.max(MIN_PATIENCE_MS, clock.nowMs() - this.#resumedMs), signal };
-    const at = WORD_BYTES * this.#model.trainable.size;
-    this.#ownBuffers = this.region('replica').subarray(at, at + WORD_BYTES * concatenate(this.#bufferTensors).size);
-    const digests = { layout: layoutDigest(this.#bufferTensors), values: sha256(this.#ownBuffers) };
-    // The buffers of a compressed replica do not fit the shared weights.
-    const rank = engine.node.shard.number + (weights.compressor === null ? 0 : MAX_PEERS);
-    const meeting = await this.#rendezvous.meet(rank, digests, patience);
-    // A lone peer syncs rarely, and its replica is the shared model.
-    const isAlone = engine.node.members.live().length === 0;
-    const hasWeights = isAlone
-      ? this.#copyReplica()
-      : await this.#writeWeights(new VersionVector(meeting.opening.vector), patience);
-    const { layout, values } = meeting.opening.buffers;
-    const buffers =
-      layout !== digests.layout || values === digests.values ? this.#ownBuffers : await this.#fetch(meeting);
-    this.region('evaluated').set(buffers ?? this.#ownBuffers, at);
-    this.#current = { meeting, patience, isAgreed: hasWeights && buffers !== null };
+  /** Returns the shared tensors for the other participants, if they have this digest. */
+  buffersWith(digest: string): ReadableBytes | null {
+    return this.#offered?.digest === digest ? this.#offered.content : null;
+  }
+
+  /**
+   * Call after the loop has uploaded its `replica`. It waits for the other peers, and fills the `evaluated` region. Returns
+   * false if it was interrupted.
+   */
+  async begin(timeoutMs: number | null, stop: AbortSignal): Promise<boolean> {
+    const ms = timeoutMs ?? Math.max(MIN_PATIENCE_MS, this.#components.clock.nowMs() - this.#resumedMs);
+    const patience = { ms, signal: AbortSignal.any([stop, this.#interruption.signal]) };
+    const isAgreed = await this.#unlessInterrupted(this.#meet(patience));
+    this.#current = isAgreed === null ? null : { patience, isAgreed };
+    return this.#current !== null;
   }
 
   /** Takes the loop's finite scores, and returns those of all participants. */
-  async pool(scores: Scores, weight: number, progress: number): Promise<Result> {
+  async pool(own: Scores, weight: number, ownProgress: number): Promise<Pooled> {
     const { clock, engine, best } = this.#components;
-    const { members, shard, reporter } = engine.node;
-    const { meeting, patience, isAgreed } = this.#current!;
-    const site = { shard: shard.number, weight: isAgreed ? weight : 0, loss: best?.lossOf(scores) ?? null };
-    const result = await this.#rendezvous.pool({ progress, site, scores }, patience);
-    if (weight > 0 && Object.keys(scores).length > 0 && !result.sites.some((each) => each.shard === site.shard)) {
+    const { patience, isAgreed = false } = this.#current ?? {};
+    const site = { shard: engine.node.shard.number, weight: isAgreed ? weight : 0, loss: best?.lossOf(own) ?? null };
+    const report = { progress: ownProgress, site, scores: own };
+    const result = patience && (await this.#unlessInterrupted(this.#rendezvous.pool(report, patience)));
+    const { progress = ownProgress, sites = [], scores = {} } = result ?? {};
+    if (result && weight > 0 && Object.keys(own).length > 0 && !sites.some(({ shard }) => shard === site.shard)) {
       const cause = isAgreed ? 'its evaluation took too long' : 'it could not get the same model as the others in time';
-      reporter.warn(
-        'SCORES_LEFT_OUT',
-        `the pooled scores lack this peer's, because ${cause}; pass a longer timeout on all peers`,
-      );
+      const hint = 'pass a longer timeout on all peers';
+      engine.node.reporter.warn('SCORES_LEFT_OUT', `the pooled scores lack this peer's, because ${cause}; ${hint}`);
     }
-    if (best !== null && isAgreed) {
-      const [before, content] = [best.kept, this.region('evaluated')];
-      const model = { sites: result.sites, bufferLayout: layoutDigest(this.#bufferTensors), content };
-      await best.consider(model, meeting.reports.size > members.live().length);
-      if (best.kept !== before) this.#spools.evaluated = before?.content;
-      if (result.sites.length > 0) best.warnIfEmpty(Object.keys(result.scores));
-    }
+    const resetsBest = best !== null && isAgreed && (await this.#offerTo(best, sites, scores));
     this.#resumedMs = clock.nowMs();
-    return result;
+    return {
+      progress,
+      sites,
+      scores,
+      isInterrupted: !result,
+      cappedScore: best?.cappedScore(scores) ?? null,
+      resetsBest,
+    };
   }
 
-  #buffersAmong(untrained: readonly ModelTensor[]): ModelTensor[] {
-    return sortedByName(untrained.filter(({ name }) => this.#model.smallBuffers.has(name)));
+  /** Returns whether the `evaluated` region holds the model that the participants have agreed on. */
+  async #meet(patience: Patience): Promise<boolean> {
+    const { engine, weights, pause } = this.#components;
+    const { shared, local } = this.#scored;
+    const [replica, evaluated] = [this.region('replica'), this.region('evaluated')];
+    const at = byteLengthOf(this.#model.trainable.tensors);
+    const own = { tensors: shared, content: sectionOf(replica, at, at + byteLengthOf(shared)) };
+    this.#offered = await runInSlices(packTensors(own, this.region('offered')), pause);
+    const buffers = { digest: this.#offered.digest, bytes: this.#offered.content.length };
+    // The buffers of a compressed replica do not fit the shared weights.
+    const rank = engine.node.shard.number + (weights.compressor === null ? 0 : MAX_PEERS);
+    patience.signal.throwIfAborted();
+    const meeting = await this.#rendezvous.meet(rank, buffers, patience);
+    // A lone peer syncs rarely, and its replica is the shared model.
+    const isAlone = engine.node.members.live().length === 0;
+    if (isAlone) await runInSlices(copyParts([sectionOf(replica, 0, at)], evaluated), pause);
+    const hasWeights = isAlone || (await this.#writeWeights(new VersionVector(meeting.opening.vector), patience));
+    const hasAgreed = shared.length === 0 || meeting.opening.buffers.digest === buffers.digest;
+    const agreed = hasAgreed ? own : await Promise.race([this.#fetch(meeting), rejectOnAbort(patience.signal)]);
+    const untrained = [...shared, ...local];
+    const find = lookupIn(agreed ?? own, { tensors: untrained, content: sectionOf(replica, at, replica.length) });
+    await runInSlices(
+      copyParts(
+        untrained.map((tensor) => find(tensor)!),
+        evaluated,
+        at,
+      ),
+      pause,
+    );
+    return hasWeights && agreed !== null;
   }
 
-  #namesWith(buffers: readonly ModelTensor[]): string[] {
-    return [...this.#model.trainable.tensors, ...buffers].map(({ name }) => name);
+  /** See `BestModelKeeper.consider`. */
+  async #offerTo(best: BestModelKeeper, sites: readonly Site[], scores: Scores): Promise<boolean> {
+    const before = best.kept;
+    const untrained = specsOf([...this.#scored.shared, ...this.#scored.local]);
+    const hasOtherSites = await best.consider({ sites, untrained, content: this.region('evaluated') });
+    if (best.kept !== before) this.#spools.evaluated = before?.content;
+    best.checkNames(Object.keys(scores));
+    return hasOtherSites;
   }
 
-  #copyReplica(): true {
-    const replica = this.region('replica');
-    for (let at = 0; at < replica.length; at += PIECE_BYTES)
-      this.region('evaluated').set(replica.subarray(at, at + PIECE_BYTES), at);
-    return true;
+  #unlessInterrupted<T>(wait: Promise<T>): Promise<T | null> {
+    return wait.catch((error) => (error === this.#interruption.signal.reason ? null : Promise.reject(error)));
   }
 
   async #writeWeights(vector: VersionVector, { ms, signal }: Patience): Promise<boolean> {
@@ -166,26 +225,20 @@ export class LoopEvaluation {
     return host.mutex.run(() => runInSlices(writeWeightsAt(source, vector, this.region('evaluated')), pause));
   }
 
-  /** Returns the leader's buffers, or null if it cannot be reached. */
-  async #fetch({ leader, opening }: Meeting): Promise<Uint8Array | null> {
+  /** Returns the leader's shared tensors, or null if they cannot be had. */
+  async #fetch({ leader, opening }: Meeting): Promise<StoredTensors | null> {
     const { network, engine } = this.#components;
-    const into = new Uint8Array(this.#ownBuffers.length);
-    const request = { source: leader, digest: opening.buffers.values, bytes: into.length, into };
+    const { trainable, constants } = this.#model;
+    const ownBytes = byteLengthOf([...trainable.tensors, ...constants.tensors, ...this.#scored.shared]);
+    if (opening.buffers.bytes > MAX_FETCHED.models * ownBytes + MAX_FETCHED.bytes) return null;
+    const into = this.region('fetched');
     try {
       if (!network.connected.has(leader)) await network.dial(engine.node.members.get(leader)?.status?.addresses ?? []);
-      await fetchRegion(this.#components, { ...request, region: 'buffers' });
-      return into;
+      await fetchRegion(this.#components, { ...opening.buffers, source: leader, region: 'buffers', into });
+      return unpackTensors(sectionOf(into, 0, opening.buffers.bytes));
     } catch (error) {
       if (!isFailure(error)) throw error;
       return null;
     }
   }
-}
-
-function layoutDigest(tensors: readonly ModelTensor[]): string {
-  return sha256(JSON.stringify(tensors.map(({ name, shape }) => [name, shape])));
-}
-
-function sha256(content: string | Uint8Array): string {
-  return createHash('sha256').update(content).digest('hex');
 }

@@ -18,7 +18,7 @@ export function pool(reports: readonly Report[]): Pick<Result, 'progress' | 'sit
 }
 
 /** Returns the total weight of the sites that have a loss. */
-export function weightOf(sites: readonly Site[]): number {
+function weightOf(sites: readonly Site[]): number {
   return sites.reduce((sum, { weight, loss }) => (loss === null ? sum : sum + weight), 0);
 }
 
@@ -27,9 +27,20 @@ export function meanLoss(sites: readonly Site[]): number {
   return sites.reduce((sum, { weight, loss }) => sum + (weight / total) * (loss ?? 0), 0);
 }
 
-/** Compares two evaluations on the sites that both have, because the data of one may be easier than that of another. */
+/** Returns the shards that have a loss. */
+export function scoredShards(sites: readonly Site[]): number[] {
+  return [...new Set(sites.flatMap(({ shard, loss }) => (loss === null ? [] : shard)))];
+}
+
+/**
+ * An evaluation with more sites always wins, because a model may have forgotten those that did not score it. With equally
+ * many, the sites that both have decide, because the data of one may be easier than that of another.
+ */
 export function isBetter(latest: readonly Site[], best: readonly Site[]): boolean {
-  const within = (sites: readonly Site[], others: readonly Site[]) =>
-    sites.filter((site) => others.some(({ shard, loss }) => shard === site.shard && loss !== null));
-  return weightOf(within(latest, best)) === 0 || meanLoss(within(latest, best)) < meanLoss(within(best, latest));
+  const [ofLatest, ofBest] = [scoredShards(latest), scoredShards(best)];
+  if (ofLatest.length !== ofBest.length) return ofLatest.length > ofBest.length;
+  const common = ofLatest.filter((shard) => ofBest.includes(shard));
+  const lossOf = (sites: readonly Site[]) =>
+    meanLoss(sites.filter(({ shard }) => common.length === 0 || common.includes(shard)));
+  return lossOf(latest) < lossOf(best);
 }

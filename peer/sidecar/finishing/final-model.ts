@@ -1,4 +1,4 @@
-import type { FinalStatus } from '../../../protocols/status/messages.ts';
+import type { BestScore, FinalStatus } from '../../../protocols/status/messages.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { sleep } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
@@ -20,7 +20,7 @@ export interface Outcome extends Completeness {
   readonly model: NonNullable<PeerReport['model']>;
   /** Whether this peer has the lowest shard of those that finished together. */
   readonly isMain: boolean;
-  /** The lowest loss of the best models that the peers have offered, or null if none has. */
+  /** The loss of the best model that the peers have offered, or null if none has. */
   readonly bestLoss: number | null;
 }
 
@@ -44,8 +44,7 @@ export class FinalModel {
     const isEqual = await this.#copyBuffers(own, finishers);
     await this.#relayUntilQuiet();
     const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);
-    const lowest = Math.min(...[this.#self(), ...finishers.map(candidateOf)].map(({ loss }) => loss));
-    const bestLoss = Number.isFinite(lowest) ? lowest : null;
+    const bestLoss = [this.#self(), ...finishers.map(candidateOf)].sort(byScore)[0]!.best?.loss ?? null;
     return { complete: isEqual && complete, cutOff, model: isEqual ? 'shared' : 'differs', isMain, bestLoss };
   }
 
@@ -110,15 +109,14 @@ export class FinalModel {
       .filter((member) => isFinishing(member) && !member.status?.loop?.final?.isCompressed)
       .map(candidateOf);
     const [leader] = [this.#self(), ...others].sort(
-      (a, b) => Number(a.loss > b.loss) - Number(a.loss < b.loss) || b.published - a.published || byShard(a, b),
+      (a, b) => byScore(a, b) || b.published - a.published || byShard(a, b),
     );
     return leader!.name;
   }
 
   #self(): Candidate {
     const { node, network, tensors } = this.#components;
-    const loss = tensors.best?.loss ?? Number.POSITIVE_INFINITY;
-    return { name: network.self, published: node.exchange.published, shard: node.shard.number, loss };
+    return { name: network.self, published: node.exchange.published, shard: node.shard.number, best: tensors.best };
   }
 
   /** Other peers may still be copying the buffers through this one, at the pace of its budget. */
@@ -150,13 +148,17 @@ interface Candidate {
   readonly name: PeerName;
   readonly published: number;
   readonly shard: number;
-  /** Infinite unless the peer offers a best model. */
-  readonly loss: number;
+  readonly best: BestScore | null;
 }
 
 function candidateOf({ name, status }: Member): Candidate {
-  const loss = status!.loop?.final?.bestLoss ?? Number.POSITIVE_INFINITY;
-  return { name, published: status!.published, shard: status!.shard ?? 0, loss };
+  const best = status!.loop?.final?.best ?? null;
+  return { name, published: status!.published, shard: status!.shard ?? 0, best };
+}
+
+/** See `isBetter`. */
+function byScore({ best: a }: Candidate, { best: b }: Candidate): number {
+  return a && b ? b.sites - a.sites || a.loss - b.loss : Number(a === null) - Number(b === null);
 }
 
 function byShard(a: Candidate, b: Candidate): number {

@@ -84,7 +84,7 @@ export class LoopEnding {
       averages: average.isPending,
       hasLoadedModel: average.hasLoadedModel,
       isCompressed: compression !== null,
-      bestLoss: tensors.best?.loss,
+      best: tensors.best ?? undefined,
     };
     status.final = own;
     node.announce();

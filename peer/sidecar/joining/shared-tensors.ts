@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Network } from '../../../protocols/network.ts';
-import type { FinalDigests } from '../../../protocols/status/messages.ts';
+import type { BestScore, FinalDigests } from '../../../protocols/status/messages.ts';
 import type {
   DescribedTensor,
   Description,
@@ -57,8 +57,7 @@ export async function remoteHolder(
 }
 
 /** The best checkpoint of a loop that wants all peers to end with the best one of any. */
-export interface BestModel {
-  readonly loss: number;
+export interface BestModel extends BestScore {
   /** False if it is the latest replica, for which the final model then stands in. */
   readonly hasWeights: boolean;
 }

@@ -102,6 +102,11 @@ export class LoopSync {
     };
   }
 
+  /** See `PartitionSync.isUncorrected`. */
+  get isUncorrected(): boolean {
+    return this.#partitions.isUncorrected;
+  }
+
   /** Plans the first sync. */
   begin(): void {
     this.#partitions.planFirst();

@@ -87,6 +87,11 @@ export class ControlVariates {
     return total / Math.max(1, this.#others.length, this.#routes.receivers.length);
   }
 
+  /** Whether the loop has been asked for its mean gradient, and has not supplied one. */
+  get lacksGradients(): boolean {
+    return this.#difference !== null && this.#own === undefined;
+  }
+
   /** Call once after each sync. */
   takeOrders(): VariateOrders {
     this.#expire();

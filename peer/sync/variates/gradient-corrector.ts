@@ -29,13 +29,15 @@ export class GradientCorrector {
     this.#random = random;
   }
 
-  /** Records `scale * gradient`, and adds the correction to that product. */
+  /** Records `scale * gradient`, and adds the correction to that product. Zeros stay, because they may be masked. */
   correct(gradient: Float32Array, scale: number): void {
     if (this.#mean !== null) {
       addScaled(this.#mean, this.#mean, -MEAN_RATE);
       addScaled(this.#mean, gradient, MEAN_RATE * scale);
     } else if (this.#isTracking) this.#mean = gradient.map((value) => scale * value);
-    if (this.#correction !== null) addScaled(gradient, this.#correction, 1 / scale);
+    const correction = this.#correction;
+    if (correction === null) return;
+    for (let k = 0; k < gradient.length; k++) if (gradient[k] !== 0) gradient[k]! += correction[k]! / scale;
   }
 
   /** Forgets the recorded gradients. */

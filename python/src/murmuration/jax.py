@@ -106,7 +106,10 @@ class Swarm(ArraySwarm, Generic[Params]):
 
     @property
     def ema(self) -> Any:
-        """Set it to a moving average of the weights before `finish`. Afterward, it is equal on all peers."""
+        """Set it to a moving average of the weights before `finish`, and read it afterward, when it is equal on all.
+
+        With `keep_best`, also set it before `evaluate`, and score this property.
+        """
         return self._tree.trees[_EMA]
 
     @ema.setter
@@ -117,7 +120,6 @@ class Swarm(ArraySwarm, Generic[Params]):
         """Takes the weights after an optimizer step, and returns those to go on with. Call it outside of `jax.jit`."""
         self.params = params
         self._step()
-        self._warn_if_uncorrected()
         return self.params
 
     def correct(self, gradients: Any) -> Any:

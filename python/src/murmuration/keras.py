@@ -14,11 +14,12 @@ from ._arrays import model_file
 from ._arrays.layout import Layout
 from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions, require_known
+from ._core.evaluation import with_direction
 from ._core.logging import warn
 from ._core.membership import Summary
 from ._keras import batches
 from ._keras.gradient_hook import GradientHook
-from ._keras.pooled_validation import PooledValidation
+from ._keras.pooled_validation import PooledValidation, directions_of, require_same_metric
 from ._keras.running_fit import RunningFit
 from ._keras.variables import Variables, backend_of_keras, require_single_process
 
@@ -71,6 +72,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         self._split, self._scheduler, self._layout, self._options = split, scheduler, layout, options
         self._first_batch = self._accumulated = self._epoch = self._finished_fits = 0
         self._remaining_batches = math.inf
+        self._validation: PooledValidation | None = None
 
     def on_train_begin(self, logs: Any = None) -> None:
         if self.swarm is not None:
@@ -84,7 +86,6 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if self.swarm is None:
             self.swarm = self._join(epoch)
             self._follow(self.swarm)
-        self.swarm._end_evaluation()
 
     def on_train_batch_begin(self, batch: int, logs: Any = None) -> None:
         self._first_batch = batch
@@ -101,7 +102,6 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if steps > 0:
             swarm._step(steps)
             self._hook.update()
-            swarm._warn_if_uncorrected()
             self._follow(swarm)
         if swarm.done or self._remaining_batches <= 0:
             model.stop_training = True
@@ -121,6 +121,8 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if self.summary is None and self.model.stop_training and self._remaining_batches > 0:
             self.swarm.stop()
         self.summary = self.swarm.finish()
+        if self._validation is not None:
+            self._validation.keep_final_weights()
         self._hook.update()
 
     def _finish_after_last_epoch(self, *_: object) -> None:
@@ -140,16 +142,21 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if state and self._finished_fits > 0:
             # Each fit is a run of its own, and may train other layers.
             options["state"] = os.path.join(state, f"fit-{self._finished_fits + 1}")
+        fit = RunningFit.find()
+        if (keep_best := options.get("keep_best")) is not None and fit is not None:
+            require_same_metric(fit.callbacks, keep_best)
+            options = with_direction(options, directions_of(self.model, fit.callbacks, keep_best))
         swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
         self._hook = GradientHook(self.model, variables, swarm)
         swarm._correction_hint = "pass the gradients to Keras's own apply method of model.optimizer"
         if variables.replaced_layers:
             problem = f"the statistics of {variables.replaced_layers[0]} were replaced with those of another peer"
             swarm._warn("STATISTICS_REPLACED", f"{problem}; if the sites differ in scale, normalize outside the model")
-        if (fit := RunningFit.find()) is not None:
+        if fit is not None:
             first = keras.callbacks.Callback()
             first.on_test_begin = first.on_epoch_end = self._finish_after_last_epoch
-            fit.prepend(first if swarm._keep_best is None else PooledValidation(swarm, self.model))
+            self._validation = None if keep_best is None else PooledValidation(swarm, self.model, fit.callbacks)
+            fit.prepend(self._validation or first)
             fit.leave_on_exception(swarm)
         missed = max(0, swarm.steps - options["step"]) * self._accumulation
         is_shared = options.get("max_steps") is not None

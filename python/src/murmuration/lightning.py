@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import importlib
 import importlib.util
 import os
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from torch.utils.data import DataLoader
 
 from ._torch.callback import JoiningCallback
+from ._torch.lightning_validation import PooledValidation, directions_of, refuse_weight_averaging
 from ._torch.model import owner_of_weights
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import follow
@@ -55,6 +55,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
     _loaded_progress: int | None = None
     _loaded_position: tuple[int, int] | None = None
     _limits: _Limits | None = None
+    _validation: PooledValidation | None = None
 
     def on_load_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
         self._loaded_position = checkpoint.get("epoch", 0), checkpoint.get("global_step", 0)
@@ -78,15 +79,22 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         is_shared = self._max_steps is not None
         planned_steps = trainer.estimated_stepping_batches if self._max_steps == "auto" else 0
         model = owner_of_weights(module, trainer.model)
+        keep_best = self._options.get("keep_best")
+        if keep_best is not None:
+            refuse_weight_averaging(trainer)
         with _unfrozen_for_finetuning(trainer, module):
             loaded_step = self._loaded_progress if is_shared and self._loaded_progress is not None else step
-            swarm = self._join(model, trainer.optimizers, loaded_step, planned_steps, _batch_size_of(trainer))
+            swarm = self._join(
+                model,
+                trainer.optimizers,
+                loaded_step,
+                planned_steps,
+                _batch_size_of(trainer),
+                directions_of(trainer, keep_best),
+            )
         # Other callbacks may replace the weights in a checkpoint, so this one has to come after them.
         trainer.callbacks = sorted(trainer.callbacks, key=lambda callback: callback is self)
-        if swarm._keep_best is not None:
-            loop = trainer.fit_loop.epoch_loop.val_loop
-            loop._on_evaluation_epoch_end = functools.partial(_pool_metrics, swarm, loop, loop._on_evaluation_epoch_end)
-            swarm._cleanup.callback(delattr, loop, "_on_evaluation_epoch_end")
+        self._validation = None if keep_best is None else PooledValidation(swarm, trainer)
         self._missed_steps = max(0, swarm.steps - step)
         self._last_step = trainer.estimated_stepping_batches if self._missed_steps > 0 and not is_shared else -1
         if self._missed_steps > 0 or is_shared:
@@ -119,11 +127,16 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         self._extend_limits(trainer, is_epoch_over=True)
 
     def on_validation_start(self, trainer: Any, module: Any) -> None:
-        swarm = self.swarm
-        if swarm is not None and swarm._keep_best is not None and not swarm._has_left and trainer.state.fn == "fit":
-            swarm._begin_evaluation()
+        if self._validation is not None and trainer.state.fn == "fit":
+            self._validation.begin()
+
+    def on_validation_batch_start(self, trainer: Any, module: Any, *_: object, **__: object) -> None:
+        if self._validation is not None:
+            self._validation.require_shared_weights()
 
     def on_validation_end(self, trainer: Any, module: Any) -> None:
+        if self._validation is not None:
+            self._validation.end()
         if self.swarm is not None and self.summary is None and trainer.state.fn == "fit":
             self.swarm.log(**trainer.callback_metrics)
 
@@ -215,19 +228,6 @@ def _unfrozen_for_finetuning(trainer: Any, module: Any) -> Iterator[None]:
     finally:
         for parameter in frozen:
             parameter.requires_grad_(False)
-
-
-def _pool_metrics(swarm: Swarm, loop: Any, end_epoch: Callable[[], None]) -> None:
-    """Replaces the metrics of a validation after the module has logged them, and before any callback reads them."""
-    end_epoch()
-    results = loop._results
-    metrics = {results._forked_name(each, False)[0]: each for _, each in results.valid_items() if each.meta.on_epoch}
-    values = {name: results._get_cache(each, False) for name, each in metrics.items()}
-    counts = [int(each.cumulated_batch_size) for each in metrics.values() if hasattr(each, "cumulated_batch_size")]
-    samples = max(counts, default=loop.batch_progress.current.completed) * loop.trainer.world_size
-    for name, score in swarm._pool(values, samples).items():
-        if name in metrics:
-            metrics[name]._computed = values[name].new_tensor(score)
 
 
 def _add_schedulers(trainer: Any, swarm: Swarm) -> None:

@@ -95,7 +95,6 @@ class Swarm(ArraySwarm):
     def step(self) -> None:
         """Call it after each `optimizer.update`, outside of `mx.compile`. It evaluates the model's parameters."""
         self._step()
-        self._warn_if_uncorrected()
         self._follow()
 
     def correct(self, gradients: Any) -> Any:

@@ -10,12 +10,11 @@ from typing import Any
 
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 
-from ._core.errors import MurmurationError
 from ._core.logging import warn
-from ._core.peer import BestModel
+from ._torch import trainer_best_model as best_model
 from ._torch import trainer_hooks as hooks
 from ._torch.callback import JoiningCallback
-from ._torch.model import owner_of_weights, tensors_of
+from ._torch.model import owner_of_weights
 from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import count_of, follow, is_counting
 from ._torch.swarm import Swarm
@@ -52,12 +51,13 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         trainer = frame and frame.f_locals["self"]
         model = owner_of_weights(kwargs["model"], trainer and trainer.model_wrapped)
         if args.load_best_model_at_end:
-            self._require_best_model_support(trainer, model)
+            best_model.require_support(trainer, args, model, self._options)
         # The Trainer has already loaded any checkpoint, so the swarm never takes that for a step.
         is_shared = self._max_steps is not None
         step = _loaded_progress(state, kwargs["lr_scheduler"]) if is_shared else state.global_step
         batch_size = args.train_batch_size * args.gradient_accumulation_steps * args.world_size
-        swarm = self._join(model, [kwargs["optimizer"]], step, state.max_steps, batch_size)
+        directions = best_model.directions_of(args, self._options.get("keep_best"))
+        swarm = self._join(model, [kwargs["optimizer"]], step, state.max_steps, batch_size, directions)
         try:
             if frame is not None:
                 self._extend(trainer, swarm, frame.f_locals)
@@ -129,7 +129,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         handler = trainer.callback_handler
         handler.callbacks = sorted(handler.callbacks, key=lambda callback: callback is self)
         if swarm._keep_best is not None:
-            hooks.wrap(trainer, "evaluation_loop", swarm, functools.partial(_evaluate_together, swarm))
+            hooks.wrap(trainer, "evaluation_loop", swarm, functools.partial(_evaluate_together, swarm, trainer))
         if not hooks.has_phases(trainer):
             warn("this peer cannot pass its last epoch, nor leave after an exception; upgrade to transformers 5.3")
             return
@@ -145,36 +145,19 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
             self.summary = self.swarm._finish(None)
 
     def _finish_with_best(self, trainer: Any, swarm: Swarm, load: Callable[[], None]) -> None:
-        """Ends with the best checkpoint of all peers, and stores that as this peer's best one."""
-        state, sign = trainer.state, -1 if trainer.args.greater_is_better else 1
-        is_latest = state.best_global_step == state.global_step
-        loss = sign * float(state.best_metric)
-        self.summary = swarm._finish(
-            None, BestModel(loss, None if is_latest else load) if math.isfinite(loss) else None
-        )
-        if swarm._best_loss is not None:
-            state.best_metric = sign * swarm._best_loss
-        trainer.save_model(state.best_model_checkpoint, _internal_call=True)
-
-    def _require_best_model_support(self, trainer: Any, model: Any) -> None:
-        if any(self._options.get(name) is not None for name in ("sparsity", "bits")):
-            problem = "another peer's checkpoint cannot replace a compressed replica; turn this off on this peer"
-        elif any(each.is_sharded for each in tensors_of(model)):
-            problem = "one rank cannot load the best checkpoint of a sharded model; turn this off on this peer"
-        elif not hooks.has_phases(trainer):
-            problem = "the peers cannot agree on the best checkpoint; upgrade to transformers 5.3"
-        else:
-            return
-        raise MurmurationError("CONFIG_INVALID", f"load_best_model_at_end: {problem}")
+        self.summary = best_model.finish(trainer, swarm, load)
 
 
-def _evaluate_together(swarm: Swarm, loop: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+def _evaluate_together(swarm: Swarm, trainer: Any, loop: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
     if swarm._summary is not None or kwargs.get("description") != "Evaluation":
         return loop(*args, **kwargs)
     swarm._begin_evaluation()
     output = loop(*args, **kwargs)
     scores = {name: each for name, each in output.metrics.items() if _is_score(name, each)}
-    output.metrics.update(swarm._pool(scores, output.num_samples))
+    pooled = swarm._pool(scores, output.num_samples)
+    output.metrics.update(pooled.for_trainer)
+    if pooled.resets_best and swarm._keep_best == best_model.metric_of(trainer.args):
+        trainer.state.best_metric = None
     return output
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import bisect
 import functools
 import hashlib
+import math
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -61,7 +62,9 @@ class SwarmCallback(JoiningCallback):
         self._loader = None
         # A fast peer's own count would be ahead of the epoch that its checkpoint has in the schedule.
         step = self._updates if self._max_steps is None else self._epoch_starts[trainer.start_epoch]
-        self._options = {"seed": trainer.args.seed, **self._options, "ema": trainer.ema.ema}
+        # With `keep_best`, each validation resets the average to the shared weights.
+        ema = trainer.ema.ema if self._options.get("keep_best") is None else None
+        self._options = {"seed": trainer.args.seed, **self._options, "ema": ema}
         swarm = self._join_with_classes(trainer, step)
         if swarm._keep_best is not None:
             trainer.validate = functools.partial(_validate_together, swarm, trainer, trainer.validate)
@@ -123,7 +126,9 @@ class SwarmCallback(JoiningCallback):
             trainer.stop = False
             return
         self.summary = swarm._finish(None)
-        if trainer.args.save and Group().is_leader and swarm._keep_best is None:
+        if swarm._keep_best is not None:
+            _reset_average(trainer)
+        elif trainer.args.save and Group().is_leader:
             trainer.save_model()
 
     def on_train_end(self, trainer: Any) -> None:
@@ -137,7 +142,7 @@ class SwarmCallback(JoiningCallback):
         model.register_buffer("class_names_digest", own.clone())
         try:
             samples = trainer.batch_size * trainer.accumulate
-            swarm = self._join(trainer.model, [trainer.optimizer], step, self._epoch_starts[-1], samples)
+            swarm = self._join(trainer.model, [trainer.optimizer], step, self._epoch_starts[-1], samples, {})
             if not torch.equal(model.class_names_digest, own):
                 problem = "the names of this peer's classes, or their order, differ from those of the swarm"
                 swarm._warn("CLASSES_DIFFER", f"{problem}; list the same names in the data of every peer")
@@ -159,17 +164,27 @@ def _unwrapped(model: Any) -> Any:
     return getattr(model, "_orig_mod", model)
 
 
+def _reset_average(trainer: Any) -> None:
+    trainer.ema.ema.load_state_dict(_unwrapped(trainer.model).state_dict())
+
+
 def _validate_together(swarm: Swarm, trainer: Any, validate: Callable[[], Any]) -> tuple[dict[str, float], float]:
     """The trainer validates and saves its moving average, which differs by peer, so the shared weights replace that."""
     best = trainer.best_fitness
 
     def scores() -> dict[str, float]:
-        trainer.ema.ema.load_state_dict(_unwrapped(trainer.model).state_dict())
+        _reset_average(trainer)
         metrics, fitness = validate()
         return {} if metrics is None else {**metrics, "fitness": fitness}
 
-    metrics = dict(swarm.evaluate(scores, len(trainer.test_loader.dataset)))
-    fitness = metrics.pop("fitness", float("nan"))
+    pooled = swarm._evaluate(scores, len(trainer.test_loader.dataset))
+    metrics = {**(trainer.metrics or {}), **pooled.for_trainer}
+    fitness = metrics.pop("fitness", 0.0)
+    if pooled.resets_best:
+        best, trainer.stopper.best_fitness = None, 0.0
+    elif fitness == best:
+        # The trainer would replace `best.pt` after a tie, but the swarm keeps the earlier model.
+        fitness = math.nextafter(fitness, -math.inf)
     trainer.best_fitness = fitness if best is None or best < fitness else best
     return metrics, fitness
 

@@ -45,6 +45,8 @@ export interface DrawnLoops {
   readonly isSkewed: boolean;
   /** Whether the loops evaluate together now and then. */
   readonly evaluates: boolean;
+  /** Whether they end with the best evaluated model. */
+  readonly keepsBest: boolean;
   /** Which shards have a state folder. */
   readonly hasState: readonly boolean[];
   /** The time at which one more peer joins, or null if none does. */
@@ -97,6 +99,7 @@ function drawUnsliced(seed: number): DrawnLoops {
     peers,
     isSkewed: seed % 3 === 2,
     evaluates: seed % 5 < 3,
+    keepsBest: seed % 5 < 2,
     link: {
       latencyMs: pick(random, [1, 5, 30, 100]),
       jitterMs: pick(random, [0, 20, 200]),

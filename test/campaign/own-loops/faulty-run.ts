@@ -53,13 +53,14 @@ export class FaultyRun {
   }
 
   #join(shard: number): Promise<SimulatedLoop> {
-    const { peers, loop, hasState, speeds, forwarder } = this.#drawn;
+    const { peers, loop, hasState, speeds, forwarder, keepsBest } = this.#drawn;
     // As in the manual, everybody joins the first peer, which has to wait until the others dial it.
     const place = { peers: Math.max(peers, shard + 1), shard, join: shard === 0 ? [] : 'p0' };
     return this.#world.join(`p${shard}`, {
       ...loop,
       ...this.#model.init,
       ...place,
+      keepsBest,
       initial: shard / 20,
       ...(speeds && { maxSteps: STEPS, stepMs: STEP_MS / speeds[shard]! }),
       ...(forwarder && forwarder.name !== `p${shard}` && { budget: HOME_BUDGET }),
@@ -70,11 +71,20 @@ export class FaultyRun {
   async #script(shard: number, first: SimulatedLoop): Promise<FinishedLoop> {
     for (let loop = first; ; loop = await this.#join(shard)) {
       const fault = await this.#train(shard, loop);
-      if (fault === null) return { loop, shard, replica: loop.weights.slice(), result: await loop.finish() };
+      if (fault === null) return this.#finish(loop, shard);
       if (fault.kind === 'crash') await loop.crash();
       else await loop.sidecar.leave('the test says so').then(() => loop.sidecar.stop());
       await this.#world.pass(fault.forMs);
     }
+  }
+
+  async #finish(loop: SimulatedLoop, shard: number): Promise<FinishedLoop> {
+    const replica = loop.weights.slice();
+    const result = await loop.finish();
+    const checksum = checksumOf(loop);
+    // The other checkers are about the training, which has gone on after the best model.
+    if (this.#drawn.keepsBest) loop.weights.set(loop.sidecar.weights.shared(0, loop.weights.length));
+    return { loop, shard, replica, result, checksum };
   }
 
   /** Trains to the last step, and returns null. If a fault ends the script earlier, returns that fault. */
@@ -116,11 +126,12 @@ export class FaultyRun {
   async #evaluate(loop: SimulatedLoop, shard: number): Promise<void> {
     let checksum = 0;
     const result = await loop.evaluate(async () => {
-      checksum = loop.weights.reduce((sum, weight, index) => sum + weight * Math.sin(index), loop.buffer[0]!);
+      checksum = checksumOf(loop);
       await this.#world.pass(STEP_MS * (1 + shard));
-      return { checksum, shard };
+      // Any model may be the best one, and higher shards have harder data.
+      return { checksum, shard, loss: shard + Math.sin(1000 * checksum + shard) };
     }, 1 + shard);
-    this.evaluations.push({ shard, checksum, result });
+    this.evaluations.push({ loop, shard, checksum, result });
   }
 
   #inject(fault: LoopFault): void {
@@ -143,4 +154,8 @@ export class FaultyRun {
       this.#pending.set(shard, fault);
     }
   }
+}
+
+function checksumOf({ weights, buffer }: SimulatedLoop): number {
+  return weights.reduce((sum, weight, index) => sum + weight * Math.sin(index), buffer[0]!);
 }

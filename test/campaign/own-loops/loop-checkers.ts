@@ -1,6 +1,6 @@
+import type { Pooled } from '../../../peer/sidecar/evaluation/loop-evaluation.ts';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
 import { bytesOf } from '../../../peer/sync/region.ts';
-import type { Result } from '../../../protocols/evaluation/messages.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -21,13 +21,16 @@ export interface FinishedLoop {
   /** The loop's weights just before `finish`. */
   readonly replica: Float32Array;
   readonly result: SidecarResult;
+  /** That of the weights and the buffer that `finish` has returned. */
+  readonly checksum: number;
 }
 
 export interface Evaluated {
+  readonly loop: SimulatedLoop;
   readonly shard: number;
   /** That of the model which this peer has evaluated. */
   readonly checksum: number;
-  readonly result: Result;
+  readonly result: Pooled;
 }
 
 interface Ending {
@@ -55,6 +58,7 @@ const EXPECTED_WARNINGS = [
   'PEER_UNREACHABLE',
   'RECONNECTED',
   'SCORES_LEFT_OUT',
+  'SITES_MISSING',
   'TOO_FAR_BEHIND',
   'TRAINING_ALONE',
 ];
@@ -124,6 +128,24 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
       if (Math.abs(pooled - checksum) > 1e-12 * Math.abs(checksum)) yield `shard ${shard} evaluated another model`;
       const error = sites.reduce((sum, site) => sum + (1 + site.shard) * (site.shard - mean), 0);
       if (Math.abs(error) > 1e-9) yield `shard ${shard} got the mean ${mean}`;
+    }
+  },
+
+  /** All peers end with exactly a model that was scored, and no surviving one has more sites or a lower loss on the same. */
+  *'best model'({ drawn, evaluations, finished }) {
+    if (!drawn.keepsBest) return;
+    const shardsOf = ({ result }: Evaluated) => result.sites.map(({ shard }) => shard);
+    const counted = evaluations.filter((each) => shardsOf(each).includes(each.shard));
+    const surviving = counted.filter(({ loop }) => loop.hasState || finished.some((each) => each.loop === loop));
+    for (const { loop, checksum, result } of finished) {
+      const kept = counted.find((each) => each.checksum === checksum && each.result.scores['loss'] === result.bestLoss);
+      if (kept === undefined) return yield `${loop.name} ends with a model that lacks the score it claims`;
+      if (checksum !== finished[0]!.checksum) yield `${loop.name} ends with another best model than the first peer`;
+      for (const other of surviving) {
+        const isLower = `${shardsOf(other)}` === `${shardsOf(kept)}` && other.result.scores['loss']! < result.bestLoss!;
+        if (isLower || shardsOf(other).length > shardsOf(kept).length)
+          yield `${loop.name} ends with a model of the sites ${shardsOf(kept)}, but ${shardsOf(other)} scored a better one`;
+      }
     }
   },
 

@@ -42,7 +42,7 @@ const messages: readonly EvaluationMessage[] = [
     ticket: 7,
     participants: [7, 9],
     vector: [[origin, 3]],
-    buffers: { layout: digest, values: digest },
+    buffers: { digest, bytes: 1000 },
   },
   { kind: 'report', ticket: 9, evaluation: 7, progress: 40, site, scores: { loss: 0.5 } },
   { kind: 'result', evaluation: 7, progress: 40, sites: [site], scores: { loss: 0.5 } },

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { loadBestModel } from '../../../peer/sidecar/evaluation/best-model-file.ts';
-import { isBetter } from '../../../peer/sidecar/evaluation/pooling.ts';
+import type { Pooled } from '../../../peer/sidecar/evaluation/loop-evaluation.ts';
 import { bytesOf } from '../../../peer/sync/region.ts';
-import type { Result } from '../../../protocols/evaluation/messages.ts';
+import { criterionOf } from '../../../runner/sidecar/loop-options.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
@@ -24,7 +24,7 @@ function scenario(name: string, init: Partial<LoopInit>, body: (loops: Three, wo
 }
 
 const modelOf = ({ weights, buffer }: SimulatedLoop) => [...weights, ...buffer];
-const shardsOf = ({ sites }: Result) => sites.map(({ shard }) => shard);
+const shardsOf = ({ sites }: Pooled) => sites.map(({ shard }) => shard);
 
 /** Checks that the loops see one model and get one result, and returns both. */
 async function evaluateAll(
@@ -119,13 +119,56 @@ test('a lone peer evaluates its latest steps', () => {
   });
 });
 
-test('a model is not better just because a site with hard data was missing', () => {
-  const sites = (...losses: number[]) => losses.map((loss, shard) => ({ shard, weight: 1, loss }));
-  expect([isBetter(sites(1.1), sites(1, 5)), isBetter(sites(0.9, 5), sites(1))]).toEqual([false, true]);
+scenario(
+  'a score that lacks a site never wins, and looks no better to a trainer',
+  { keepsBest: true },
+  async (loops) => {
+    const { model } = await evaluateAll(loops, () => 2);
+    await loops.pop()!.crash();
+    await Promise.all(loops.map((loop) => loop.train(8)));
+    expect(await evaluateAll(loops, () => 1)).toMatchObject({ scores: { loss: 1 }, cappedScore: 2, resetsBest: false });
+    await Promise.all(loops.map((loop) => loop.finish()));
+    expect(loops.map(modelOf)).toEqual([model, model]);
+    expect(loops[0].warnings).toContain('SITES_MISSING');
+  },
+);
+
+scenario(
+  'a late site makes a higher loss win, also on a peer that has missed it',
+  { keepsBest: true },
+  async (loops, world) => {
+    await evaluateAll(loops, () => 1);
+    const late = await Promise.all([3, 4].map((shard) => world.join(`p${shard}`, { peers: 5, shard, join: 'p0' })));
+    const [finishing, others] = [loops[0].finish(), [...loops.slice(1), ...late]];
+    await Promise.all(others.map((loop) => loop.train(8)));
+    const results = await Promise.all(
+      others.map((loop) => loop.evaluate(() => ({ loss: 2, first: loop.weights[0]! }))),
+    );
+    expect(results.map(({ resetsBest }) => resetsBest)).toEqual([true, true, false, false]);
+    await Promise.all(others.map((loop) => loop.finish()));
+    expect([(await finishing).bestLoss, loops[0].weights[0]]).toEqual([2, results[0]!.scores['first']]);
+  },
+);
+
+scenario('an interruption ends the wait for the other peers', {}, async ([first], world) => {
+  world.clock.after(1_000, () => first.sidecar.evaluation.interrupt());
+  expect(await first.evaluate(() => ({ loss: 1 }), 1, 1e9)).toMatchObject({ isInterrupted: true, sites: [] });
 });
 
-test('a best model of version 1 opens, unless it is truncated', async () => {
-  const file = readFileSync(new URL('../../released/best-model-1/best-model', import.meta.url));
+test.each([
+  [false, ['loss', 'val_loss/dataloader_idx_1', 'dice_loss', 'eval_wer', 'valRMSE']],
+  [true, ['val_acc', 'eval_f1', 'metrics/mAP50(B)', 'mIoU', 'eval_rougeL', 'fitness']],
+])('greaterIsBetter is %s for %j', (isGreaterBetter, names) => {
+  for (const name of names) expect(criterionOf({ keepBest: name })).toEqual({ name, isGreaterBetter });
+});
+
+test.each(['distance', 'score', 'neg_log_loss', 'accuracy_drop'])('the direction of %s has to be given', (name) => {
+  expect(() => criterionOf({ keepBest: name })).toThrow('greaterIsBetter');
+  expect(criterionOf({ keepBest: name, greaterIsBetter: false })).toEqual({ name, isGreaterBetter: false });
+});
+
+test.each([1, 2])('a best model of version %i opens, unless it is truncated', async (version) => {
+  const file = readFileSync(new URL(`../../released/best-model-${version}/best-model`, import.meta.url));
   const load = (bytes: Uint8Array) =>
     loadBestModel({ disk: memoryDisk({ 'best-model': bytes }), pause: async () => {} }, '/data', new MemorySpool());
   const { sites, content } = (await load(file))!;

@@ -5,6 +5,8 @@ import { plantedBugs } from './catalogue.ts';
 
 /** A campaign could miss a bug that does not show up within this many seeds. */
 const SEEDS = 200;
+/** The longest search takes 40 s on an idle core, and the tests share theirs. */
+const SEARCH_TIMEOUT_MS = 600_000;
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** Returns the checkers that fail on the first failing seed, or null if no seed fails. */
@@ -31,7 +33,11 @@ afterEach(() => {
   vi.resetModules();
 });
 
-test.each(plantedBugs.map((bug, number) => ({ ...bug, number })))('the checkers find $name', async (bug) => {
-  for (const { path } of bug.changes) vi.doMock(root + path, () => import(`${root}${path}?planted=${bug.number}`));
-  expect(await firstFailure()).toContain(bug.foundBy);
-});
+test.each(plantedBugs.map((bug, number) => ({ ...bug, number })))(
+  'the checkers find $name',
+  { timeout: SEARCH_TIMEOUT_MS },
+  async (bug) => {
+    for (const { path } of bug.changes) vi.doMock(root + path, () => import(`${root}${path}?planted=${bug.number}`));
+    expect(await firstFailure()).toContain(bug.foundBy);
+  },
+);

@@ -16,7 +16,7 @@ Shape = tuple[int, ...]
 Pending = Callable[[], Floats]
 """Waits for values that are on their way to the host. Any thread may call it."""
 
-Role = Literal["trainable", "frozen", "buffer", "average"]
+Role = Literal["trainable", "frozen", "buffer", "average", "local"]
 
 
 def block_at(start: Shape, shape: Shape) -> tuple[slice, ...]:

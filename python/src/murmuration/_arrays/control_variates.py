@@ -11,9 +11,6 @@ from .._core.control_variates import MEAN_RATE, POWER_ITERATIONS, sides_of, spli
 from .backend import Floats
 from .tensor import SharedTensor
 
-# Mixed shards may look different for a few passes, but not for this many requests in a row.
-LASTING_REQUESTS = 8
-
 
 class ControlVariates:
     """Implements `Variates`, which documents the methods."""
@@ -25,15 +22,10 @@ class ControlVariates:
         self._means: dict[int, Floats] = {}
         self._corrections: dict[int, Floats] = {}
         self._random = np.random.default_rng(0)
-        self._unanswered = 0
 
     @property
     def is_active(self) -> bool:
         return bool(self._tracked)
-
-    @property
-    def lacks_gradients(self) -> bool:
-        return self._unanswered >= LASTING_REQUESTS
 
     def correct(self, gradients: Mapping[str, Any]) -> dict[str, Any]:
         """Records the gradients, which have the keys of their arrays, and returns those that it has corrected."""
@@ -44,19 +36,24 @@ class ControlVariates:
             if np.isfinite(matrix).all():
                 self._means[index] = (1 - MEAN_RATE) * self._means.get(index, matrix) + MEAN_RATE * matrix
             if (vectors := self._corrections.get(index)) is not None:
-                gradient.from_host(matrix + vectors[:, : len(matrix)].T @ vectors[:, len(matrix) :])
+                gradient.from_host(matrix + (matrix != 0) * (vectors[:, : len(matrix)].T @ vectors[:, len(matrix) :]))
                 corrected[gradient.key] = gradient.array
         return corrected
 
     def factorize(self, ranks: Sequence[int]) -> bytearray:
         self._tracked = {index for index, rank in enumerate(ranks) if rank > 0}
         self._means = {index: mean for index, mean in self._means.items() if index in self._tracked}
-        self._unanswered = self._unanswered + 1 if self._tracked and not self._means else 0
         factors = bytearray(4 * sum(rank * sum(sides) for rank, sides in zip(ranks, self._sides)))
         for index, part in split_factors(factors, ranks, self._sides):
             if index in self._means:
                 np.frombuffer(part, np.float32)[:] = self._approximate(self._means[index], ranks[index]).reshape(-1)
         return factors
+
+    def has_factors(self) -> bool:
+        return True
+
+    def reset(self) -> None:
+        self._means = {}
 
     def set_correction(self, ranks: Sequence[int], factors: bytearray) -> None:
         parts = split_factors(factors, ranks, self._sides)

@@ -54,9 +54,9 @@ class ArraySwarm(Membership):
         self._backend, self._model, self._layout = backend, model, layout
         self._weights = ArrayWeights(backend, model, layout, has_buffers)
         probe = None if untrusted is None else LossProbe(untrusted, self._evaluating)
-        super().__init__(self._weights, SingleProcess(), probe, options.get("maxSteps"))
+        super().__init__(self._weights, SingleProcess(), probe, options)
         self._join(held, options, has_buffers)
-        self._correction_hint: str | None = "add gradients = swarm.correct(gradients) before the optimizer's update"
+        self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"
         self._splitter = Splitter(split, self.shard, self.peers)
         if seed is not None:
             seed = own_seed(seed, self.shard, 0, self.steps)
@@ -83,11 +83,6 @@ class ArraySwarm(Membership):
         with self._requesting():
             self._weights.after_step()
         self._count(steps)
-
-    def _warn_if_uncorrected(self) -> None:
-        if self._correction_hint is not None and self._weights.variates.lacks_gradients:
-            hint, self._correction_hint = self._correction_hint, None
-            self._warn("GRADIENTS_UNCORRECTED", f"the data of the peers differs, which slows training; {hint}")
 
     @contextlib.contextmanager
     def _evaluating(self) -> Iterator[tuple[Any, ...]]:

@@ -20,6 +20,9 @@ from .step_monitor import StepMonitor
 from .stopwatch import Stopwatch
 from .tensor import LARGE_VALUES, SharedTensor, format_of, share_array
 
+# Peers do not compare these when they join, so they appear only in a best model, and at the end.
+EXTRA_ROLES = ("average", "local")
+
 
 class ArrayWeights:
     """Implements `Weights`, which documents the methods. A tensor keeps the role that it had when the peer joined."""
@@ -35,8 +38,7 @@ class ArrayWeights:
         self._needs_warm_up = backend.compiles
         self._layout = layout
         self._has_buffers = has_buffers
-        # Peers do not compare their averages when they join, so those appear only at the end.
-        self._by_key = {key: self._share(key, *each) for key, each in self._arrays().items() if each[1] != "average"}
+        self._by_key = {key: self._share(key, *each) for key, each in self._arrays(has_extras=False).items()}
         self.variates = ControlVariates([])
         self._trainable = Concatenation({})
         self._by_name = {each.name: each for each in self.trainable}
@@ -89,12 +91,15 @@ class ArrayWeights:
         self._checksums = {each.name: each.checksum() for each in self._untrained}
         self.variates = ControlVariates([self._by_name[name] for name in order])
 
-    def refresh(self) -> None:
-        self._rebind(is_last=False)
+    def refresh(self, keeps_best: bool) -> None:
+        self._rebind(is_last=False, has_extras=keeps_best)
+
+    def checksum(self, name: str) -> int:
+        return next(each for each in self._by_key.values() if each.name == name).checksum()
 
     def check(self, is_last: bool, waits: bool) -> None:
         if is_last:
-            self._rebind(is_last)
+            self._rebind(is_last, has_extras=True)
 
     @contextlib.contextmanager
     def changing(self, is_last: bool) -> Iterator[None]:
@@ -148,22 +153,26 @@ class ArrayWeights:
         if tensor.size >= LARGE_VALUES:
             self._model.store({tensor.key: tensor.array})
 
-    def _arrays(self) -> dict[str, tuple[Any, Role]]:
-        return {key: each for key, each in self._model.arrays().items() if self._has_buffers or each[1] != "buffer"}
+    def _arrays(self, has_extras: bool) -> dict[str, tuple[Any, Role]]:
+        arrays = self._model.arrays()
+        if not self._has_buffers:
+            arrays |= {key: (array, "local") for key, (array, role) in arrays.items() if role == "buffer"}
+        return {key: each for key, each in arrays.items() if has_extras or each[1] not in EXTRA_ROLES}
 
     def _share(self, key: str, array: Any, role: Role) -> SharedTensor:
         return share_array(self._backend, self._model, self._layout, key, array, role)
 
-    def _rebind(self, is_last: bool) -> None:
+    def _rebind(self, is_last: bool, has_extras: bool = False) -> None:
         """Takes the loop's current arrays. Raises an error if the loop trains what the swarm cannot share."""
-        arrays = self._arrays()
+        arrays = self._arrays(has_extras)
+        self._by_key = {key: each for key, each in self._by_key.items() if each.role not in EXTRA_ROLES}
         for key in self._by_key.keys() - arrays.keys():
             raise changed_model_error(f"{key} was removed after this peer joined", "build the final model")
         for key, (array, role) in arrays.items():
             if (tensor := self._by_key.get(key)) is None:
                 if role == "trainable":
                     raise changed_model_error(f"{key} was added after this peer joined", "build the whole model")
-                if is_last:
+                if has_extras:
                     self._by_key[key] = self._share(key, array, role)
             elif role == "trainable" and tensor.role != "trainable":
                 raise unfrozen_error(key)

@@ -19,8 +19,14 @@ class Variates(Protocol):
     def factorize(self, ranks: Sequence[int]) -> bytearray:
         """Approximates the mean gradients, with zeros where none is known. From now on, it tracks those with a rank."""
 
+    def has_factors(self) -> bool:
+        """Returns whether the result of the last `factorize` has been filled in. On a GPU, that happens later."""
+
+    def reset(self) -> None:
+        """Forgets the recorded gradients."""
+
     def set_correction(self, ranks: Sequence[int], factors: bytearray) -> None:
-        """Replaces what is added to every gradient."""
+        """Replaces what is added to every gradient. Zeros stay, because the loop may have masked them."""
 
 
 def sides_of(shape: Sequence[int]) -> Sides:

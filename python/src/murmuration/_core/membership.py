@@ -15,7 +15,7 @@ from . import live_swarms
 from .arguments import checked, score_batches
 from .departure import Departure
 from .errors import MurmurationError
-from .evaluation import Evaluation, Scores, checked_scores, poolable
+from .evaluation import Evaluation, Pooled, Scores, checked_scores
 from .interrupts import deferred_interrupt
 from .logging import warn
 from .loss_probe import LossProbe
@@ -68,13 +68,17 @@ class Membership:
     is_main: bool
     """True in the one process that should save: on shard 0, or after `finish` on the lowest shard that finished."""
 
+    # What the user can do if the gradients get no control variates.
+    _correction_hint: str
+
     # A subclass calls `_join` once, and `_count` after each step.
-    def __init__(self, weights: Weights, site: Site, probe: LossProbe | None, max_steps: int | None) -> None:
+    def __init__(self, weights: Weights, site: Site, probe: LossProbe | None, options: Mapping[str, Any]) -> None:
         self.peers = 1
         self._site = site
         self._syncs = Syncs(weights, site, probe, self._on_response)
-        self._schedule = Schedule(max_steps)
-        self._evaluation = Evaluation(weights, self._syncs, self._schedule)
+        self._schedule = Schedule(options.get("maxSteps"))
+        self._keep_best: str | None = options.get("keepBest")
+        self._evaluation = Evaluation(weights, self._syncs, self._schedule, self._keep_best)
         self._summary: Summary | None = None
         self._grids: dict[str, Any] = {}
         self._warnings: list[str] = []
@@ -87,6 +91,8 @@ class Membership:
         self._ended = threading.Event()
         # Runs when the peer has left. The callbacks release their output folders with it.
         self._cleanup = contextlib.ExitStack()
+        self._cleanup.callback(self._evaluation.release_signals)
+        self._is_untrusted = probe is not None
 
     @property
     def progress(self) -> int:
@@ -113,7 +119,8 @@ class Membership:
     ) -> Scores:
         """Runs a function on the same shared weights on all peers, and returns the weighted means of its scores.
 
-        This peer's replica is restored afterward, even if the function raises an exception.
+        This peer's replica is restored afterward, even if the function raises an exception. After SIGTERM, it no longer
+        waits for the other peers, and all scores are NaN.
 
         Args:
             function: Returns the model's scores on this peer's data. In a process group, those of rank 0 count.
@@ -122,15 +129,8 @@ class Membership:
                 last evaluation, and at least to 30.
         """
         weight, seconds = checked("weight", weight), None if timeout is None else checked("timeout", timeout)
-        self._begin_evaluation(sys.float_info.max if seconds is None and timeout is not None else seconds)
-        own: dict[str, float] = {}
-        try:
-            if weight > 0:
-                own = checked_scores(function())
-        finally:
-            self._end_evaluation()
-            scores = self._pool(own, weight)
-        return scores
+        limit = sys.float_info.max if seconds is None and timeout is not None else seconds
+        return self._evaluate(function, weight, limit).scores
 
     def stop(self) -> None:
         """Ends the run for all peers: `done` becomes true here at once, and on the others at their next sync."""
@@ -189,7 +189,7 @@ class Membership:
 
     def _warn(self, code: str, message: str) -> None:
         """Gives a warning that only the client can know about. The summary lists its code."""
-        self._warnings.append(code)
+        (self._warnings if self._summary is None else self._summary["warnings"]).append(code)
         warn(message)
 
     def _leave_after(self, error: BaseException, is_acknowledged: bool) -> None:
@@ -197,7 +197,6 @@ class Membership:
         self._leave(f"of {type(error).__name__}" + (f" ({message})" if message else ""), is_acknowledged)
 
     def _join(self, parameters: Iterable[object], options: dict[str, Any], broadcast_buffers: bool) -> None:
-        self._keep_best: str | None = options.get("keepBest")
         live_swarms.replace(self, parameters, options)
         with self._requesting():
             joined = self._syncs.join(options, broadcast_buffers)
@@ -227,18 +226,31 @@ class Membership:
             with self._requesting():
                 self._syncs.flush()
 
-    @deferred_interrupt()
-    def _begin_evaluation(self, timeout: float | None = None) -> None:
-        """Call `_pool` once afterward, and `_end_evaluation` before the next step. A trainer saves in between."""
-        with self._requesting():
-            self._evaluation.begin(timeout)
+    def _evaluate(self, function: Callable[[], object], weight: float, timeout: float | None = None) -> Pooled:
+        own: dict[str, float] = {}
+        try:
+            if self._begin_evaluation(timeout) and weight > 0:
+                own = checked_scores(function())
+        except (SystemExit, KeyboardInterrupt):
+            self._evaluation.interrupt()
+            raise
+        finally:
+            if self._evaluation.is_open and not self._has_left:
+                self._end_evaluation()
+                pooled = self._pool(own, weight)
+        self._require_member()
+        return pooled
 
     @deferred_interrupt()
-    def _pool(self, scores: Mapping[str, Any], weight: float) -> Scores:
-        # The score that decides must not fall beyond the limit.
-        ordered = dict(sorted(scores.items(), key=lambda score: score[0] != self._keep_best))
+    def _begin_evaluation(self, timeout: float | None = None) -> bool:
+        """Call `_pool` once afterward, and `_end_evaluation` before the next step. A trainer saves in between."""
         with self._requesting():
-            pooled = self._evaluation.pool(poolable(ordered), weight)
+            return self._evaluation.begin(timeout)
+
+    @deferred_interrupt()
+    def _pool(self, scores: Mapping[str, Any], weight: float) -> Pooled:
+        with self._requesting():
+            pooled = self._evaluation.pool(scores, weight)
         self.done = self.done or self._schedule.is_complete
         return pooled
 
@@ -250,6 +262,10 @@ class Membership:
     def _on_response(self, response: dict[str, Any]) -> None:
         self._schedule.synced(response["progress"])
         self.done = self.done or response["done"]
+        if response["isUncorrected"] and "GRADIENTS_UNCORRECTED" not in self._warnings:
+            untrusted = "mix the data, because untrusted peers have no control variates"
+            hint = untrusted if self._is_untrusted else self._correction_hint
+            self._warn("GRADIENTS_UNCORRECTED", f"the data of the peers differs, which slows training; {hint}")
 
     def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
         """Like `finish`, but the peer still accepts scores until it leaves."""

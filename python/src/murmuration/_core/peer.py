@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -107,16 +108,21 @@ class Peer:
         self.stream.wait_until_idle()
         return self.sidecar.request(op, **fields)
 
-    def download(self, region: str, names: Sequence[str]) -> None:
+    def download(self, region: str, names: Sequence[str], skipped: Collection[str] = ()) -> None:
         self.stream.wait_until_idle()
-        self._transfer.download(region, self._weights.region(names))
+        first = 0
+        for is_skipped, run in itertools.groupby(names, lambda name: name in skipped):
+            part = self._weights.region(list(run))
+            if not is_skipped:
+                self._transfer.download(region, part, first)
+            first += part.size
 
-    def meet(self, timeout: float | None) -> list[str]:
-        """Uploads the replica, and waits for the other peers to evaluate. Returns the names of its tensors."""
-        names: list[str] = self.request_when_idle("prepare", tensors=self._weights.describe(is_end=True))["names"]
-        self._transfer.upload("replica", self._weights.region(names))
-        self.sidecar.request("meet", timeout=timeout)
-        return names
+    def upload_replica(self, keeps_best: bool) -> tuple[list[str], list[str]]:
+        """Returns the names of the tensors that an evaluation replaces, and of the changed untrained ones of those."""
+        changed = self._weights.changed() if keeps_best else []
+        prepared = self.request_when_idle("prepare", tensors=self._weights.describe(is_end=True), changed=changed)
+        self._transfer.upload("replica", self._weights.region([*prepared["names"], *prepared["local"]]))
+        return prepared["names"], sorted({*prepared["names"]} & {*changed})
 
     def close(self, reason: str) -> None:
         """Makes the peer leave the swarm, and waits for it to exit."""
@@ -146,7 +152,7 @@ class Peer:
         if result["hasShared"]:
             self._transfer.download("shared", self._trainable())
         self._transfer.download("buffers", weights.region(result["buffers"]))
-        return {**result, "buffers": sorted({*offered, *result["buffers"]})}
+        return {**result, "buffers": sorted({*offered, *ended["best"], *result["buffers"]})}
 
     def _trainable(self) -> Region:
         return self._weights.region(self._order)

@@ -17,7 +17,7 @@ from .errors import MurmurationError
 from .logging import info, warn
 from .node import start_script
 
-PROTOCOL_VERSION = 9
+PROTOCOL_VERSION = 10
 # Time for the peer to deliver its last updates and write a checkpoint. Slurm allows a canceled job 30 seconds.
 EXIT_TIMEOUT_SECONDS = 25
 QUOTED_LINES = 10
@@ -75,6 +75,12 @@ class Sidecar:
 
     def heartbeat(self) -> None:
         self._heartbeats.get(threading.get_ident(), lambda: None)()
+
+    def interrupt(self) -> None:
+        """Ends the waits of the current evaluation. A signal handler may call this."""
+        # On Windows, the signal would kill the process.
+        if os.name != "nt" and self in _running:
+            self._process.terminate()
 
     def close(self, reason: str) -> None:
         """Makes the peer leave the swarm and waits for it to exit. A timeout or a second Ctrl-C kills it."""

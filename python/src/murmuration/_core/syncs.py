@@ -27,6 +27,8 @@ class Syncs:
         """The total size of the partitions whose syncs have begun."""
         self.has_jobs = False
         self._waited_seconds = 0.0
+        # The ranks and the factors of a mean gradient that the device is still computing.
+        self._announcement: tuple[list[int], bytearray] | None = None
         self._weights = weights
         self._site = site
         self._probe = probe
@@ -41,6 +43,7 @@ class Syncs:
 
     def advance(self, steps: int) -> None:
         self.unsynced_steps += steps
+        self._announce_if_ready()
         is_streamed = self.plan["partition"] is not None
         is_due = self.unsynced_steps >= self.plan["steps"]
         collects = is_streamed and self.unsynced_steps % self.plan["collectSteps"] == 0
@@ -135,12 +138,21 @@ class Syncs:
         if response["discarded"]:
             self._weights.clear_momentum()
         variates, orders = self._weights.variates, response["variates"]
+        if variates is not None and response["discarded"]:
+            variates.reset()
         if variates is not None and "correction" in orders:
             variates.set_correction(orders["correction"], orders["factors"])
         if variates is not None and self.peer is not None and "announce" in orders:
-            self.peer.announce(orders["announce"], variates.factorize(orders["announce"]))
+            self._announcement = orders["announce"], variates.factorize(orders["announce"])
+            self._announce_if_ready()
         self.plan = response["next"]
         self._on_response(response)
+
+    def _announce_if_ready(self) -> None:
+        variates = self._weights.variates
+        if self._announcement is not None and self.peer is not None and variates is not None and variates.has_factors():
+            self.peer.announce(*self._announcement)
+            self._announcement = None
 
     def lead(self, action: Callable[[Peer], T]) -> T:
         """Runs an action on the site's peer, and returns its result on every rank."""

@@ -127,8 +127,11 @@ class Weights(Protocol):
     def start(self, order: Sequence[str]) -> None:
         """Concludes the join, and takes the order of the trainable tensors."""
 
-    def refresh(self) -> None:
-        """Follows the tensors that the loop has replaced since its last step."""
+    def refresh(self, keeps_best: bool) -> None:
+        """Follows the tensors that the loop has replaced. A best model also has the averages and the local buffers."""
+
+    def checksum(self, name: str) -> int:
+        """Returns a checksum of this rank's part of a tensor."""
 
     def check(self, is_last: bool, waits: bool) -> None:
         """Raises an error if the loop has done what a sync cannot carry. Unless it `waits`, that may come later."""

@@ -19,6 +19,7 @@ CONFIRMATIONS = 4
 class RunningFit:
     def __init__(self, frame: FrameType) -> None:
         self.epoch_iterator = frame.f_locals["epoch_iterator"]
+        self.callbacks: list[Any] = frame.f_locals["callbacks"].callbacks
         self._frame = frame
 
     @staticmethod

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import replace
-from typing import Any
+from typing import Any, Literal
 
 from torch import Tensor, nn
 
@@ -14,7 +14,7 @@ from .model_tensor import ModelTensor
 
 
 class MovingAverage:
-    """It is not exchanged. At the end, it is copied from one peer, like a buffer."""
+    """It is not exchanged. At the end, and to evaluate a best model, it is copied from one peer, like a buffer."""
 
     def __init__(self, ema: Any, model: nn.Module) -> None:
         """Raises `TypeError` unless `ema` is a module, a list of tensors, or has one as `shadow_params`."""
@@ -34,13 +34,13 @@ class MovingAverage:
                 return [(average.data, each.data) for average, each in zip(averages, candidates)]
         raise _invalid("its tensors do not match the model's parameters; create it from the same model")
 
-    def tensors(self, has_buffers: bool) -> list[ModelTensor]:
+    def tensors(self, buffer_role: Literal["buffer", "local"]) -> list[ModelTensor]:
         averages = [ModelTensor(f"ema:{index}", "buffer", each) for index, each in enumerate(self._averages())]
-        if not has_buffers or not isinstance(self._ema, nn.Module):
+        if not isinstance(self._ema, nn.Module):
             return averages
         own = _ids(self._model.buffers())
         buffers = (each for each in tensors_of(self._ema) if each.role == "buffer" and id(each.tensor) not in own)
-        return [*averages, *(replace(each, name=f"ema:{each.name}") for each in buffers)]
+        return [*averages, *(replace(each, name=f"ema:{each.name}", role=buffer_role) for each in buffers)]
 
     def _averages(self) -> list[Tensor]:
         if not isinstance(self._ema, nn.Module):

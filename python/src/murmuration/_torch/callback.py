@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import math
 import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from torch import nn
@@ -13,6 +13,7 @@ from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
 from .._core.errors import MurmurationError
+from .._core.evaluation import with_direction
 from .._core.membership import Summary
 from .join import join
 from .sampler import length_of
@@ -36,9 +37,15 @@ class JoiningCallback:
         self._options = options
 
     def _join(
-        self, model: nn.Module, optimizers: Sequence[Optimizer], step: int, planned_steps: float, batch_size: int | None
+        self,
+        model: nn.Module,
+        optimizers: Sequence[Optimizer],
+        step: int,
+        planned_steps: float,
+        batch_size: int | None,
+        directions: Mapping[str, bool],
     ) -> Swarm:
-        """Takes the trainer's own step count, its total number of steps, and its samples per step."""
+        """Takes the trainer's own step count, its total, its samples per step, and what `with_direction` needs."""
         max_steps = self._max_steps
         if max_steps == "auto":
             if not 0 < planned_steps < math.inf:
@@ -50,9 +57,8 @@ class JoiningCallback:
             # A trainer begins again after an error, for example to try a smaller batch size.
             self.swarm._leave("the trainer has begun again")
         self.summary = None
-        self.swarm = join(
-            model, optimizers, step=step, max_steps=max_steps, **{"batch_size": batch_size, **self._options}
-        )
+        options = with_direction({"batch_size": batch_size, **self._options}, directions)
+        self.swarm = join(model, optimizers, step=step, max_steps=max_steps, **options)
         # The trainer knows best what a step is. Some of its optimizers update the weights in the backward pass.
         self.swarm._counter.is_manual = True
         return self.swarm

@@ -139,6 +139,30 @@ class Readback:
         return values
 
 
+def to_device(values: Tensor, device: torch.device) -> Tensor:
+    """Copies a small tensor in the loop's own stream. PyTorch keeps the pinned memory until that has happened."""
+    if stream_module(device) is None:
+        link_to(device).await_queue()
+        return values.to(device)
+    pinned = host_buffer(values.numel(), values.dtype, is_pinned=True).view(values.shape).copy_(values)
+    return torch.empty(values.shape, dtype=values.dtype, device=device).copy_(pinned, non_blocking=True)
+
+
+class Download:
+    """Copies a small vector in the loop's own stream, so that it may be dropped before it has arrived."""
+
+    def __init__(self, values: Tensor) -> None:
+        module = stream_module(values.device)
+        self.host = host_buffer(len(values), values.dtype, is_pinned=module is not None).fill_(math.nan)
+        if module is None:
+            link_to(values.device).await_queue()
+        self.host.copy_(values.nan_to_num(0, 0, 0), non_blocking=module is not None)
+
+    @property
+    def has_arrived(self) -> bool:
+        return not self.host.isnan().any()
+
+
 class Stopwatch:
     """Measures for how long the loop is held up. On a device with a queue, that is the time between two events."""
 

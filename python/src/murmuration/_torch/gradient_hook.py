@@ -36,8 +36,8 @@ class GradientHook:
     def correct(self, optimizer: Optimizer) -> None:
         parameters = [each for each in parameters_of(optimizer) if each not in self._corrected]
         self._corrected.update(parameters)
-        # `GradScaler` leaves the unscaling to a fused optimizer.
-        self.variates.correct(parameters, getattr(optimizer, "grad_scale", None))
+        # `GradScaler` leaves the unscaling, and the skipping after an overflow, to a fused optimizer.
+        self.variates.correct(parameters, getattr(optimizer, "grad_scale", None), getattr(optimizer, "found_inf", None))
 
     def after_step(self) -> None:
         self._corrected = set()

@@ -102,7 +102,7 @@ def join(
         events: The JSON Lines file to append events to, for `murmur report`. Defaults to `events.jsonl` in `state`.
         metrics: The port on which to serve Prometheus metrics and `murmur watch`.
         keep_best: The name of a score of `Swarm.evaluate`. `finish` then ends with the model that was best in it.
-        greater_is_better: Defaults to True, unless the name is that of a loss or an error.
+        greater_is_better: Required with `keep_best`, unless that names a standard metric, such as "loss" or "accuracy".
         untrusted: Set this on every peer if some may be malicious: a pair of batches and a function that returns the
             loss on one. Peers whose updates raise that loss are expelled by majority.
         sparsity: Prunes this peer's replica gradually to this fraction of zeros, or to "2:4". It needs `max_steps`.

@@ -42,6 +42,16 @@ def tensors_of(model: nn.Module) -> list[ModelTensor]:
     return [each for each in found if each.role == "trainable" or each.is_packed or _is_plain(each)]
 
 
+def pruning_masks(model: nn.Module) -> list[ModelTensor]:
+    """Lists the masks of `torch.nn.utils.prune`, which each peer keeps for itself."""
+    return [
+        ModelTensor(f"{prefix}.{name}", "local", mask, (module, name))
+        for prefix, module in model.named_modules()
+        for name, mask in module.named_buffers(recurse=False)
+        if name.endswith("_mask") and f"{name[:-5]}_orig" in module._parameters
+    ]
+
+
 def extra_tensors(tensors: Sequence[ModelTensor], optimizers: Sequence[Optimizer]) -> list[ModelTensor]:
     """Lists the parameters that the optimizers update besides those of the model, such as a loss's temperature."""
     # ZeRO's optimizer updates flat copies of the parameters.

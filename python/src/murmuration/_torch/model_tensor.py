@@ -20,7 +20,7 @@ PRECISIONS = {torch.bfloat16: "bfloat16", torch.float16: "float16"}
 @dataclass(frozen=True, eq=False)
 class ModelTensor:
     name: str
-    role: Literal["trainable", "frozen", "buffer"]
+    role: Literal["trainable", "frozen", "buffer", "local"]
     tensor: Tensor
     # The module and attribute of a buffer. A forward pass may replace a buffer instead of updating it in place.
     owner: tuple[nn.Module, str] | None = None
@@ -28,6 +28,10 @@ class ModelTensor:
     output_axis: Literal["first", "last"] | None = None
     # The other names of a tied weight.
     aliases: tuple[str, ...] = ()
+
+    @property
+    def is_parameter(self) -> bool:
+        return self.role in ("trainable", "frozen")
 
     @property
     def is_packed(self) -> bool:

@@ -24,7 +24,7 @@ from .split import split
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
 from .uncounted_steps import watch_for_uncounted_steps
-from .weight_copies import following
+from .weight_copies import following, is_schedule_free
 from .weights import TorchWeights
 
 T = TypeVar("T")
@@ -32,6 +32,11 @@ T = TypeVar("T")
 
 class Swarm(Membership):
     """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
+
+    _correction_hint = (
+        "mix the data, or allow control variates: they need an unsharded model of real numbers, and a call of "
+        "optimizer.step() outside of a CUDA graph, with another optimizer than LBFGS"
+    )
 
     def __init__(
         self,
@@ -55,7 +60,9 @@ class Swarm(Membership):
         self._counter: StepCounter = StepCounter(
             self._model, optimizers, self._weights.step_size, self._after_optimizer, self._count
         )
-        super().__init__(self._weights, group, probe, options.get("maxSteps"))
+        super().__init__(self._weights, group, probe, options)
+        for optimizer in optimizers:
+            self._require_scorable(optimizer)
         parameters = [each.tensor for each in self._model.trainable]
         with following([] if average is None else average.pairs()):
             self._join(parameters, options, broadcast_buffers)
@@ -101,12 +108,21 @@ class Swarm(Membership):
         model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
 
     def _after_optimizer(self, optimizer: Optimizer) -> None:
+        if optimizer not in self._weights.copies.optimizers:
+            with self._requesting():
+                self._require_scorable(optimizer)
         self._weights.copies.watch(optimizer)
         if self._gradients is not None:
             self._gradients.after_step()
         if self.peers > 1 and self._noise.is_shared(optimizer):
             with self._requesting():
                 raise shared_noise_error()
+
+    def _require_scorable(self, optimizer: Optimizer) -> None:
+        if self._keep_best is not None and is_schedule_free(optimizer):
+            problem = "a schedule-free optimizer replaces the shared weights with this peer's own average to evaluate"
+            hint = "omit keep_best and save your own best checkpoint, or use an optimizer with a schedule"
+            raise MurmurationError("CONFIG_INVALID", f"keep_best: {problem}; {hint}")
 
     def _end_training(self) -> None:
         self._counter.stop()

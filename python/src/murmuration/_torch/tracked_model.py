@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import torch
 from torch import Tensor, nn
@@ -11,7 +12,7 @@ from torch.optim import Optimizer
 from .._core.errors import changed_model_error, unfrozen_error
 from .averages import MovingAverage
 from .device import CPU
-from .model import extra_tensors, tensors_of
+from .model import extra_tensors, pruning_masks, tensors_of
 from .model_tensor import ModelTensor
 from .samples import checksum
 from .zero import shape_of
@@ -62,18 +63,17 @@ class TrackedModel:
     def require_untrained(self, changed: Sequence[str]) -> None:
         """Raises an error if one of these tensors has changed because it was unfrozen."""
         for each in self.named(changed):
-            if each.role != "buffer" and each.tensor.requires_grad:
+            if each.is_parameter and each.tensor.requires_grad:
                 raise unfrozen_error(each.name)
 
-    def refresh(self, is_last: bool, needs_buffers: bool = False) -> None:
+    def refresh(self, is_last: bool, needs_buffers: bool = False, keeps_best: bool = False) -> None:
         """Follows parameters that were replaced. Raises an error if the loop trains what the swarm cannot share."""
         if is_last or needs_buffers or self._current_signature() != self._signature:
             listed = self._list()
             for each in listed:
                 self._require_compatible(each, is_last)
-            # Peers do not compare their averages when they join, so those appear only at the end.
-            averages = self._average.tensors(self._has_buffers) if is_last and self._average is not None else []
-            self.tensors = {each.name: each for each in [*self.trainable, *listed, *averages]}
+            extras = self._extras() if is_last or keeps_best else []
+            self.tensors = {each.name: each for each in [*self.trainable, *listed, *extras]}
             self._signature = self._current_signature()
             self._classify()
         for each in self._frozen:
@@ -83,13 +83,17 @@ class TrackedModel:
     def _list(self) -> list[ModelTensor]:
         return [each for each in tensors_of(self._model) if self._has_buffers or each.role != "buffer"]
 
+    def _extras(self) -> list[ModelTensor]:
+        """Peers do not compare these when they join, so they appear only in a best model, and at the end."""
+        averages = [] if self._average is None else self._average.tensors("buffer" if self._has_buffers else "local")
+        buffers = [] if self._has_buffers else [each for each in tensors_of(self._model) if each.role == "buffer"]
+        return [*averages, *(replace(each, role="local") for each in buffers), *pruning_masks(self._model)]
+
     def _classify(self) -> None:
         self.trainable = [each for each in self.tensors.values() if each.name in self._formats]
         self.untrained = [each for each in self.tensors.values() if each.name not in self._formats]
-        self.parameter_ids = frozenset(id(each.tensor) for each in self.tensors.values() if each.role != "buffer")
-        self._frozen = [
-            each for each in self.untrained if each.role != "buffer" and each.name not in self._had_gradient
-        ]
+        self.parameter_ids = frozenset(id(each.tensor) for each in self.tensors.values() if each.is_parameter)
+        self._frozen = [each for each in self.untrained if each.is_parameter and each.name not in self._had_gradient]
 
     def _current_signature(self) -> list[tuple[object, ...]]:
         return [(id(each), shape_of(each), each.dtype) for each in self._model.parameters()]

@@ -177,6 +177,11 @@ def _covered_by(tensor: Tensor, parameters: Sequence[Tensor], position: int) -> 
     return range(position, position)
 
 
+def is_schedule_free(optimizer: Optimizer) -> bool:
+    has_mode = hasattr(optimizer, "train_mode") or any("train_mode" in group for group in optimizer.param_groups)
+    return has_mode and hasattr(optimizer, "eval")
+
+
 def _is_in_train_mode(optimizer: Optimizer) -> bool:
     modes = [getattr(optimizer, "train_mode", False), *(group.get("train_mode") for group in optimizer.param_groups)]
     return hasattr(optimizer, "eval") and any(modes)

@@ -22,7 +22,7 @@ from .model_tensor import ModelTensor, local
 from .momentum import clear_momentum
 from .overwrite_check import OverwriteCheck
 from .regions import ModelRegion, concatenate
-from .samples import sample
+from .samples import checksum, sample
 from .shards import ShardedLayout
 from .staging import Stage
 from .step_size import StepSize
@@ -99,8 +99,11 @@ class TorchWeights:
         if not self._model.is_sharded and not any(each.tensor.is_complex() for each in self._model.trainable):
             self.variates = ControlVariates([each.tensor for each in self._model.named(order)])
 
-    def refresh(self) -> None:
-        self._model.refresh(is_last=False, needs_buffers=True)
+    def refresh(self, keeps_best: bool) -> None:
+        self._model.refresh(is_last=False, needs_buffers=True, keeps_best=keeps_best)
+
+    def checksum(self, name: str) -> int:
+        return checksum(self._model.tensors[name].data)
 
     def check(self, is_last: bool, waits: bool) -> None:
         self._model.refresh(is_last)
