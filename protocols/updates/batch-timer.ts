@@ -1,7 +1,12 @@
 import type { UpdateLog } from '../../src/sum/update-log.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
-import { BATCH_INTERVAL_MS, BATCH_INTERVAL_MS_PER_ORIGIN, MAX_BATCH_INTERVAL_MS } from './constants.ts';
+import {
+  BATCH_FREE_ORIGINS,
+  BATCH_INTERVAL_MS,
+  BATCH_INTERVAL_MS_PER_ORIGIN,
+  MAX_BATCH_INTERVAL_MS,
+} from './constants.ts';
 
 /**
  * The shared timer of a relaying source, which sends accumulated updates to all receivers at the same moment. If
@@ -24,7 +29,10 @@ export class BatchTimer {
    */
   onIntervalEnd(resume: () => void): () => void {
     if (this.#cancel === null) {
-      const intervalMs = Math.max(BATCH_INTERVAL_MS, BATCH_INTERVAL_MS_PER_ORIGIN * this.#log.heldOrigins);
+      const intervalMs = Math.max(
+        BATCH_INTERVAL_MS,
+        BATCH_INTERVAL_MS_PER_ORIGIN * (this.#log.heldOrigins - BATCH_FREE_ORIGINS),
+      );
       this.#cancel = this.#clock.after(Math.min(MAX_BATCH_INTERVAL_MS, intervalMs), () => {
         this.#cancel = null;
         this.#intervalEnded.notify();

@@ -103,10 +103,11 @@ export const MAX_BATCH_UPDATES = MAX_BATCH_BYTES / 64;
  */
 export const BATCH_INTERVAL_MS = 20;
 /**
- * With many origins in the log, the interval is this much per origin, which limits each peer to a few hundred incoming
- * messages per second.
+ * With more origins in the log than the second number, the interval is the first for each further one. That limits each
+ * peer's incoming messages. In a smaller swarm, the added delay would cost more learning than it saves time.
  */
 export const BATCH_INTERVAL_MS_PER_ORIGIN = 2;
+export const BATCH_FREE_ORIGINS = 24;
 /** Cap on the batch interval: a fifth of the timeout after which a receiver replaces an idle source. */
 export const MAX_BATCH_INTERVAL_MS = 1_000;
 
