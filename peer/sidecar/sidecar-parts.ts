@@ -1,3 +1,4 @@
+import type { Criterion } from '../../protocols/evaluation/messages.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
@@ -19,7 +20,7 @@ import { streamPlanningOf } from '../sync/stream-settings.ts';
 import type { ReplicaClient } from '../sync/streamed-replica.ts';
 import { type CodingThreads, StreamedReplica } from '../sync/streamed-replica.ts';
 import type { ControlVariates } from '../sync/variates/control-variates.ts';
-import { BestModelKeeper, type Criterion } from './evaluation/best-model.ts';
+import { BestModelKeeper } from './evaluation/best-model.ts';
 import { LoopEvaluation } from './evaluation/loop-evaluation.ts';
 import { FinalAverage } from './finishing/final-average.ts';
 import { LoopEnding } from './finishing/loop-ending.ts';

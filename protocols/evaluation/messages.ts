@@ -18,6 +18,12 @@ export const MAX_SCORE_NAME_LENGTH = 120;
 export type Ticket = number;
 export type Scores = Readonly<Record<string, number>>;
 
+/** The score by which a loop chooses the model to end with. */
+export interface Criterion {
+  readonly name: string;
+  readonly isGreaterBetter: boolean;
+}
+
 /** One peer's part in a result. `loss` is its score for `keepBest`, negated if higher is better. */
 export interface Site {
   readonly shard: number;
@@ -34,6 +40,7 @@ export interface Waiting {
   /** The peer with the lowest opens the evaluation. */
   readonly rank: number;
   readonly isOverdue: boolean;
+  readonly criterion: Criterion | null;
 }
 
 /** Fixes the participants and the model. Its ticket is that of its author, and names the evaluation. */
@@ -73,12 +80,23 @@ const siteField = z
 const scoresField = listField(z.tuple([z.string().max(MAX_SCORE_NAME_LENGTH), z.number()]), MAX_SCORES).transform(
   (entries): Scores => Object.fromEntries(entries),
 );
+const criterionField = z
+  .tuple([z.string().max(MAX_SCORE_NAME_LENGTH), z.int().min(0).max(1)])
+  .transform(([name, isGreater]): Criterion => ({ name, isGreaterBetter: isGreater === 1 }));
 const ticketsField = listField(countField, MAX_PARTICIPANTS);
 const schema = z.union([
   z
-    .tuple([z.literal(WAITING), countField, originField, countField, countField, z.int().min(0).max(1)])
-    .transform(([, ticket, origin, published, rank, overdue]): Waiting => {
-      return { kind: 'waiting', ticket, origin, published, rank, isOverdue: overdue === 1 };
+    .tuple([
+      z.literal(WAITING),
+      countField,
+      originField,
+      countField,
+      countField,
+      z.int().min(0).max(1),
+      criterionField.nullable(),
+    ])
+    .transform(([, ticket, origin, published, rank, overdue, criterion]): Waiting => {
+      return { kind: 'waiting', ticket, origin, published, rank, isOverdue: overdue === 1, criterion };
     }),
   z
     .tuple([z.literal(OPENING), countField, ticketsField, vectorField(MAX_ORIGINS), hexField(32), countField])
@@ -106,8 +124,9 @@ export function encodeEvaluationMessage(message: EvaluationMessage): Uint8Array 
   const packSite = ({ shard, weight, loss }: Site) => [shard, weight, loss];
   switch (message.kind) {
     case 'waiting': {
-      const { ticket, origin, published, rank, isOverdue } = message;
-      return packTuple([WAITING, ticket, origin, published, rank, Number(isOverdue)]);
+      const { ticket, origin, published, rank, isOverdue, criterion } = message;
+      const packed = criterion && [criterion.name, Number(criterion.isGreaterBetter)];
+      return packTuple([WAITING, ticket, origin, published, rank, Number(isOverdue), packed]);
     }
     case 'opening': {
       const { digest, bytes } = message.buffers;

@@ -80,9 +80,9 @@ def test_the_best_model_has_every_tensor_that_was_scored(broadcast_buffers):
     def loop(place, student):
         frozen = {name: copy.deepcopy(student).requires_grad_(False) for name in ("teacher", "late")}
         model, optimizer, seen = nn.ModuleDict({"student": student, **frozen}), sgd(student), []
-        average = AveragedModel(model)
+        average = AveragedModel(student)
         everything = nn.ModuleList([model, average])
-        prune.identity(student[1][0], "bias")
+        prune.identity(model.teacher[1][0], "bias")
 
         def score():
             seen.append(state_of(everything))
@@ -92,8 +92,8 @@ def test_the_best_model_has_every_tensor_that_was_scored(broadcast_buffers):
         with murmuration.join(model, optimizer, **options, **place) as swarm:
             for epoch in range(4):
                 train(student, optimizer, 10, swarm.shard)
-                average.update_parameters(model)
-                student[1][0].bias_mask[epoch] = 0
+                average.update_parameters(student)
+                model.teacher[1][0].bias_mask[epoch] = 0
                 for name in frozen if epoch > 1 else ["teacher"]:
                     model[name][1][0].weight.lerp_(student[1][0].weight.data, 0.5)
                 before = state_of(everything)

@@ -1,17 +1,11 @@
-import type { Scores, Site } from '../../../protocols/evaluation/messages.ts';
+import type { Criterion, Scores, Site } from '../../../protocols/evaluation/messages.ts';
 import { MAX_SCORES } from '../../../protocols/evaluation/messages.ts';
 import type { Disk } from '../../../src/support/disk.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
 import { type KeptModel, loadBestModel, saveBestModel } from './best-model-file.ts';
-import { isBetter, meanLoss, scoredShards } from './pooling.ts';
-
-/** The score by which a loop chooses the model to end with. */
-export interface Criterion {
-  readonly name: string;
-  readonly isGreaterBetter: boolean;
-}
+import { isBetter, lossOf, meanLoss, scoredShards } from './pooling.ts';
 
 export interface BestModelComponents {
   readonly disk?: Disk;
@@ -24,7 +18,7 @@ export interface BestModelComponents {
 export class BestModelKeeper {
   kept: KeptModel | null = null;
   readonly #components: BestModelComponents;
-  readonly #criterion: Criterion;
+  readonly criterion: Criterion;
   readonly #folder: string | null;
   readonly #names = new Set<string>();
   readonly #reportedShards = new Set<number>();
@@ -33,23 +27,17 @@ export class BestModelKeeper {
 
   constructor(components: BestModelComponents, criterion: Criterion, folder: string | null) {
     this.#components = components;
-    this.#criterion = criterion;
+    this.criterion = criterion;
     this.#folder = folder;
   }
 
   /** Takes the digest of the run's initial weights. Throws STATE_UNUSABLE. */
   async start(startDigest: string): Promise<void> {
     const { disk, pause, createSpool } = this.#components;
-    this.#purpose = [startDigest, this.#criterion.isGreaterBetter ? 'max' : 'min', this.#criterion.name].join(' ');
+    this.#purpose = [startDigest, this.criterion.isGreaterBetter ? 'max' : 'min', this.criterion.name].join(' ');
     const stored =
       this.#folder === null ? null : await loadBestModel({ disk: disk!, pause }, this.#folder, createSpool());
     if (stored?.purpose === this.#purpose) this.kept = stored;
-  }
-
-  /** See `Site.loss`. */
-  lossOf(scores: Scores): number | null {
-    const { name, isGreaterBetter } = this.#criterion;
-    return Object.hasOwn(scores, name) ? (isGreaterBetter ? -1 : 1) * scores[name]! : null;
   }
 
   /** Keeps a model if it is the best so far. Returns whether it has replaced one that other sites had scored. */
@@ -72,8 +60,8 @@ export class BestModelKeeper {
   /** Returns the deciding score of an evaluation, but none that is better than that of the kept model. */
   cappedScore(scores: Scores): number | null {
     if (this.kept === null) return null;
-    const loss = Math.max(meanLoss(this.kept.sites), this.lossOf(scores) ?? Number.NEGATIVE_INFINITY);
-    return this.#criterion.isGreaterBetter ? -loss : loss;
+    const loss = Math.max(meanLoss(this.kept.sites), lossOf(scores, this.criterion) ?? Number.NEGATIVE_INFINITY);
+    return this.criterion.isGreaterBetter ? -loss : loss;
   }
 
   /** Takes the names of an evaluation's scores. A loop may score several data sets in turn, so only a repetition warns. */
@@ -86,7 +74,7 @@ export class BestModelKeeper {
   warnIfEmpty(): void {
     if (this.kept !== null || this.#hasWarned) return;
     this.#hasWarned = true;
-    const problem = `no evaluation has returned ${JSON.stringify(this.#criterion.name)}, so there is no best model to keep`;
+    const problem = `no evaluation has returned ${JSON.stringify(this.criterion.name)}, so there is no best model to keep`;
     const hint =
       this.#names.size > 0 ? `choose one of ${[...this.#names].join(', ')}` : 'call swarm.evaluate during training';
     this.#components.reporter.warn('BEST_MODEL_MISSING', `${problem}; ${hint}`);

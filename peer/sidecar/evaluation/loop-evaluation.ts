@@ -19,6 +19,7 @@ import type { StreamedReplica } from '../../sync/streamed-replica.ts';
 import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import type { BestModelKeeper } from './best-model.ts';
 import type { KeptModel } from './best-model-file.ts';
+import { lossOf } from './pooling.ts';
 import { type Meeting, type Patience, Rendezvous } from './rendezvous.ts';
 import type { ScoredTensors, UntrainedTensors } from './scored-tensors.ts';
 import { restorationOf, scoredTensorsOf } from './scored-tensors.ts';
@@ -78,7 +79,11 @@ export class LoopEvaluation {
     const topic = evaluationTopic(manifestDigest(config.manifest));
     this.#components = components;
     this.#model = model;
-    this.#rendezvous = new Rendezvous({ ...components, node: components.engine.node }, topic);
+    this.#rendezvous = new Rendezvous(
+      { ...components, node: components.engine.node },
+      topic,
+      components.best?.criterion ?? null,
+    );
   }
 
   /** See `BestModelKeeper.start`. */
@@ -146,7 +151,12 @@ export class LoopEvaluation {
   async pool(own: Scores, weight: number, ownProgress: number): Promise<Pooled> {
     const { clock, engine, best } = this.#components;
     const { patience, isAgreed = false } = this.#current ?? {};
-    const site = { shard: engine.node.shard.number, weight: isAgreed ? weight : 0, loss: best?.lossOf(own) ?? null };
+    const { criterion } = this.#rendezvous;
+    const site = {
+      shard: engine.node.shard.number,
+      weight: isAgreed ? weight : 0,
+      loss: criterion && lossOf(own, criterion),
+    };
     const report = { progress: ownProgress, site, scores: own };
     const result = patience && (await this.#unlessInterrupted(this.#rendezvous.pool(report, patience)));
     const { progress = ownProgress, sites = [], scores = {} } = result ?? {};

@@ -1,3 +1,4 @@
+import type { Criterion, Scores } from '../../../protocols/evaluation/messages.ts';
 import { MAX_SCORES, type Report, type Result, type Site } from '../../../protocols/evaluation/messages.ts';
 
 /** Returns the weighted mean of each score over the peers that have it. The order of the reports does not matter. */
@@ -15,6 +16,11 @@ export function pool(reports: readonly Report[]): Pick<Result, 'progress' | 'sit
     sites: counted.map(({ site }) => site),
     scores: Object.fromEntries(names.map((name) => [name, meanOf(name)])),
   };
+}
+
+/** See `Site.loss`. */
+export function lossOf(scores: Scores, { name, isGreaterBetter }: Criterion): number | null {
+  return Object.hasOwn(scores, name) ? (isGreaterBetter ? -1 : 1) * scores[name]! : null;
 }
 
 /** Returns the total weight of the sites that have a loss. */
@@ -40,7 +46,7 @@ export function isBetter(latest: readonly Site[], best: readonly Site[]): boolea
   const [ofLatest, ofBest] = [scoredShards(latest), scoredShards(best)];
   if (ofLatest.length !== ofBest.length) return ofLatest.length > ofBest.length;
   const common = ofLatest.filter((shard) => ofBest.includes(shard));
-  const lossOf = (sites: readonly Site[]) =>
+  const commonLoss = (sites: readonly Site[]) =>
     meanLoss(sites.filter(({ shard }) => common.length === 0 || common.includes(shard)));
-  return lossOf(latest) < lossOf(best);
+  return commonLoss(latest) < commonLoss(best);
 }

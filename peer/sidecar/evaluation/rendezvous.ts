@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { Criterion } from '../../../protocols/evaluation/messages.ts';
 import {
   decodeEvaluationMessage,
   type EvaluationMessage,
@@ -47,6 +48,8 @@ export interface Meeting {
 
 /** Finds the peers that call `evaluate` at the same time, and agrees with them on a model and on its scores. */
 export class Rendezvous {
+  /** A peer without one adopts that of another, so that its site counts in the choice of the best model. */
+  criterion: Criterion | null;
   readonly #components: RendezvousComponents;
   readonly #topic: string;
   readonly #changes = new Notifier();
@@ -61,7 +64,8 @@ export class Rendezvous {
   #lastResult: Result | null = null;
 
   /** Subscribes to the topic, so it must be called before the network starts. */
-  constructor(components: RendezvousComponents, topic: string) {
+  constructor(components: RendezvousComponents, topic: string, criterion: Criterion | null) {
+    this.criterion = criterion;
     this.#components = components;
     this.#topic = topic;
     components.network.subscribe(topic, (from, bytes) => this.#onMessage(from, bytes));
@@ -78,7 +82,7 @@ export class Rendezvous {
     this.#meeting = null;
     const call = (): Waiting => {
       const own = { ticket: this.#ticket, origin: node.identity.origin, published: node.exchange.published };
-      return { kind: 'waiting', ...own, rank, isOverdue: clock.nowMs() >= deadlineMs };
+      return { kind: 'waiting', ...own, rank, criterion: this.criterion, isOverdue: clock.nowMs() >= deadlineMs };
     };
     const meeting = await this.#repeating(call, signal, () => {
       const waiting = [...this.#calls].filter(([peer]) => this.#isWaiting(peer) && this.#isTraining(peer));
@@ -201,6 +205,7 @@ export class Rendezvous {
         known?.ticket === message.ticket ? known.isTaken : meeting?.opening.participants.includes(message.ticket);
       this.#calls.set(from, { ...message, isTaken: isTaken ?? false, atMs: this.#components.clock.nowMs() });
       this.#absent.delete(from);
+      this.criterion ??= message.criterion;
     } else if (message.kind === 'opening') {
       for (const call of this.#calls.values()) call.isTaken ||= message.participants.includes(call.ticket);
       if (message.participants.includes(this.#ticket))

@@ -36,7 +36,15 @@ export const variates: FuzzTarget = {
 
 const [origin, digest, site] = ['peer/0123456789abcdef', 'ab'.repeat(32), { shard: 1, weight: 80, loss: 0.5 }];
 const messages: readonly EvaluationMessage[] = [
-  { kind: 'waiting', ticket: 7, origin, published: 3, rank: 1, isOverdue: false },
+  {
+    kind: 'waiting',
+    ticket: 7,
+    origin,
+    published: 3,
+    rank: 1,
+    isOverdue: false,
+    criterion: { name: 'loss', isGreaterBetter: false },
+  },
   {
     kind: 'opening',
     ticket: 7,

@@ -6,7 +6,9 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
 
-const SLOW = { size: 30_000, budget: 3_000, logBytes: 30_000 };
+const SLOW_LINK = { latencyMs: 10, bytesPerSecond: 5_000 };
+/** The log is so small that a joiner needs a snapshot. */
+const MODEL = { size: 30_000, logBytes: 30_000 };
 
 /** Trains a peer alone, and lets another begin to join it. */
 async function beginJoining(world: LoopWorld, initial: number) {
@@ -22,7 +24,7 @@ test.each([
   ['initial weights', 1],
   ['updates', 0],
 ])('a joiner fails if its only neighbor is lost before the %s have arrived', (_, initial) => {
-  const world = new LoopWorld(undefined, SLOW);
+  const world = new LoopWorld(SLOW_LINK, MODEL);
   return world.run(async () => {
     const { first, joining } = await beginJoining(world, initial);
     await first.crash();
@@ -31,7 +33,7 @@ test.each([
 });
 
 test('a joiner waits for a neighbor that is cut off for a while', () => {
-  const world = new LoopWorld(undefined, SLOW);
+  const world = new LoopWorld(SLOW_LINK, MODEL);
   return world.run(async () => {
     const { joining } = await beginJoining(world, 0);
     world.hub.partition('p0');

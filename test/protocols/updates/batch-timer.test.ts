@@ -33,7 +33,8 @@ test('all waiters resume together, whenever they started waiting', async () => {
 });
 
 test.each([
-  [100, 100 * BATCH_INTERVAL_MS_PER_ORIGIN],
+  [32, BATCH_INTERVAL_MS],
+  [100, 76 * BATCH_INTERVAL_MS_PER_ORIGIN],
   [10_000, MAX_BATCH_INTERVAL_MS],
 ])('with %i origins in the log an interval takes %i ms', async (origins, intervalMs) => {
   const { wait, resumed, pass } = gatheringOf(origins);
