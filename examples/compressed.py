@@ -59,4 +59,6 @@ if is_small:
     murmuration.load(model, args.output)
     print(f"saved {args.output}: {args.output.stat().st_size} bytes")
 images, labels = read("t10k")
-print(f"shard {swarm.shard}: accuracy {(model(images).argmax(1) == labels).float().mean():.4f}")
+accuracy = (model(images).argmax(1) == labels).float().mean()
+swarm.log(accuracy=accuracy)
+print(f"shard {swarm.shard}: accuracy {accuracy:.4f}")

@@ -182,6 +182,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         probe: untrusted ? new ClientProbe(untrusted) : null,
         passStep: host.passStep,
         maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
+        compresses: Boolean(options.sparsity || options.bits),
         keepsBest: options.keepBest !== undefined,
         stopFitting,
         resources,

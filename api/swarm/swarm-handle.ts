@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
 import type { LoopSummary, Responses } from '../../runner/sidecar/messages.ts';
@@ -7,8 +8,9 @@ import { register, unregister } from './live-swarms.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 import type { ClientProbe } from './loss-probe.ts';
-import { type SavedRun, saveWeights } from './model-file.ts';
+import { saveWeights } from './model-file.ts';
 import type { OverwriteCheck } from './overwrite-check.ts';
+import { appendResult } from './result-log.ts';
 import type { SidecarLink } from './sidecar-client.ts';
 import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
@@ -26,6 +28,7 @@ interface SwarmParts {
   readonly optimizer: () => 'linear' | 'adaptive';
   readonly maxSteps: number;
   readonly keepsBest: boolean;
+  readonly compresses: boolean;
   /** Ends `model.fit` after the current batch. */
   readonly stopFitting: () => void;
   /** See `resourcesOf`. */
@@ -69,7 +72,7 @@ export class Swarm {
   #isMain: boolean;
   #isSyncing = false;
   #finished: Promise<LoopSummary> | null = null;
-  #run: SavedRun = { fingerprint: '', grids: {} };
+  #result: Responses['finish'] | null = null;
   #closed: Promise<void> | null = null;
   #departure: string | null = null;
 
@@ -152,9 +155,13 @@ export class Swarm {
     await this.#leavingOnError(() => client.request({ op: 'stop' }));
   }
 
-  /** Records scores for the events, the metrics and the report. Values that are not finite are skipped. */
+  /**
+   * Records scores for the events, the metrics and the report. Values that are not finite are skipped.
+   * After `finish`, they count as those of this peer's final model.
+   */
   async log(values: Readonly<Record<string, number>>): Promise<void> {
     const finite = Object.fromEntries(Object.entries(values).filter(([, value]) => Number.isFinite(value)));
+    if (this.#result !== null) return appendResult(this.#result.results, finite, null);
     const { client } = this.#open();
     await this.#leavingOnError(() => client.request({ op: 'log', steps: this.#unsyncedSteps, values: finite }));
   }
@@ -210,7 +217,7 @@ export class Swarm {
       if (result.hasShared) await transfer.download('shared', weights);
       await transfer.download('buffers', model.named(result.buffers));
       this.#isMain = result.isMain;
-      this.#run = { fingerprint: result.summary.fingerprint, grids: result.grids };
+      this.#result = result;
       await this.#leaveBecause('the run has finished');
       return { ...result.summary, warnings: [...this.#warnings, ...result.summary.warnings] };
     });
@@ -222,8 +229,13 @@ export class Swarm {
    *
    * @throws MurmurError with the code CONFIG_INVALID
    */
-  save(path: string): Promise<void> {
-    return saveWeights(path, this.#parts.allTensors(), this.#run);
+  async save(path: string): Promise<void> {
+    const { allTensors, compresses, warn } = this.#parts;
+    const { summary, grids = {}, results = null } = this.#result ?? {};
+    await saveWeights(path, allTensors(), { fingerprint: summary?.fingerprint ?? '', grids });
+    appendResult(results, {}, (await stat(path)).size);
+    if (compresses && summary === undefined)
+      warn(`${path} holds the weights that are being trained; save after finish to get the compressed replica`);
   }
 
   /** Leaves the swarm without waiting for the others, which keep training. The weights stay as they are. */

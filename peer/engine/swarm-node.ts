@@ -55,7 +55,10 @@ export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'cre
   /** The path of the peer's state, for use in messages. */
   readonly statePlace?: string | undefined;
   /** Returns the parts of the status message that depend on training. */
-  readonly progress: () => Pick<Status, 'confirmedAtSamples' | 'conflict' | 'loop' | 'capacity' | 'forwarder'> & {
+  readonly progress: () => Pick<
+    Status,
+    'confirmedAtSamples' | 'conflict' | 'replica' | 'loop' | 'capacity' | 'forwarder'
+  > & {
     readonly isStopped: boolean;
   };
   readonly explainMismatch?: ExplainMismatch;

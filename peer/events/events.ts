@@ -228,7 +228,11 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly swarmSamples: number;
       readonly bytesSent: number;
       readonly values: Readonly<Record<string, number>>;
+      /** Set on a peer that compresses. It is false while the weights may be dense, or only partly compressed. */
+      readonly isCompressed?: boolean | undefined;
     }
+  /** The scores that an own loop has logged after `finish`, or the size of the file that it has saved then. */
+  | { readonly type: 'result'; readonly values: Readonly<Record<string, number>>; readonly fileBytes: number | null }
   /** The peer resumed from a checkpoint. `samples` includes all of its earlier processes. */
   | { readonly type: 'restored'; readonly rounds: number; readonly samples: number; readonly tookSeconds: number }
   /** A checkpoint was written to disk. Creating it paused training for `heldSeconds`. */

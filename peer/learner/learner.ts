@@ -5,6 +5,7 @@ import type { LossProbe } from '../replica/guards/loss-probe.ts';
 import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
 import type { LearnerInfo } from '../replica/replica-host.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
+import type { ReplicaPhase, ReplicaSize } from '../sync/replica-schedule.ts';
 import type { LocalWeights } from './local-weights.ts';
 
 /**
@@ -39,6 +40,8 @@ export interface Learner {
    * are fresh in every call, which takes a copy of the model.
    */
   readonly sharedRefreshes?: number;
+  /** Set this if the learner compresses its model. It then has to follow `LocalRound.phase`. */
+  readonly replicaSize?: ReplicaSize | undefined;
   /** Called on resume to skip the `count` samples that this peer has already trained on. */
   skipSamples?(count: number): void;
   /** Clears the optimizer state. Called after the peer discards unpublished steps, for example if they diverged. */
@@ -78,6 +81,8 @@ export interface LocalRound {
    * rate, the learner may lower the factor down to this one, at which the sum of all steps is their mean.
    */
   readonly minLearningRateScale?: number;
+  /** Set under the default exchange. */
+  readonly phase?: ReplicaPhase;
   /**
    * The number of samples that all peers together have trained on. Base learning rate schedules on this number, so that
    * a peer that joins late uses the same learning rate as the others.

@@ -172,7 +172,7 @@ export function createSidecarParts(
         // Waiting would hold a fast peer to the pace of a slow one.
         mayWait: parameters <= MAX_WAITING_PARAMETERS && maxSteps === null,
       },
-      status: () => ({ confirmedAtSamples: null, conflict: partitions.conflicts.own, loop: status.status }),
+      status: () => ({ confirmedAtSamples: null, ...partitions.status, loop: status.status }),
       explainMismatch: (peer) => explainMismatch(components, peer, { name: launch.name, layout: config.layout }),
       onStatus: (from) => status.check(from),
     },
@@ -197,9 +197,21 @@ export function createSidecarParts(
     new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
   const warnings = new PaceWarnings(engine, clock);
   const partitions: PartitionSync = new PartitionSync(
-    { network, clock, engine, replica, weights, supervise },
+    {
+      network,
+      clock,
+      engine,
+      replica,
+      weights,
+      supervise,
+      progress: () => ({ ...schedule!.progress, maxSteps: maxSteps! }),
+    },
     { config, layout: model.trainable, batchSize, depth: syncDepthOf(isAccelerated) },
   );
+  partitions.schedule.size = compressor && {
+    density: compressor.plan.density,
+    bitsPerWeight: compressor.bitsPerWeight,
+  };
   const { fairness, rule, variates } = partitions;
   const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, rule }, config);
   const sync = new LoopSync(

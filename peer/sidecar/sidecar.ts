@@ -1,4 +1,5 @@
 import type { Scores } from '../../protocols/evaluation/messages.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { linkedAbort, rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../src/support/score-names.ts';
@@ -122,6 +123,10 @@ export class Sidecar {
     };
   }
 
+  get name(): PeerName {
+    return this.#components.network.self;
+  }
+
   /** Throws the error of a background task, if one has failed. */
   check(): void {
     this.#failure.signal.throwIfAborted();
@@ -154,11 +159,11 @@ export class Sidecar {
     }
     const { schedule } = this.status;
     if (schedule !== null) this.#stepOffset = Math.floor(schedule.progress.steps) - node.metrics.swarm.own;
-    await this.#compression?.refreshIfDue();
     await this.evaluation.start(this.tensors.regions.start!.digest);
     this.#monitor.isLate = source.kind === 'swarm';
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     this.sync.begin();
+    await this.#compression?.refreshIfDue();
     return source;
   }
 
@@ -186,7 +191,7 @@ export class Sidecar {
   }
 
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. */
-  log(values: Readonly<Record<string, number>>, steps: number): void {
+  log(values: Readonly<Record<string, number>>, steps: number, isCompressed = this.#compression?.isComplete): void {
     const { reporter, metrics } = this.#node;
     const { loss, accuracy } = values;
     this.#scores = {
@@ -196,7 +201,14 @@ export class Sidecar {
     };
     const { bytesSent } = metrics.network.traffic();
     const swarmSamples = metrics.swarm.samples() + steps;
-    reporter.emit({ type: 'logged', step: this.step + steps, swarmSamples, bytesSent, values });
+    reporter.emit({
+      type: 'logged',
+      step: this.step + steps,
+      swarmSamples,
+      bytesSent,
+      values,
+      ...(this.#compression && { isCompressed }),
+    });
   }
 
   /** See `LoopEvaluation.begin`. */
@@ -216,7 +228,7 @@ export class Sidecar {
     this.status.schedule?.catchUp(result.progress);
     const named = (prefix: string, values: Scores) =>
       Object.entries(values).map(([name, each]) => [prefix + name, each]);
-    this.log(Object.fromEntries([...named(POOLED_PREFIX, result.scores), ...named(SITE_PREFIX, scores)]), steps);
+    this.log(Object.fromEntries([...named(POOLED_PREFIX, result.scores), ...named(SITE_PREFIX, scores)]), steps, false);
     return result;
   }
 

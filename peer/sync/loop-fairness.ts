@@ -9,6 +9,7 @@ import { ShardConflict } from '../replica/shard-conflict.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import { missingUpdates } from './closing/arrivals.ts';
 import type { ConflictBoard } from './conflict-board.ts';
+import { isPrivate } from './replica-schedule.ts';
 import { lerp } from './rule/row-factors.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
@@ -96,15 +97,15 @@ export class LoopFairness {
     this.#stepsAfter = new Map(finished.map((member) => [member, (this.#stepsAfter.get(member) ?? -steps) + steps]));
   }
 
-  /** Call when the loop has synced the whole model. See `ShardConflict.endWindow`. */
-  endPass(isCommon: (position: number) => boolean): void {
+  /** Call when the loop has synced the whole model. See `ShardConflict.endWindow` and `ReplicaSchedule.areDistinct`. */
+  endPass(isCommon: (position: number) => boolean, areDistinct: boolean): void {
     const { swarm, members } = this.#node.metrics;
     if (swarm.samples() < this.#windowEnd) return;
     this.#windowEnd = swarm.samples() + this.#windowSteps * this.#init.config.batchSize * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
     this.detector.endWindow(isCommon);
-    this.#conflicts.announce(this.detector.level);
+    if (!areDistinct) this.#conflicts.announce(this.detector.level);
   }
 
   /**
@@ -115,6 +116,7 @@ export class LoopFairness {
     const { conflict, skew } = this;
     const { batchSize } = this.#init.config;
     return this.#work.recentWork(lastSteps * batchSize, roundSteps * batchSize).reduce((sum, { member, work }) => {
+      if (isPrivate(member)) return sum;
       const bySample = isRunOver || member.status?.loop?.final ? work : Math.max(1, work);
       const byShard = Math.min(1, MAX_WEIGHT * bySample);
       const retained = FINISHED_RETENTION ** (this.#stepsAfter.get(member) ?? 0);
@@ -126,6 +128,7 @@ export class LoopFairness {
   weight(scaling: StepScaling): number {
     const others = this.#work
       .speeds()
+      .filter(({ member }) => !isPrivate(member))
       .map(({ member, speed }) => ({ steps: speed, batchSize: member.status?.loop?.batchSize ?? null }));
     if (others.length === 0) return 1;
     const { conflict } = this;

@@ -11,6 +11,7 @@ import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../.
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Replica } from '../replica/replica.ts';
 import { bytesOf, type Region } from './region.ts';
+import type { ReplicaPhase } from './replica-schedule.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 import { type EntrySums, UpdateQueue } from './update-queue.ts';
 
@@ -65,6 +66,8 @@ export class LoopWeights {
   readonly queue: UpdateQueue;
   /** Null unless this peer compresses its replica. */
   readonly compressor: ReplicaCompressor | null;
+  /** Follows the `ReplicaSchedule` of a peer that compresses. */
+  phase: ReplicaPhase & { readonly isPrivate: boolean } = { isMixed: false, isDense: false, isPrivate: false };
 
   constructor(
     layout: TensorLayout<SyncedTensor>,
@@ -72,7 +75,7 @@ export class LoopWeights {
     start: (() => Region) | null,
     plan: CompressionPlan | null,
   ) {
-    this.compressor = plan && new ReplicaCompressor(layout, plan, (offset, count) => this.shared(offset, count));
+    this.compressor = plan && new ReplicaCompressor(layout, plan, (offset, count) => this.#uncompressed(offset, count));
     this.#start = start;
     this.#startChunk = createChunk(layout.size);
     this.#layout = layout;
@@ -93,6 +96,11 @@ export class LoopWeights {
   /** Returns a view of the residual. */
   residual({ low, high }: Range): Float32Array {
     return this.#replica.residual.subarray(low, high);
+  }
+
+  scaleResidual(factor: number): void {
+    const { residual } = this.#replica;
+    addScaled(residual, residual, factor - 1);
   }
 
   /** Whether anything of a range is left to publish. */
@@ -217,9 +225,9 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Returns the weights with which the loop ends: the shared ones, compressed if this peer does that. */
+  /** Returns the weights with which the loop ends: the shared ones, or this peer's replica of them. */
   final(offset: number, count: number): Float32Array {
-    const weights = this.shared(offset, count);
+    const weights = this.#uncompressed(offset, count);
     this.compressor?.compress(weights, offset);
     return weights;
   }
@@ -256,7 +264,9 @@ export class LoopWeights {
     const handedOut = this.#handedOut.subarray(offset);
     const { unit } = this.#replica;
     const mask = this.compressor?.maskOf(name);
-    if (mask) for (let k = 0; k < changes.length; k++) changes[k]! *= mask[positions[k]!]!;
+    // A pruned weight is not zero if it was handed out in a dense phase.
+    if (mask)
+      for (let k = 0; k < changes.length; k++) if (handedOut[positions[k]!] === 0) changes[k]! *= mask[positions[k]!]!;
     if (precision !== 'bfloat16' && precision !== 'float16') {
       scaleAndAddEntries(handedOut, { positions, values: changes }, unit);
       return;
@@ -274,10 +284,17 @@ export class LoopWeights {
     for (let k = 0; k < changes.length; k++) handedOut[positions[k]!] = weights[k]!;
   }
 
+  /** Returns the shared weights with any private fine-tuning. */
+  #uncompressed(offset: number, count: number): Float32Array {
+    const weights = this.shared(offset, count);
+    if (this.phase.isPrivate) addScaled(weights, this.residual({ low: offset, high: offset + count }), 1);
+    return weights;
+  }
+
   /** Compresses a chunk of the weights to hand out, and rounds it to the loop's precision. */
   #round(offset: number, count: number): void {
     this.queue.drop({ low: offset, high: offset + count });
-    this.compressor?.compress(this.handedOut(offset, count), offset);
+    if (!this.phase.isDense) this.compressor?.compress(this.handedOut(offset, count), offset);
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + count })) {
       const { precision } = tensor;
       if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));

@@ -1,4 +1,5 @@
 import type { Network } from '../../protocols/network.ts';
+import type { Status } from '../../protocols/status/messages.ts';
 import { MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
@@ -12,6 +13,8 @@ import { LoopFairness } from './loop-fairness.ts';
 import type { LoopWeights } from './loop-weights.ts';
 import type { Partition } from './partition-cursor.ts';
 import { PartitionCursor } from './partition-cursor.ts';
+import type { ReplicaProgress } from './replica-schedule.ts';
+import { ReplicaSchedule } from './replica-schedule.ts';
 import { LearningRule } from './rule/learning-rule.ts';
 import type { StreamedReplica } from './streamed-replica.ts';
 import { SyncQueue } from './sync-queue.ts';
@@ -27,6 +30,8 @@ export interface PartitionSyncComponents {
   readonly engine: Engine;
   readonly replica: StreamedReplica;
   readonly weights: LoopWeights;
+  /** Only a peer that compresses its replica is asked for this. */
+  readonly progress: () => ReplicaProgress;
   /** Reports the failure of a task that runs in the background. */
   readonly supervise: (task: Promise<void>) => void;
 }
@@ -59,6 +64,7 @@ export class PartitionSync {
   readonly rule: LearningRule;
   readonly conflicts: ConflictBoard;
   readonly fairness: LoopFairness;
+  readonly schedule: ReplicaSchedule;
   /** Null unless peers trust each other, because nothing would bound or test their announcements. */
   readonly variates: ControlVariates | null;
   readonly cursor: PartitionCursor;
@@ -85,6 +91,7 @@ export class PartitionSync {
     this.#init = init;
     this.rule = new LearningRule(layout, weights);
     this.conflicts = conflicts;
+    this.schedule = new ReplicaSchedule(node);
     this.variates =
       config.maxUpdateNorm === null ? new ControlVariates({ ...components, conflicts, isCommon }, layout) : null;
     this.fairness = new LoopFairness({ node, conflicts, variates: this.variates }, init);
@@ -100,6 +107,11 @@ export class PartitionSync {
       this.rule.received(delta);
       if (engine.rounds.plan.passRounds > 1) weights.queue.add(delta);
     };
+  }
+
+  /** This exchange's part of the status message. */
+  get status(): Pick<Status, 'conflict' | 'replica'> {
+    return { conflict: this.conflicts.own, replica: this.schedule.status };
   }
 
   get next(): NextSync {
@@ -135,6 +147,7 @@ export class PartitionSync {
     const { engine, replica } = this.#components;
     const { config, depth } = this.#init;
     const conditions = engine.rounds.begin();
+    if (this.schedule.size !== null) this.#followSchedule();
     // After a snapshot, all weights have changed.
     const isWhole = needsWholeModel || replica.core.adoptions !== this.#adoptions;
     const partitions = isWhole ? 1 : engine.rounds.plan.passRounds;
@@ -168,12 +181,13 @@ export class PartitionSync {
    */
   begin(steps: number, scaling: StepScaling, hasJumped: (block: Range) => boolean = () => false): void {
     const { engine, replica } = this.#components;
-    const { rounds, node } = engine;
+    const { rounds } = engine;
     this.partition = this.#syncs.next;
     if (this.partition === null) this.#adoptions = replica.core.adoptions;
     this.rule.beginSync({
       range: this.range,
-      members: node.split.contributing(),
+      members: this.schedule.publishers,
+      isPrivate: this.schedule.isPrivate,
       weight: this.fairness.weight(scaling),
       rate: rounds.plan.rate! * rounds.plan.passRounds,
       takenSteps: engine.steps + steps,
@@ -202,7 +216,7 @@ export class PartitionSync {
     if (endsPass || this.#isFirstPass) this.#components.engine.planner.trainsTables = this.rule.trainsTables;
     if (!endsPass) return null;
     this.#isFirstPass = false;
-    this.fairness.endPass((position) => this.rule.isCommon(position));
+    this.fairness.endPass((position) => this.rule.isCommon(position), this.schedule.areDistinct);
     return this.rule.takeEnergy();
   }
 
@@ -230,6 +244,18 @@ export class PartitionSync {
     const { node, planner } = this.#components.engine;
     node.metrics.counters.codecMs += ms;
     planner.streamCosts.copied(ms, 1 / (this.partition?.count ?? 1));
+  }
+
+  #followSchedule(): void {
+    const { engine, replica, weights, progress } = this.#components;
+    const { schedule } = this;
+    const { localSteps, passRounds } = engine.rounds.plan;
+    const wasPrivate = schedule.isPrivate;
+    schedule.update(progress(), { passSteps: localSteps * passRounds, skew: this.fairness.skew });
+    replica.isPrivate = schedule.isPrivate;
+    weights.phase = schedule;
+    // Other peers may publish their fine-tuning now too, so it is averaged.
+    if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(1 / schedule.equals);
   }
 
   /** See `SyncConditions`. A streaming loop collects updates as they arrive, so it misses none for long. */

@@ -20,7 +20,7 @@ import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { Publisher, PublisherComponents } from '../replica/publishing/publisher.ts';
 import { HostEntries } from '../replica/publishing/residual-entries.ts';
-import { type EncodingThreads, inStream } from '../replica/publishing/stream-codec.ts';
+import { type EncodingThreads, inStream, withoutEntries } from '../replica/publishing/stream-codec.ts';
 import type { ReplicaCoreComponents } from '../replica/replica-core.ts';
 import { ReplicaCore } from '../replica/replica-core.ts';
 import type {
@@ -92,6 +92,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly mutex = new Mutex();
   /** How many times the received updates have covered the model, including the empty ones. */
   receivedPasses = 0;
+  /** While this is set, updates are empty, and carry only the step count. */
+  isPrivate = false;
   /** Called with the frame of each update that is published or received. */
   onFrame: (frame: Uint8Array) => void = () => {};
   /** Called with the time of each piece of decoding and applying. */
@@ -119,7 +121,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     this.#init = init;
     const reader = components.reader ?? new FrameReader(config.layout, replica.unit);
     this.decoded = new DecodedUpdates(config.layout, reader, threads?.decode ?? null);
-    this.#publisher = new PartitionPublisher(parts, inStream(parts, threads));
+    const [encode, skip] = [inStream(parts, threads), withoutEntries(parts)];
+    this.#publisher = new PartitionPublisher(parts, (part) => (this.isPrivate ? skip : encode)(part));
   }
 
   /** A snapshot, a checkpoint or a check of a large model may take many steps. */

@@ -75,6 +75,10 @@ export interface LoopStatus {
   readonly idle?: IdleSteps | undefined;
 }
 
+/** A replica is `common` while all peers train the same one. A `private` one publishes nothing. */
+const replicaStages = ['common', 'distinct', 'private'] as const;
+export type ReplicaStage = (typeof replicaStages)[number];
+
 /** The status message that each peer broadcasts about itself. */
 export interface Status {
   readonly origin: OriginKey;
@@ -110,6 +114,8 @@ export interface Status {
   readonly accused?: readonly PeerName[] | undefined;
   /** How much the peer finds the shards in conflict, from 0 to 1 in `CONFLICT_LEVELS` steps. Omitted if it is 0. */
   readonly conflict?: number | undefined;
+  /** Omitted unless the peer compresses its replica. See `ReplicaSchedule`. */
+  readonly replica?: { readonly bitsPerWeight: number; readonly stage: ReplicaStage } | undefined;
   readonly loop?: LoopStatus | undefined;
 }
 
@@ -184,13 +190,22 @@ const schema = z.tuple([
   loopField.nullable().optional(),
   countField.nullable().optional(),
   peerNameField.nullable().optional(),
-  z.int().min(1).max(CONFLICT_LEVELS).optional(),
+  z.int().min(1).max(CONFLICT_LEVELS).nullable().optional(),
+  z
+    .tuple([
+      z.number().min(0),
+      z
+        .int()
+        .min(0)
+        .max(replicaStages.length - 1),
+    ])
+    .optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
 export function encodeStatus(status: Status): Uint8Array {
   const { origin, state, shard, sentAtMs, samples, published, confirmedAtSamples } = status;
-  const { addresses, applied, vector, dataDigest, accused = [], loop, capacity, forwarder, conflict } = status;
+  const { addresses, applied, vector, dataDigest, accused = [], loop, capacity, forwarder, conflict, replica } = status;
   const optional = [
     bytesOfHex(dataDigest),
     accused.slice(0, STATUS_MAX_ACCUSED),
@@ -198,6 +213,7 @@ export function encodeStatus(status: Status): Uint8Array {
     capacity === undefined ? null : Math.min(MAX_COUNT, Math.round(capacity)),
     forwarder ?? null,
     conflict ? conflict * CONFLICT_LEVELS : null,
+    replica ? [replica.bitsPerWeight, replicaStages.indexOf(replica.stage)] : null,
   ];
   const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);
@@ -245,8 +261,8 @@ function bytesOfHex(hex: string | null): Uint8Array | null {
 export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
-  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], loop, capacity, forwarder, conflict] =
-    rest;
+  const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], ...more] = rest;
+  const [loop, capacity, forwarder, conflict, replica] = more;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
@@ -257,6 +273,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
     ...(capacity && { capacity }),
     ...(forwarder && { forwarder }),
     ...(conflict && { conflict: conflict / CONFLICT_LEVELS }),
+    ...(replica && { replica: { bitsPerWeight: replica[0], stage: replicaStages[replica[1]]! } }),
   };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

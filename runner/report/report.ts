@@ -1,5 +1,5 @@
 import type { MetricName } from '../../src/metrics.ts';
-import { formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatPercent, formatScore, formatSeconds } from '../../src/support/format.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { detailLines, resultLines, type SummaryLine } from '../summary/final-lines.ts';
 import type { PeerSummary, Summary } from '../summary/summary.ts';
@@ -75,6 +75,7 @@ const columnsOf = (metric: MetricName): readonly Column[] => [
   { title: 'rounds', of: ({ rounds }) => rounds, format: formatCount },
   { title: 'samples', of: ({ samples }) => samples, format: formatCount },
   { title: metric, of: (peer) => peer[metric], format: (score) => formatScore(score, metric) },
+  { title: 'model file', of: ({ replicaBytes }) => replicaBytes, format: formatBytes },
   ...(metric === 'accuracy'
     ? [{ title: 'local accuracy', of: ({ latentAccuracy }: PeerSummary) => latentAccuracy, format: formatPercent }]
     : []),

@@ -220,6 +220,8 @@ export interface Responses {
     readonly isMain: boolean;
     /** The loss of the best model that the peers have offered, or null if none has. */
     readonly bestLoss: number | null;
+    /** The event log, to which the client appends its `result` events after the sidecar has exited. */
+    readonly results: { readonly file: string; readonly peer: string } | null;
     /** False after a timeout, in which case the loop keeps its weights. */
     readonly hasShared: boolean;
     /** How the tensors that were quantized to integers are grouped, by name. A model file stores them as such. */

@@ -106,7 +106,17 @@ export async function openSidecar(
       await Promise.all([sinks.end(), state?.close()]);
     };
     const joinSwarm = () => unlessKeysDiffer(network, [...options.join, ...options.relay], sidecar.join());
-    return { sidecar, options, peers, shard, addresses: () => network.addresses, createSpool, join: joinSwarm, close };
+    return {
+      sidecar,
+      options,
+      eventsFile,
+      peers,
+      shard,
+      addresses: () => network.addresses,
+      createSpool,
+      join: joinSwarm,
+      close,
+    };
   } catch (error) {
     await state?.close();
     throw error;

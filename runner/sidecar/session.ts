@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
@@ -17,6 +18,7 @@ export interface OpenedSidecar {
   readonly sidecar: Sidecar;
   readonly options: Pick<LoopOptions, 'name' | 'state'>;
   readonly peers: number;
+  readonly eventsFile?: string | null;
   readonly shard: OwnShard;
   readonly addresses: () => readonly string[];
   readonly createSpool: CreateSpool;
@@ -224,7 +226,7 @@ export class Session {
   }
 
   async #finish(timeoutSeconds: number | null): Promise<Responses['finish']> {
-    const { sidecar } = this.#opened;
+    const { sidecar, eventsFile } = this.#opened;
     const result = await sidecar.finish(timerMs(timeoutSeconds));
     this.#phase = 'finished';
     this.#log.ended(result);
@@ -249,6 +251,7 @@ export class Session {
       summary,
       isMain: result.isMain,
       bestLoss: result.bestLoss,
+      results: hasShared && eventsFile ? { file: resolve(eventsFile), peer: sidecar.name } : null,
       hasShared,
       buffers,
       grids: Object.fromEntries(grids),

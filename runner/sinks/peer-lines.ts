@@ -11,6 +11,7 @@ import {
   formatSeconds,
 } from '../../src/support/format.ts';
 import { printable } from '../../src/support/printable.ts';
+import { replicaText } from '../summary/replica-lines.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 
 /** Prints each event of a peer as one human-readable line. */
@@ -102,6 +103,8 @@ function textOf(event: PeerEvent, metric: MetricName): string {
       const values = Object.entries(event.values).map(([name, value]) => `${name} ${value}`);
       return [`step ${formatCount(event.step)}`, ...values].join(', ');
     }
+    case 'result':
+      return `final model: ${replicaText(event.values, event.fileBytes)}`;
     case 'restored':
       return `resumed from round ${formatCount(event.rounds)}, after ${formatQuantity(event.samples, 'local sample')}`;
     case 'checkpointed':

@@ -95,6 +95,9 @@ export interface PeerMetrics {
   readonly evaluations: Series<EvaluationPoint>;
   /** What a user's own training loop logged, by name. */
   readonly logged: Map<string, LoggedCurve>;
+  /** What it has reported about its final model. See the `result` event. */
+  readonly finalScores: Map<string, number>;
+  fileBytes: number | null;
   readonly history: Series<ProgressPoint>;
   /** The settings chosen by the planner. Empty unless `exchange.control` is `auto`. */
   readonly settings: Series<ExchangeSetting & { readonly atMs: number }>;
@@ -171,6 +174,11 @@ export class RunMetrics implements EventSink {
       case 'logged':
         peer.bytesSent = event.bytesSent;
         this.#addLogged(peer, event);
+        break;
+      case 'result':
+        peer.fileBytes = event.fileBytes ?? peer.fileBytes;
+        for (const [name, score] of Object.entries(event.values))
+          if (peer.finalScores.size < MAX_LOGGED_NAMES) peer.finalScores.set(name, score);
         break;
       case 'tuned': {
         const { atMs, localSteps, partitions, density } = event;
@@ -283,6 +291,8 @@ function newPeer(index: number): PeerMetrics {
     trainingToMs: null,
     evaluations: new Series<EvaluationPoint>(),
     logged: new Map(),
+    finalScores: new Map(),
+    fileBytes: null,
     history: new Series<ProgressPoint>(),
     settings: new Series<ExchangeSetting & { readonly atMs: number }>(),
   };

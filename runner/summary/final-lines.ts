@@ -10,6 +10,7 @@ import {
 } from '../../src/support/format.ts';
 import type { ProcessEnd } from '../sinks/run-metrics.ts';
 import type { PeerEnding } from './endings.ts';
+import { replicaLines } from './replica-lines.ts';
 import type { PeerSummary, Spread, Summary } from './summary.ts';
 
 export type SummaryLine = [label: string, text: string];
@@ -34,7 +35,7 @@ export function resultLines(summary: Summary, { modelFolder, reportFile }: Outpu
     const error = formatScore(summary.finalMeanAbsoluteError.median, 'error');
     lines.push(['mean absolute error', `${error} in the units of the target column`]);
   }
-  lines.push(targetLine(summary), ['bytes sent', bytesText(summary.bytes)]);
+  lines.push(...replicaLines(summary.peers, metric), targetLine(summary), ['bytes sent', bytesText(summary.bytes)]);
   const model = modelText(summary.peers, modelFolder);
   if (model !== null) lines.push(['model', model]);
   if (reportFile !== undefined) lines.push(['report', reportFile]);

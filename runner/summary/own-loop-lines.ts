@@ -2,12 +2,14 @@ import { formatCount, formatList, formatQuantity, formatSeconds } from '../../sr
 import { bytesText, exchangeLines, type SummaryLine } from './final-lines.ts';
 import { formatLogged } from './logged-values.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
+import { ownLoopReplicaLines } from './replica-lines.ts';
 import type { Spread } from './summary.ts';
 
 /** The main results of a user's own training loop: logged values, time and bytes. */
 export function ownLoopResultLines(summary: OwnLoopSummary): SummaryLine[] {
   const { logged, target, converged, timeToTargetSeconds, trainingSeconds, peers, bytes } = summary;
   const lines = Object.entries(logged).map(([name, last]): SummaryLine => [`final ${name}`, spreadText(last)]);
+  lines.push(...ownLoopReplicaLines(peers));
   if (target !== null) {
     const goal = `${target.metric} ${target.better === 'lower' ? '<=' : '>='} ${target.value}`;
     if (converged) lines.push(['time to target', `${formatSeconds(timeToTargetSeconds)} to ${goal}`]);

@@ -50,6 +50,8 @@ export interface PeerSummary {
   readonly file: string | null;
   /** The size of the model file. */
   readonly replicaBytes: number | null;
+  /** What an own loop has logged after `finish`, if anything. */
+  readonly finalScores?: Readonly<Record<string, number>>;
   /** The size of the same weights in float32. */
   readonly denseBytes: number | null;
   readonly computeSeconds: number | null;
@@ -223,7 +225,8 @@ export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary
     error: peer.error,
     latentAccuracy: report?.latentAccuracy ?? progress?.latentAccuracy ?? null,
     file: report?.file ?? null,
-    replicaBytes: report?.replicaBytes ?? null,
+    replicaBytes: peer.fileBytes ?? report?.replicaBytes ?? null,
+    ...(peer.finalScores.size > 0 && { finalScores: Object.fromEntries(peer.finalScores) }),
     denseBytes: report?.denseBytes ?? null,
     computeSeconds: report?.computeSeconds ?? null,
     codecSeconds: report?.codecSeconds ?? null,

@@ -16,10 +16,35 @@ export const RESTORE_ABOVE = 1.1;
  * bandwidth than an unpruned run. At lower densities their gradients, which never shrink, would dominate the updates.
  * See src/compression/README.md.
  */
-export const REGROWS_FROM = 0.2;
+const REGROWS_FROM = 0.2;
+
+export function regrows(density: number): boolean {
+  // 1 - 0.8 is slightly below 0.2.
+  return Math.fround(density) >= Math.fround(REGROWS_FROM);
+}
 
 /** The cubic pruning schedule: density falls from 1 to `density`, fastest at the start. */
 export function densityAt(progress: number, density: number): number {
   const left = 1 - Math.min(1, (progress - PRUNE_FROM) / (PRUNE_TO - PRUNE_FROM));
   return density + (1 - density) * left ** 3;
+}
+
+/** Beside less compressed peers, a peer alternates between its replica and the dense weights in this part of the run. */
+export const ALTERNATE_FROM = 0.4;
+export const ALTERNATE_TO = 0.88;
+/** If replicas differ, they are compressed later. Each pair is a fraction of the run, and its place in the schedule above. */
+const MIXED_SCHEDULE = [
+  [0, 0],
+  [ALTERNATE_FROM, PRUNE_FROM],
+  [0.7, PRUNE_TO],
+  [0.75, QUANTIZE_FROM],
+  [ALTERNATE_TO, ALTERNATE_TO],
+] as const;
+
+/** Returns how far pruning and quantization have come at a fraction of the run. */
+export function compressionProgress(progress: number, isMixed: boolean): number {
+  const next = MIXED_SCHEDULE.findIndex(([at]) => at > progress);
+  if (!isMixed || next < 1) return progress;
+  const [[from, low], [to, high]] = [MIXED_SCHEDULE[next - 1]!, MIXED_SCHEDULE[next]!];
+  return low + ((high - low) * (progress - from)) / (to - from);
 }

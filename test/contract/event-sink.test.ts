@@ -54,6 +54,7 @@ const report: PeerReport = {
 const ofPeers: Bodies<PeerEvent> = {
   listening: { manifest: null, shard: 0, addresses: ['/ip4/127.0.0.1/tcp/4000'] },
   member: { member: 'other', state: 'joined', shard: 1, address: null },
+  result: { values: { loss: 0.5 }, fileBytes: 1000 },
   restored: { rounds: 1, samples: 32, tookSeconds: 0.1 },
   ready: { shard: 0, backend: 'cpu', parameters: 100, shardSamples: 32, testSamples: 16 },
   waiting: { members: 1, planned: 2, shards: [1], waitedSeconds: 1, patienceSeconds: 9 },

@@ -15,6 +15,8 @@ import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import type { Scores } from '../../protocols/evaluation/messages.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
+import type { CompressionOptions } from '../../src/compression/named/plan.ts';
+import { planCompression } from '../../src/compression/named/plan.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
@@ -64,6 +66,7 @@ export interface LoopInit {
   readonly costs?: StreamCosts;
   /** Whether the loop ends with the model of the lowest `loss`. */
   readonly keepsBest?: boolean;
+  readonly compression?: CompressionOptions;
   readonly logBytes?: number;
   readonly streaming?: Streaming;
   /** A folder under `/data` on the world's disk. */
@@ -166,7 +169,7 @@ export class SimulatedLoop {
         budget: init.budget ?? null,
         maxSteps: init.maxSteps ?? null,
         batchSize: init.batchSize ?? null,
-        compression: null,
+        compression: planCompression(model.trainable, init.compression ?? {}),
         keepBest: init.keepsBest ? { name: 'loss', isGreaterBetter: false } : null,
         logBytes: init.logBytes ?? sidecarLimits(size).logBytes,
         streaming: init.streaming ?? sidecarLimits(size).streaming,
@@ -251,7 +254,7 @@ export class SimulatedLoop {
     if (hasBest) this.#readModel(evaluation.region('best'));
     this.#store('buffers', hasBest ? Float32Array.from([...this.buffer, ...this.weights]) : this.buffer);
     const result = await this.sidecar.finish(timeoutMs);
-    if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.shared(offset, count));
+    if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.final(offset, count));
     this.buffer[0] = this.#load('buffers');
     if (tensors.layouts.buffers.size > 1) tensors.regions.buffers!.content.readInto(bytesOf(this.weights), 4);
     await this.sidecar.stop();

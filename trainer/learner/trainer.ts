@@ -7,6 +7,7 @@ import type { LossProbe } from '../../peer/replica/guards/loss-probe.ts';
 import type { LearnerInfo } from '../../peer/replica/replica-host.ts';
 import type { StepScaling } from '../../peer/replica/step-scaling.ts';
 import { strategyOf } from '../../peer/strategies.ts';
+import type { ReplicaSize } from '../../peer/sync/replica-schedule.ts';
 import { REFRESHES } from '../../src/compression/schedule.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
@@ -144,6 +145,10 @@ class Trainer implements Learner {
     return optimizerOf(this.#manifest.training).isNormalized || this.#steps.isNormalizing ? 'adaptive' : 'linear';
   }
 
+  get replicaSize(): ReplicaSize | undefined {
+    return this.#compressor.replicaSize;
+  }
+
   get optimizerState(): readonly Float32Array[] {
     return this.#optimizer.state;
   }
@@ -153,7 +158,9 @@ class Trainer implements Learner {
     learningRateScale,
     minLearningRateScale: minFactor = 1,
     swarmSamples,
+    phase,
   }: LocalRound): Promise<number> {
+    if (phase !== undefined) this.#compressor.enter(phase);
     await this.#updateMasks(swarmSamples);
     const rate = this.#schedule.rate(swarmSamples) * learningRateScale;
     const l1 = this.#schedule.l1(swarmSamples);

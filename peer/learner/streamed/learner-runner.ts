@@ -11,6 +11,7 @@ import type { BatchLosses, LossProbe } from '../../replica/guards/loss-probe.ts'
 import { relativeStep, sampleEntries } from '../../replica/guards/step-size.ts';
 import type { LearnerInfo } from '../../replica/replica-host.ts';
 import type { StepScaling } from '../../replica/step-scaling.ts';
+import type { ReplicaPhase, ReplicaSize } from '../../sync/replica-schedule.ts';
 import { LINEAR_PEERS } from '../../sync/rule/damped-sum.ts';
 import type { SyncedTensor } from '../../sync/synced-tensor.ts';
 import { GradientCorrector } from '../../sync/variates/gradient-corrector.ts';
@@ -21,7 +22,7 @@ import type { LearnerSetup } from '../learner-setup.ts';
 import { LocalWeights } from '../local-weights.ts';
 import { LookaheadBuffer } from '../lookahead-buffer.ts';
 import { matrixLayoutOf } from './matrix-layout.ts';
-import type { WeightChanges } from './own-weights.ts';
+import type { SharedCopy, WeightChanges } from './own-weights.ts';
 import { OwnWeights } from './own-weights.ts';
 
 /** The number of rows of Muon's momentum that stand for a matrix. */
@@ -31,6 +32,7 @@ const MOMENTUM_ROWS = 64;
 export interface LearnerTraits {
   readonly info: LearnerInfo;
   readonly hasLossProbe: boolean;
+  readonly replicaSize: ReplicaSize | null;
   /** See `Learner`. Null stands for every call. */
   readonly sharedRefreshes: number | null;
 }
@@ -38,8 +40,9 @@ export interface LearnerTraits {
 export interface StepsRequest extends Pick<LocalRound, 'steps' | 'swarmSamples'>, WeightChanges {
   /** The number of contributing peers, including this one. */
   readonly members: number;
+  readonly phase: ReplicaPhase;
   /** A copy of the shared sum, if the learner needs a fresh one. */
-  readonly shared: Int32Array | null;
+  readonly shared: SharedCopy | null;
   /** The correction of the gradients, if it has changed. */
   readonly correction: Factors | null;
   /** The range to read after the steps, if they end a round. */
@@ -100,19 +103,26 @@ export class LearnerRunner {
 
   /** Restores the learner's part of a checkpoint, if there is one. Throws MESSAGE_INVALID. */
   start(saved: { readonly optimizer: Uint8Array; readonly drawn: number } | null): LearnerTraits {
-    const { info = UNDESCRIBED_LEARNER, optimizerState = [], lossProbe, sharedRefreshes = null } = this.#learner;
+    const {
+      info = UNDESCRIBED_LEARNER,
+      optimizerState = [],
+      lossProbe,
+      sharedRefreshes = null,
+      replicaSize = null,
+    } = this.#learner;
     if (saved !== null) {
       runAtOnce(readFloats('optimizer', saved.optimizer, optimizerState));
       this.#drawn = saved.drawn;
       this.#learner.skipSamples?.(saved.drawn);
     }
-    return { info, hasLossProbe: lossProbe !== undefined, sharedRefreshes };
+    return { info, hasLossProbe: lossProbe !== undefined, sharedRefreshes, replicaSize };
   }
 
   async train({
     steps,
     swarmSamples,
     members,
+    phase,
     shared,
     correction,
     synced,
@@ -129,6 +139,7 @@ export class LearnerRunner {
     const loss = await learner.train({
       steps,
       swarmSamples,
+      phase,
       ...learningRateScalesOf(learner.stepScaling ?? 'linear', members),
     });
     await learner.deviceResidual?.syncToHost();
@@ -164,7 +175,7 @@ export class LearnerRunner {
     scope,
     swarmSamples,
   }: {
-    shared: Int32Array;
+    shared: SharedCopy;
     scope: EvaluationScope;
     swarmSamples: number;
   }): Promise<Omit<ReplicaScores, 'fingerprintHolds'>> {
@@ -175,7 +186,7 @@ export class LearnerRunner {
   }
 
   /** Returns the model file for this shared sum, or an empty array if the learner has no `save` method. */
-  async save(shared: Int32Array): Promise<Uint8Array> {
+  async save(shared: SharedCopy): Promise<Uint8Array> {
     this.#weights.shared = shared;
     return (await this.#learner.save?.()) ?? new Uint8Array();
   }

@@ -6,6 +6,7 @@ import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { PartitionSync, RoundReport } from '../../sync/partition-sync.ts';
 import type { Upload } from './learner-runner.ts';
+import type { SharedCopy } from './own-weights.ts';
 import type { StreamedHost } from './streamed-host.ts';
 import type { WeightTransfer } from './weight-transfer.ts';
 
@@ -106,7 +107,17 @@ export class LearnerSync {
       const shared = await this.#sharedIfDue(swarmSamples);
       const changes = this.#copying(() => ({ replaced: transfer.download(), added: transfer.collect() }));
       const synced = taken + steps < localSteps ? null : (partition ?? { low: 0, high: layout.size });
-      const request = { ...changes, steps, swarmSamples, members, shared, synced, correction: this.#correction };
+      const { isMixed, isDense } = partitions.schedule;
+      const request = {
+        ...changes,
+        phase: { isMixed, isDense },
+        steps,
+        swarmSamples,
+        members,
+        shared,
+        synced,
+        correction: this.#correction,
+      };
       const { loss, tookMs, upload, ...result } = await host.learner.call('train', request);
       this.#correction = null;
       report.loss += (loss * steps) / localSteps;
@@ -116,7 +127,7 @@ export class LearnerSync {
     }
   }
 
-  async #sharedIfDue(swarmSamples: number): Promise<Int32Array | null> {
+  async #sharedIfDue(swarmSamples: number): Promise<SharedCopy | null> {
     const { host } = this.#components;
     const { sharedRefreshes } = host.traits;
     if (sharedRefreshes !== null) {

@@ -1,4 +1,5 @@
 import { scaleAndAddEntries } from '../../../src/compute/simd/scatter.ts';
+import { addScaled } from '../../../src/compute/vectors.ts';
 import type { Fingerprint } from '../../../src/sum/fingerprint.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { fixedPointUnit, writeFloats } from '../../../src/sum/fixed-point.ts';
@@ -12,13 +13,19 @@ export interface WeightChanges {
   readonly added: readonly EntrySums[];
 }
 
+/** A copy of the shared sum, and of what a peer has added to it in private. */
+export interface SharedCopy {
+  readonly sum: Int32Array;
+  readonly offset: Float32Array | null;
+}
+
 /**
  * The weights that a learner keeps under the default exchange. They take the form of a replica that publishes nothing, so
  * that one learner serves every strategy: the sum stays zero, and the residual holds the weights themselves.
  */
 export class OwnWeights extends Replica {
-  /** The latest copy of the shared sum that the peer has sent. */
-  shared: Int32Array;
+  /** The latest copy that the peer has sent. */
+  shared: SharedCopy;
   readonly #hash: LinearHash;
 
   constructor(start: Int32Array, { seed, exchange }: SwarmConfig) {
@@ -27,7 +34,7 @@ export class OwnWeights extends Replica {
       origin: 'learner/0',
       hashSeed: seed,
     });
-    this.shared = start;
+    this.shared = { sum: start, offset: null };
     this.#hash = new LinearHash(seed);
     this.readShared(this.values);
   }
@@ -42,10 +49,12 @@ export class OwnWeights extends Replica {
   }
 
   override fingerprint(): Fingerprint {
-    return this.#hash.ofVector(this.shared);
+    return this.#hash.ofVector(this.shared.sum);
   }
 
   override readShared(into: Float32Array): void {
-    writeFloats(into, this.shared, this.unit);
+    const { sum, offset } = this.shared;
+    writeFloats(into, sum, this.unit);
+    if (offset !== null) addScaled(into, offset, 1);
   }
 }

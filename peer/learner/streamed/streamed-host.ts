@@ -20,6 +20,7 @@ import type { LearnerSetup } from '../learner-setup.ts';
 import type { SendCall } from './learner-link.ts';
 import { LearnerLink } from './learner-link.ts';
 import type { LearnerTraits } from './learner-runner.ts';
+import type { SharedCopy } from './own-weights.ts';
 
 export interface StreamedHostComponents
   extends Pick<StreamedReplicaComponents, 'clock' | 'reader' | 'createReplica' | 'onPublished' | 'pause'> {
@@ -74,9 +75,8 @@ export class StreamedHost implements ModelHost {
     return this.#started!.guard;
   }
 
-  /** Returns a copy of the shared sum. */
-  readShared(): Promise<Int32Array> {
-    return this.replica.mutex.run(() => this.#sum.values.slice());
+  readShared(): Promise<SharedCopy> {
+    return this.replica.mutex.run(() => ({ sum: this.#sum.values.slice(), offset: this.#copyOffset() }));
   }
 
   /** Scores a copy of the shared sum, so that the exchange goes on meanwhile. */
@@ -88,7 +88,11 @@ export class StreamedHost implements ModelHost {
       fingerprintHolds: sum.isConsistent(),
     }));
     requireRange(scored.values);
-    const scores = await this.learner.call('evaluate', { shared: scored.values, scope, swarmSamples });
+    const scores = await this.learner.call('evaluate', {
+      shared: { sum: scored.values, offset: this.#copyOffset() },
+      scope,
+      swarmSamples,
+    });
     if (scope === 'subset') this.#best.offer(scores.loss, swarmSamples, scored);
     return { ...scores, fingerprintHolds };
   }
@@ -120,6 +124,10 @@ export class StreamedHost implements ModelHost {
 
   get #sum(): ReplicatedSum {
     return this.replica.core.replica.sum;
+  }
+
+  #copyOffset(): Float32Array | null {
+    return this.replica.isPrivate ? this.replica.core.replica.residual.slice() : null;
   }
 
   async #start(checkpoint: Checkpoint | null): Promise<LearnerInfo> {

@@ -43,15 +43,20 @@ export class StreamedRounds implements Rounds {
       // Waiting would hold a fast peer to the pace of a slow one.
       mayWait: false,
     };
-    const status = () => ({ ...init.status(), conflict: this.#partitions.conflicts.own });
+    const status = () => ({ ...init.status(), ...this.#partitions.status });
     const engine = new Engine(
       { ...components, replica, reader: replica, yieldThread: pause },
       { ...init, config, planning, status },
     );
     const weights = new LoopWeights(layout, replica.core.replica, null, null);
     const supervise = (task: Promise<void>) => this.#supervise(task);
+    const progress = () => ({
+      steps: engine.node.metrics.swarm.samples() / (config.peers * config.batchSize),
+      maxSteps: planning.maxSteps,
+      pace: 1,
+    });
     const partitions = new PartitionSync(
-      { network, clock, engine, replica, weights, supervise },
+      { network, clock, engine, replica, weights, supervise, progress },
       { config, layout, batchSize: null, depth: 1 },
     );
     const transfer = new WeightTransfer(partitions, weights, layout);
@@ -67,7 +72,11 @@ export class StreamedRounds implements Rounds {
   }
 
   async join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {
-    await this.engine.join(hooks, signal);
+    const onStarted = () => {
+      this.#partitions.schedule.size = this.#host.traits.replicaSize;
+      hooks.onStarted?.();
+    };
+    await this.engine.join({ ...hooks, onStarted }, signal);
     this.#supervise(this.engine.rounds.run());
     await this.#expel(this.#partitions.planFirst());
   }
@@ -93,7 +102,7 @@ export class StreamedRounds implements Rounds {
       await this.#sync.flush();
       this.#partitions.stopRecording();
     }
-    const afterClosing = isClosing ? () => this.#close(signal) : undefined;
+    const afterClosing = isClosing && !this.#partitions.schedule.isPrivate ? () => this.#close(signal) : undefined;
     const completeness = await this.engine.finish({ ...options, signal, afterClosing });
     this.#failure.signal.throwIfAborted();
     return completeness;

@@ -31,7 +31,7 @@ export class WeightTransfer {
     for (const [tensor, rows] of momentum) sync.rule.setGradient(tensor, rows);
     sync.rule.upload(values, sync.range.low);
     if (mask === null) return;
-    // The filter spreads a change over pruned entries too.
+    // Earlier steps of the pruned entries are no longer worth their bits.
     const residual = this.#weights.residual(sync.range);
     for (let i = 0; i < mask.length; i++) residual[i]! *= mask[i]!;
   }

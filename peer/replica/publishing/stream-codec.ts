@@ -47,3 +47,15 @@ export function inStream(components: PublisherComponents, threads: EncodingThrea
     return coded;
   };
 }
+
+/** Encodes updates that change nothing. */
+export function withoutEntries({ config, replica }: PublisherComponents): PartEncoder {
+  // Pages that are only read take no memory.
+  let zeros: Float32Array | undefined;
+  return async ({ range }) => {
+    zeros ??= new Float32Array(config.layout.size);
+    const context = sliceContextOf(config.layout, range, replica.unit);
+    const coded = await encodeWithDeadZone(zeros, MAX_SPARSE_RATE, context);
+    return { ...coded, delta: inModel(coded.delta, context) };
+  };
+}

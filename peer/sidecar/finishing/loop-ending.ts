@@ -76,7 +76,7 @@ export class LoopEnding {
    */
   async finishTogether(signal: AbortSignal, timeoutMs: number | null): Promise<Outcome> {
     const { config, broadcastsBuffers } = this.#init;
-    const { network, engine, tensors, status, average, tail, closing, compression } = this.#components;
+    const { network, engine, tensors, weights, status, average, tail, closing, compression } = this.#components;
     const { node } = engine;
     const digests = tensors.finalDigests(network.self, broadcastsBuffers);
     const own = {
@@ -94,10 +94,11 @@ export class LoopEnding {
       await this.#dropRelearned(signal);
       await deliver();
     };
-    const afterClosing = average.isPending ? undefined : settle;
+    const { isPrivate } = weights.phase;
+    const afterClosing = average.isPending || isPrivate ? undefined : settle;
     const afterTraining = async () => {
       if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
-      else if (tail.isPending) await this.#averageTail(signal).then(deliver);
+      else if (tail.isPending && !isPrivate) await this.#averageTail(signal).then(deliver);
     };
     const completeness = await engine.finish({ reason: 'done', signal, afterClosing, afterTraining });
     return new FinalModel({ ...this.#components, node }, config.peers).agree(own, completeness);

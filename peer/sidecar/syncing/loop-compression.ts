@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
-import { REFRESHES } from '../../../src/compression/schedule.ts';
+import { ALTERNATE_TO, compressionProgress, REFRESHES } from '../../../src/compression/schedule.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
@@ -37,6 +37,12 @@ export class LoopCompression {
     this.#parameters = parameters;
   }
 
+  /** Whether the loop trains on its final sparsity and bits, and no longer on the dense weights. */
+  get isComplete(): boolean {
+    const { compressor, weights } = this.#components;
+    return this.#progress >= (weights.phase.isMixed ? ALTERNATE_TO : compressor.endsAt);
+  }
+
   /** Call after each sync. A refresh that is due while another runs waits for a later sync. */
   async refreshIfDue(): Promise<void> {
     const { compressor, pause } = this.#components;
@@ -53,7 +59,7 @@ export class LoopCompression {
   async conclude(): Promise<CompressedReplica> {
     const { compressor, weights, reporter, pause } = this.#components;
     await this.#running;
-    if (this.#progress < compressor.endsAt) {
+    if (!this.isComplete) {
       const problem = 'the run ended before the replica was fully compressed, so the rest was done without training';
       reporter.warn(
         'COMPRESSION_UNFINISHED',
@@ -74,6 +80,6 @@ export class LoopCompression {
 
   get #progress(): number {
     const { progress, terms } = this.#components.schedule;
-    return Math.min(1, progress.steps / terms.maxSteps);
+    return compressionProgress(Math.min(1, progress.steps / terms.maxSteps), this.#components.weights.phase.isMixed);
   }
 }

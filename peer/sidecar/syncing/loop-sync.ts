@@ -1,3 +1,4 @@
+import { regrows } from '../../../src/compression/schedule.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../../src/support/clock.ts';
@@ -153,7 +154,7 @@ export class LoopSync {
     for (const jump of this.#inspect(values, offset, steps)) {
       this.#newJumps.push(jump);
       if (this.#lastSteps === null) engine.rounds.addJump(jump);
-      else average.add(jump);
+      else if (!this.#partitions.schedule.isPrivate) average.add(jump);
     }
     this.rule.upload(values, offset);
   }
@@ -255,7 +256,9 @@ export class LoopSync {
   #inspect(values: Float32Array, offset: number, syncedSteps: number): Range[] {
     const { weights, status, monitor } = this.#components;
     const before = weights.handedOut(offset, values.length);
-    weights.compressor?.dropPrunedSteps(before, values, offset);
+    const { compressor, phase } = weights;
+    if (compressor !== null && (phase.isMixed || !regrows(compressor.plan.density)))
+      compressor.dropPrunedSteps(before, values, offset);
     this.#hasChanged ||= !isSame(before, values);
     const steps =
       this.#partitions.cursor.stepsSince({ low: offset, high: offset + values.length }) +

@@ -132,6 +132,15 @@ export class DampedSum {
     return shares;
   }
 
+  /** Sets the residual to all that the replica is ahead of the shared weights. */
+  keepPrivate({ change, residual, firstRow }: SyncedBlock): void {
+    const lookahead = this.lookahead.subarray(firstRow, firstRow + change.rows);
+    const factors = empty(change.rows, 3);
+    for (const [row, factor] of lookahead.entries()) factors.values.set([factor, 1, 0], 3 * row);
+    combineRows(residual, change, change, factors);
+    lookahead.fill(1);
+  }
+
   #directionsOf({ change, isEdit }: SyncedBlock, members: number): Directions {
     if (this.isTable) return 'rows';
     if (members === 1 || change.rows === 1 || this.view.isVector || isEdit) return 'none';

@@ -3,6 +3,7 @@
     murmur exec --peers 3 -- python python/benchmarks/slow_link/replicas.py resnet CIFAR dense 2:4/8 0.8/4
 
 A replica is `dense` or SPARSITY/BITS. Each peer prints one JSON line with its score and the size of its file.
+With --simulated, the script runs without `murmur exec`, on a simulated network, and prints the losses of all peers.
 """
 
 import argparse
@@ -13,6 +14,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+import simulation
 import torch
 from models import ResNet
 from torch import nn
@@ -53,9 +55,16 @@ def compress_afterward(worker: Worker, replica: str, train: torch.Tensor) -> mur
     return swarm
 
 
-def main(options: argparse.Namespace) -> None:
-    torch.set_num_threads(1)
-    torch.set_flush_denormal(True)
+def simulate(options: argparse.Namespace) -> None:
+    workload = load(options.workload, options.data, len(options.replicas))
+    workers = [Worker(workload, options.rate, options.steps, options.seed) for _ in options.replicas]
+    sources = [workload.batches(shard, options.seed) for shard in range(len(workers))]
+    replicas = [compression_of(each) for each in options.replicas]
+    summary = simulation.train(workers, sources, options.steps, options.bits, replicas=replicas)
+    print(json.dumps({"losses": [round(each.validation_loss(), 4) for each in workers], **summary}))
+
+
+def run_peer(options: argparse.Namespace) -> None:
     shard = int(os.environ["MURMUR_SHARD"])
     workload = load(options.workload, options.data, len(options.replicas))
     worker = Worker(workload, options.rate, options.steps, options.seed)
@@ -80,8 +89,8 @@ def main(options: argparse.Namespace) -> None:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("workload", choices=["gpt", "resnet"])
-    parser.add_argument("data", type=Path, help="a text file, or the folder of CIFAR-10 for resnet")
+    parser.add_argument("workload", choices=["gpt", "diffusion", "resnet"])
+    parser.add_argument("data", type=Path, help="a text file, or the folder of MNIST or CIFAR-10")
     parser.add_argument("replicas", nargs="+", help="one for each peer")
     parser.add_argument("--afterward", help="a replica into which shard 0 compresses its result without training")
     parser.add_argument("--bits", type=float, help="per parameter and step, summed over a peer's receivers")
@@ -89,4 +98,8 @@ if __name__ == "__main__":
     parser.add_argument("--steps", type=int, default=1500)
     parser.add_argument("--step-seconds", type=float, default=0.05)
     parser.add_argument("--seed", type=int, default=1)
-    main(parser.parse_args())
+    parser.add_argument("--simulated", action="store_true")
+    arguments = parser.parse_args()
+    torch.set_num_threads(1)
+    torch.set_flush_denormal(True)
+    (simulate if arguments.simulated else run_peer)(arguments)

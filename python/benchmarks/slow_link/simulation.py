@@ -28,15 +28,17 @@ def train(
     steps: int,
     bits: float | None,
     step_ms: float | None = None,
+    replicas: Sequence[dict[str, Any]] | None = None,
 ) -> dict[str, Any]:
-    """Leaves the final model in the first worker, and returns the host's summary.
+    """Leaves each peer's final model in its worker, and returns the host's summary.
 
     With the measured `step_ms`, the sidecars' work is charged to the loops, at the speed that it has on this machine.
     """
     first, variates = workers[0], [ControlVariates(trainable(each.model)) for each in workers]
     with tempfile.TemporaryDirectory() as folder:
         file, factors = str(Path(folder, "weights")), Path(folder, "factors")
-        shared, gradients = torch.from_file(file, shared=True, size=2 * len(first.weights)).chunk(2)
+        slots = torch.from_file(file, shared=True, size=(1 + len(workers)) * len(first.weights)).chunk(1 + len(workers))
+        shared, gradients = slots[:2]
         shared.copy_(first.weights)
         layers = {each.weight for each in first.model.modules() if isinstance(each, (nn.Linear, nn.Conv2d))}
         run = {
@@ -49,13 +51,15 @@ def train(
             "steps": steps,
             "bits": bits,
             "realStepMs": step_ms,
+            "replicas": replicas,
         }
         pipe = subprocess.PIPE
         with subprocess.Popen(["node", HOST, json.dumps(run)], stdin=pipe, stdout=pipe, bufsize=1, text=True) as host:
             assert host.stdin is not None and host.stdout is not None
             for line in host.stdout:
                 if line.startswith("{"):
-                    first.weights.copy_(shared)
+                    for worker, weights in zip(workers, slots):
+                        worker.weights.copy_(weights)
                     return dict(json.loads(line))
                 shard, orders = json.loads(line)
                 worker = workers[shard]

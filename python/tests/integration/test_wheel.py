@@ -26,6 +26,7 @@ with murmuration.join(model, optimizer) as swarm:
     swarm.log(loss=1)
 assert "transformers" not in sys.modules
 swarm.save(f"{swarm.shard}.mur")
+swarm.log(accuracy=0.5)
 """
 
 
@@ -77,5 +78,6 @@ def test_a_wheel_from_the_sdist_trains_in_a_fresh_environment_without_node(tmp_p
     assert run(python, "-c", "import sys, murmuration.__main__; print('torch' in sys.modules)", **place) == "False\n"
     summary = json.loads(run(murmur, "exec", "--peers", "2", "--json", "--", "python", "-c", SCRIPT, **place))
     assert summary["fingerprintsEqual"]
-    assert list(tmp_path.glob("runs/*/report.html"))
+    [report] = tmp_path.glob("runs/*/report.html")
+    assert f"accuracy 0.5, {(tmp_path / '1.mur').stat().st_size} B" in report.read_text()
     assert "3 parameters" in run(murmur, "inspect", "1.mur", **place)

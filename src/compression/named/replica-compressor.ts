@@ -1,7 +1,7 @@
 import { type TensorLayout, tensorSlices } from '../../sum/tensor-layout.ts';
 import type { SlicedTask } from '../../support/sliced-task.ts';
 import { evenPruner } from '../pruners/magnitude.ts';
-import { densityAt, PRUNE_FROM, PRUNE_TO, QUANTIZE_FROM, REGROWS_FROM } from '../schedule.ts';
+import { densityAt, PRUNE_FROM, PRUNE_TO, QUANTIZE_FROM } from '../schedule.ts';
 import type { CompressionPlan } from './plan.ts';
 import { type ReadWeights, TensorCompressor } from './tensor-compressor.ts';
 
@@ -60,14 +60,20 @@ export class ReplicaCompressor {
     return this.#byName.get(name)?.mask ?? null;
   }
 
-  /** Undoes the steps of pruned weights in a chunk, if the replica is too sparse to let them regrow. */
+  /** The mean size of a weight once the schedule has ended, without its position. */
+  get bitsPerWeight(): number {
+    const { tensors, density, bits } = this.plan;
+    const share = tensors.reduce((sum, { size }) => sum + size, 0) / this.#layout.size;
+    return share * density * (bits ?? 32) + (1 - share) * 32;
+  }
+
+  /** Undoes the steps of the weights in a chunk that were pruned `before` them. */
   dropPrunedSteps(before: Float32Array, values: Float32Array, offset: number): void {
-    // 1 - 0.8 is slightly below 0.2.
-    if (Math.fround(this.plan.density) >= Math.fround(REGROWS_FROM)) return;
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + values.length })) {
       const mask = this.maskOf(tensor.name);
       if (mask === null) continue;
-      for (let i = low; i < high; i++) if (mask[i - tensor.offset] === 0) values[i - offset] = before[i - offset]!;
+      for (let i = low; i < high; i++)
+        if (mask[i - tensor.offset] === 0 && before[i - offset] === 0) values[i - offset] = 0;
     }
   }
 

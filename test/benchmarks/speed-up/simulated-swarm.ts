@@ -1,3 +1,4 @@
+import type { CompressionOptions } from '../../../src/compression/named/plan.ts';
 import '../../../src/support/polyfill.ts';
 import { openSync, readFileSync, readSync, writeFileSync, writeSync } from 'node:fs';
 import { JOIN_AND_FINISH_MS } from '../../../peer/planner/time-to-result.ts';
@@ -15,7 +16,7 @@ const LINK = { latencyMs: 10, jitterMs: 5 };
 const WHOLE_PASSES = 4;
 
 interface Run {
-  /** Holds the weights of the peer whose turn it is, followed by the rows of its gradients. */
+  /** Holds the weights of the peer whose turn it is, followed by the rows of its gradients, and at last those of all peers. */
   readonly file: string;
   /** The file for its control variates, in both directions. */
   readonly factors: string;
@@ -28,16 +29,18 @@ interface Run {
   readonly bits: number | null;
   /** The measured time of a step. With it, coding is charged at this machine's speed, and otherwise it takes no time. */
   readonly realStepMs: number | null;
+  /** How each peer compresses its replica.  */
+  readonly replicas: CompressionOptions[] | null;
 }
 
-const { file, factors, shapes, outputAxes, optimizer, peers, steps, bits, realStepMs }: Run = JSON.parse(
+const { file, factors, shapes, outputAxes, optimizer, peers, steps, bits, realStepMs, replicas }: Run = JSON.parse(
   process.argv[2]!,
 );
 const stepMs = realStepMs ?? STEP_MS;
 const size = shapes.reduce((sum, shape) => sum + shape.reduce((product, side) => product * side, 1), 0);
 const descriptor = openSync(file, 'r+');
 const read = (values: Float32Array, at = 0) => readSync(descriptor, bytesOf(values), 0, values.byteLength, 4 * at);
-const write = (weights: Float32Array) => writeSync(descriptor, bytesOf(weights), 0, weights.byteLength, 0);
+const write = (weights: Float32Array, at = 0) => writeSync(descriptor, bytesOf(weights), 0, weights.byteLength, 4 * at);
 /** A pipe delivers a line of this length in one piece. */
 const reply = Buffer.alloc(4096);
 
@@ -79,13 +82,15 @@ const costs = realStepMs === null ? null : await measureStreamCosts(size);
 const world = new LoopWorld(LINK, costs === null ? loop : { ...loop, costs, pauseMs: measurePauseMs() });
 const endsMs = JOIN_AND_FINISH_MS + (costs === null ? 0 : WHOLE_PASSES * (costs.copyMs + costs.encodingMs));
 await world.run(async () => {
-  const loops = await world.joinAll(peers);
+  const loops = await world.joinAll(peers, (shard) =>
+    replicas === null ? {} : { maxSteps: steps, compression: replicas[shard]! },
+  );
   const bitsSent = () => (8 * Math.max(...loops.map(({ sidecar }) => sidecar.activity.bytesSent))) / size / steps;
   const startMs = world.clock.nowMs();
   await Promise.all(loops.map((each, shard) => each.train(steps, () => step(each, shard))));
   const trainingBits = bitsSent();
   const results = await Promise.all(loops.map((each) => each.finish()));
-  write(loops[0]!.weights);
+  for (const [shard, { weights }] of loops.entries()) write(weights, shard * size);
   const warning = loops[0]!.events.find((event) => event.type === 'warning' && event.code === 'LINK_TOO_SLOW');
   const summary = {
     bits: trainingBits,

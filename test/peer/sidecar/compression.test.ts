@@ -34,7 +34,8 @@ test.each([
   );
   // Only the bias was trained.
   expect(Buffer.from(dense!.w.buffer).equals(Buffer.from(initialWeights(size).buffer))).toBe(true);
-  expect(compressed!.bias).toEqual(dense!.bias);
+  // The last 24 steps of the compressed peer are its own.
+  expect(compressed!.bias[0]! - dense!.bias[0]!).toBeCloseTo(0.024, 2);
   const { zeros, w, swarm, summary } = compressed!;
   expect(zeros[0]).toBe(0);
   expect(zeros.some((share) => share > 0.1 && share < 0.7)).toBe(true);

@@ -22,14 +22,18 @@ test('the factors of a low-rank mean gradient restore it as a correction, whatev
     0.5,
   );
   corrector.setCorrection(corrector.factorize([1, 4]));
-  const gradient = new Float32Array(layout.size);
+  const gradient = new Float32Array(layout.size).fill(1e-9);
   corrector.correct(gradient, 0.25);
   // The mean is 0.9 * 1 + 0.1 * 11 times the matrix.
   expect(
     gradient.reduce((most, value, at) => Math.max(most, Math.abs(0.25 * value - 2 * ofRankTwo[at]!)), 0),
   ).toBeLessThan(1e-2);
 
-  corrector.setCorrection(corrector.factorize([0, 0]));
+  // A zero may be a masked entry.
   corrector.correct(gradient.fill(0), 1);
   expect(gradient.some(Boolean)).toBe(false);
+
+  corrector.setCorrection(corrector.factorize([0, 0]));
+  corrector.correct(gradient.fill(1), 1);
+  expect(gradient.every((value) => value === 1)).toBe(true);
 });

@@ -27,7 +27,13 @@ async function hostOf(checkpoint: Uint8Array | null) {
 }
 
 async function step({ learner }: StreamedHost, from: Float32Array | null) {
-  const changes = { replaced: from && { offset: 0, values: from }, added: [], shared: null, correction: null };
+  const changes = {
+    replaced: from && { offset: 0, values: from },
+    added: [],
+    shared: null,
+    correction: null,
+    phase: { isMixed: false, isDense: false },
+  };
   const { upload } = await learner.call('train', {
     ...changes,
     steps: 3,

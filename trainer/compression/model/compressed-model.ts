@@ -1,16 +1,18 @@
+import type { ReplicaPhase, ReplicaSize } from '../../../peer/sync/replica-schedule.ts';
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import type { Quantizer } from '../../../src/compression/quantizers/quantizer.ts';
 import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
 import { hasWindows } from '../../../src/compression/quantizers/shared-windows.ts';
 import {
+  compressionProgress,
   densityAt,
   PRUNE_BELOW,
   PRUNE_FROM,
   PRUNE_TO,
   QUANTIZE_FROM,
   REFRESHES,
-  REGROWS_FROM,
   RESTORE_ABOVE,
+  regrows,
 } from '../../../src/compression/schedule.ts';
 import { nativeLoop } from '../../../src/compute/native-loop.ts';
 import type { UnprunedIndices } from '../../../src/compute/vectors.ts';
@@ -67,6 +69,7 @@ export class CompressedModel implements ModelCompressor {
   #localWeights: Float32Array | null = null;
   #isPruned = false;
   #refreshedAt = -1;
+  #phase: ReplicaPhase = { isMixed: false, isDense: false };
 
   constructor(layout: Layout, given: CompressionBudget) {
     const { bytes, levels } = given;
@@ -94,6 +97,15 @@ export class CompressedModel implements ModelCompressor {
     return this.#budget.coder;
   }
 
+  get replicaSize(): ReplicaSize {
+    const { density, levels } = this.#budget;
+    return { density, bitsPerWeight: density * (this.#quantizer.round ? 16 : Math.log2(levels ?? 2 ** 32)) };
+  }
+
+  enter(phase: ReplicaPhase): void {
+    this.#phase = phase;
+  }
+
   addNoise(weights: Float32Array): void {
     this.#scorer?.addNoise?.(weights);
   }
@@ -112,11 +124,15 @@ export class CompressedModel implements ModelCompressor {
   }
 
   isDue(progress: number): boolean {
-    return progress >= PRUNE_FROM && Math.floor(progress * REFRESHES) > this.#refreshedAt;
+    return (
+      compressionProgress(progress, this.#phase.isMixed) >= PRUNE_FROM &&
+      Math.floor(progress * REFRESHES) > this.#refreshedAt
+    );
   }
 
-  refresh(shared: Float32Array, progress: number): void {
-    this.#refreshedAt = Math.floor(progress * REFRESHES);
+  refresh(shared: Float32Array, runProgress: number): void {
+    const progress = compressionProgress(runProgress, this.#phase.isMixed);
+    this.#refreshedAt = Math.floor(runProgress * REFRESHES);
     if (progress >= PRUNE_TO && this.#refreshedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
     if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
     if (progress >= QUANTIZE_FROM) this.#codebooks?.refresh(shared, this.#kept);
@@ -124,7 +140,11 @@ export class CompressedModel implements ModelCompressor {
   }
 
   compress(parameters: Float32Array, into: Float32Array): void {
-    this.#localWeights = parameters;
+    this.#localWeights = this.#phase.isDense ? null : parameters;
+    if (this.#phase.isDense) {
+      into.set(parameters);
+      return;
+    }
     this.#restrict(parameters, into);
     if (this.#quantizer.round) for (const tensor of this.#tensorsOf(into)) this.#quantizer.round(tensor, true);
   }
@@ -142,15 +162,15 @@ export class CompressedModel implements ModelCompressor {
   }
 
   kept(): UnprunedIndices {
-    return this.#isPruned ? this.#kept : null;
+    return this.#isPruned && !this.#phase.isDense ? this.#kept : null;
   }
 
   get #regrows(): boolean {
-    return this.#budget.density >= REGROWS_FROM;
+    return regrows(this.#budget.density);
   }
 
   trainable(): UnprunedIndices {
-    return this.#regrows ? null : this.kept();
+    return this.#regrows && !this.#phase.isMixed ? null : this.kept();
   }
 
   trainableMask(): Uint8Array | null {

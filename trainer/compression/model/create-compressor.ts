@@ -15,6 +15,7 @@ function identityCompressor(layout: Layout, budget: CompressionBudget | null): M
     coder: budget?.coder,
     loss: budget?.loss,
     student: budget?.student,
+    enter: () => {},
     addNoise: () => {},
     learn: () => {},
     penalize: (gradient, weights, factor) => penalize(regularizer, gradient, weights, { layout, factor }),

@@ -1,3 +1,4 @@
+import type { ReplicaPhase, ReplicaSize } from '../../../peer/sync/replica-schedule.ts';
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import type { UnprunedIndices } from '../../../src/compute/vectors.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';
@@ -39,6 +40,10 @@ export interface ModelCompressor {
   /** See `CompressionBudget`. */
   readonly loss?: number | undefined;
   readonly student?: Student | undefined;
+  /** See `Learner`. Omitted if the model is not compressed during training. */
+  readonly replicaSize?: ReplicaSize;
+  /** Changes what the following steps train, but not what is saved. */
+  enter(phase: ReplicaPhase): void;
   /** Adds noise to the weights before the forward pass, if the pruner needs it. */
   addNoise(weights: Float32Array): void;
   /**
@@ -61,7 +66,7 @@ export interface ModelCompressor {
    * Returns the indices that are trained and eligible for top-k: the unpruned weights, or all weights at high density.
    */
   trainable(): UnprunedIndices;
-  /** Returns `trainable()` as a mask with one byte per parameter, or null if all parameters are trainable. */
+  /** Returns a mask with 0 for each weight that no longer trains in any phase, or null if there are none. */
   trainableMask(): Uint8Array | null;
   /** Returns the tensors to save. They are quantized even if quantization-aware training has not started yet. */
   tensors(parameters: Float32Array): readonly StoredTensor[];

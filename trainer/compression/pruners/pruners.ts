@@ -5,6 +5,7 @@ import { damagePruner, movementPruner } from './gradients.ts';
 import { thresholdPruner, variationalPruner } from './learned.ts';
 import type { Pruner } from './pruner.ts';
 import { thinetPruner } from './thinet.ts';
+import { twoOfFourPruner } from './two-of-four.ts';
 
 /** All pruners, keyed by their `compression.pruner` name. */
 export const pruners = new Map<string, Pruner>(
@@ -17,6 +18,7 @@ export const pruners = new Map<string, Pruner>(
     filterPruner,
     scalePruner,
     thinetPruner,
+    twoOfFourPruner,
   ].map((pruner) => [pruner.name, pruner]),
 );
 

@@ -78,6 +78,7 @@ class ArraySwarm(Membership):
         """Writes the model to a `.mur` file without loss, for `load`. After `finish`, a compressed replica is small."""
         tensors = model_file.tensors_of(self._backend, self._model, self._layout)
         model_file.save(tensors, path, self._summary["fingerprint"] if self._summary else "", self._grids)
+        self._after_saving(path)
 
     def _step(self, steps: int = 1) -> None:
         with self._requesting():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import os
 import sys
 import threading
 import warnings
@@ -20,6 +21,7 @@ from .interrupts import deferred_interrupt
 from .logging import warn
 from .loss_probe import LossProbe
 from .peer import BestModel
+from .results import ResultLog
 from .schedule import Schedule
 from .syncs import Syncs
 from .weights import Site, Weights
@@ -81,6 +83,8 @@ class Membership:
         self._evaluation = Evaluation(weights, self._syncs, self._schedule, self._keep_best)
         self._summary: Summary | None = None
         self._grids: dict[str, Any] = {}
+        self._results: ResultLog | None = None
+        self._compresses = bool(options.get("sparsity") or options.get("bits"))
         self._warnings: list[str] = []
         self._leaving = threading.RLock()
         self._steps_after_done = 0
@@ -100,11 +104,16 @@ class Membership:
         return self._schedule.progress
 
     def log(self, /, **values: SupportsFloat) -> None:
-        """Records scores for the events, the metrics and the report. Anything but a finite number is skipped."""
-        if self._has_left:
-            warnings.warn("swarm.log has no effect after the peer has finished or left", stacklevel=2)
-            return
-        if self._syncs.peer is None:
+        """Records scores for the events, the metrics and the report. Anything but a finite number is skipped.
+
+        After `finish`, they count as those of this peer's final model.
+        """
+        if self._has_left and self._summary is None:
+            warnings.warn("swarm.log has no effect after the peer has left", stacklevel=2)
+        if self._results is not None:
+            for scores in score_batches(values):
+                self._results.append(scores)
+        if self._has_left or self._syncs.peer is None:
             return
         batches = list(score_batches(values))
         with deferred_interrupt(), self._requesting():
@@ -192,6 +201,12 @@ class Membership:
         (self._warnings if self._summary is None else self._summary["warnings"]).append(code)
         warn(message)
 
+    def _after_saving(self, path: str | os.PathLike[str]) -> None:
+        if self._results is not None:
+            self._results.append({}, os.path.getsize(path))
+        elif self._compresses and self._summary is None and self._site.is_leader:
+            warn(f"{path} holds the weights that are being trained; save after finish to get the compressed replica")
+
     def _leave_after(self, error: BaseException, is_acknowledged: bool) -> None:
         message = str(error).partition("\n")[0]
         self._leave(f"of {type(error).__name__}" + (f" ({message})" if message else ""), is_acknowledged)
@@ -278,6 +293,8 @@ class Membership:
         self.is_main = result["isMain"] and self._site.is_leader
         summary, self._grids = result["summary"], result["grids"]
         self._best_loss = result["bestLoss"]
+        if result["results"] is not None and self._site.is_leader:
+            self._results = ResultLog(**result["results"])
         self._summary = Summary(
             fingerprint=summary["fingerprint"],
             replica_fingerprint=summary["replicaFingerprint"],

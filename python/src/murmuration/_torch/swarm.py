@@ -106,6 +106,7 @@ class Swarm(Membership):
         In a process group, only rank 0 writes. If the model is sharded, every rank must call this.
         """
         model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
+        self._after_saving(path)
 
     def _after_optimizer(self, optimizer: Optimizer) -> None:
         if optimizer not in self._weights.copies.optimizers:

@@ -1,0 +1,15 @@
+import type { Responses } from '../../runner/sidecar/messages.ts';
+import { AppendedLog } from '../../runner/sinks/appended-log.ts';
+import { systemClock } from '../../src/support/system-clock.ts';
+
+/** Records the scores or the size of a final model, which a script knows only after its sidecar has exited. */
+export function appendResult(
+  place: Responses['finish']['results'],
+  values: Readonly<Record<string, number>>,
+  fileBytes: number | null,
+): void {
+  if (place === null) return;
+  const log = new AppendedLog(place.file);
+  log.event({ atMs: systemClock.nowMs(), peer: place.peer, type: 'result', values, fileBytes });
+  log.end();
+}
