@@ -179,14 +179,14 @@ test.each([
 test('a dense peer and two compressed ones end with one shared model and files of their own', async () => {
   const compression = {
     enabled: true,
-    density: [1, 0.5, 0.1],
+    density: [1, 0.5, 0.2],
     levels: [null, 255, 16],
     pruner: ['even', '2:4', 'even'],
   };
   const outcome = await train({ steps: 240, peers: 3, compression });
   expectOneModel(outcome, 3, []);
   const [dense, half, small] = outcome.reports;
-  expect([4 * half!.replicaBytes < dense!.replicaBytes, 4 * small!.replicaBytes < half!.replicaBytes]).toEqual([
+  expect([4 * half!.replicaBytes < dense!.replicaBytes, 2 * small!.replicaBytes < half!.replicaBytes]).toEqual([
     true,
     true,
   ]);

@@ -63,7 +63,7 @@ class PooledValidation:
         """Replaces the metrics after the module has logged them, and before any callback reads them."""
         end_epoch()
         results, keep_best = self._loop._results, self._swarm._keep_best
-        metrics = {}
+        metrics: dict[Any, Any] = {}
         for each in results.values():
             if each.meta.on_epoch and not each.has_reset:
                 names = results._forked_name(each, False)
