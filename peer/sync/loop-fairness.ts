@@ -76,6 +76,12 @@ export class LoopFairness {
     return this.#conflicts.mean * (1 - (this.#variates?.coverage ?? 0));
   }
 
+  /** The speed of the slowest peer that is training, relative to the mean. */
+  get slowestSpeed(): number {
+    const speeds = [1, ...this.#work.speeds().map(({ speed }) => speed)];
+    return (speeds.length * Math.min(...speeds)) / speeds.reduce((sum, speed) => sum + speed);
+  }
+
   /** How much the shards differ, whether or not that is corrected. */
   get skew(): number {
     return Math.max(this.#conflicts.mean, this.#variates?.coverage ?? 0);

@@ -17,9 +17,9 @@ const MORE_OWN_LOOP_SEEDS = [1, 4, 5, 6];
 /**
  * In these, a bad batch stalls the Adam of a fast peer or enters a first control variate, a partition puts
  * evaluations out of phase, an early pause makes a link seem dead, a bad batch changes few entries, non-IID shards
- * settle only as their learning rate reaches zero, and a joiner's only neighbor leaves.
+ * settle only as their learning rate reaches zero, a joiner's only neighbor leaves, and a site is too slow for the tail average.
  */
-const HARD_SEEDS = [10048, 185100, 186028, 187091, 188044, 189050, 210059, 210149];
+const HARD_SEEDS = [10048, 185100, 186028, 187091, 188044, 189050, 210059, 210149, 960044];
 
 test('the invariants hold under random faults with synthetic gradients', { tags: 'integration' }, async () => {
   const failures: Failure[] = [];

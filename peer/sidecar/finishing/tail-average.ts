@@ -156,11 +156,13 @@ export class TailAverage {
     const { passRounds, localSteps } = engine.rounds.plan;
     const members = engine.node.split.contributing();
     const last = engine.node.metrics.swarm.samples();
+    const swing = members > 1 ? Math.min(1, fairness.swing(engine.rounds.plan) / SKEWED_LABELS) : 0;
     return {
       first: last - AVERAGED_PASSES * passRounds * localSteps * members,
       last,
       expiry: last + MAX_LATE_PASSES * passRounds * localSteps * (members - 1),
-      strength: members > 1 ? Math.min(1, fairness.swing(engine.rounds.plan) / SKEWED_LABELS) : 0,
+      // A window without a whole pass of each peer holds no swing, and would only take back the slowest one's latest update.
+      strength: swing > 0 && AVERAGED_PASSES * fairness.slowestSpeed >= 1 ? swing : 0,
     };
   }
 }
