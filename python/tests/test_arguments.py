@@ -58,8 +58,8 @@ def test_numpy_numbers_are_accepted_and_bad_scores_do_not_end_the_run(tmp_path):
             assert caught[0].filename == __file__
         swarm.log(**many)
         train(model, optimizer, 3)
-    with pytest.warns(UserWarning, match="no effect"):
-        swarm.log(loss=0)
+    swarm.log(loss=0)
+    assert [event["values"] for event in events_in(events, "result")] == [{"loss": 0}]
     logged = {name: value for event in events_in(events, "logged") for name, value in event["values"].items()}
     assert logged == {"loss": 1, "accuracy": 0.5, **many}
     assert swarm.finish()["complete"]

@@ -77,9 +77,10 @@ def test_peers_with_different_replicas_share_one_sum(is_streamed, tmp_path):
     for weight in (paired[3].weight, paired[6].weight):
         assert (weight.unflatten(1, (-1, 4)) != 0).sum(2).max() == 2
     assert zeros(dense[6].weight) == 0
-    # The first layer, norms, biases and small tensors are spared, but batch norm statistics belong to each replica.
+    # The first layer, norms, biases and small tensors are spared, but each replica fine-tunes them and its statistics.
     for name in ("0.weight", "1.weight", "6.bias", "8.weight"):
-        assert torch.equal(sparse.get_parameter(name), dense.get_parameter(name))
+        spared = sparse.get_parameter(name)
+        assert zeros(spared) == 0 and len(spared.unique()) > 0.9 * spared.numel()
     assert not torch.equal(sparse[1].running_mean, dense[1].running_mean)
     assert all(loss_of(model, 99_999) < loss_of(convnet(), 99_999) / 2 for model in models)
 

@@ -84,13 +84,13 @@ def test_only_the_model_of_a_peer_that_has_left_is_watched_and_not_kept_alive(ca
 @pytest.mark.parametrize("has_state", [True, False])
 @pytest.mark.parametrize("fault", ["throw new Error('planted')", "Promise.reject(new Error('planted'))"])
 def test_an_uncaught_error_in_the_peer_process_leaves_a_checkpoint_and_advice(fault, has_state, tmp_path, monkeypatch):
-    program, script = node.command_of("sidecar.mjs")
+    *program, script = node.command_of("sidecar.mjs")
     plant = f"data:text/javascript,process.on('SIGURG', () => {{ {fault}; }})"
     options = {"state": tmp_path} if has_state else {}
     model = mlp()
     optimizer = sgd(model)
     with monkeypatch.context() as patch:
-        patch.setattr(node, "command_of", lambda _: [program, "--import", plant, script])
+        patch.setattr(node, "command_of", lambda _: [*program, "--import", plant, script])
         swarm = murmuration.join(model, optimizer, **options)
     train(model, optimizer, 70)
     os.kill(swarm._syncs.peer.sidecar.pid, signal.SIGURG)

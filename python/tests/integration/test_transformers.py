@@ -320,19 +320,27 @@ def train_for_best(send, place, folder, scores):
     trainer.compute_metrics = score
     trainer.train()
     saved = load_file(Path(trainer.state.best_model_checkpoint) / "model.safetensors")
-    assert_same_bits(saved, {name: model.state_dict()[name] for name in saved})
-    send((callback.summary, trainer.state.best_metric, state(), states))
+    is_replaced = all(torch.equal(saved[name], model.state_dict()[name]) for name in saved)
+    assert is_replaced == ("BEST_CHECKPOINT_DIFFERS" not in callback.summary["warnings"])
+    send((callback.summary, trainer.state.best_metric, state(), states[:3]))
 
 
 @pytest.mark.parametrize(
     ("scores", "best"),
-    [([[1, 5, 2], [7, 3, 4]], (1, 0)), ([[1, 7, 2], [1, 2, 4]], (0, 1)), ([[1, 5, 2], [1, 2, 7]], None)],
-    ids=["an earlier one of each peer", "an earlier one against a last one", "a last one"],
+    # The fourth score is that of the final model.
+    [
+        ([[1, 5, 2, 7], [7, 3, 4, 7]], (1, 0)),
+        ([[1, 7, 2, 7], [1, 2, 4, 3]], (0, 1)),
+        ([[1, 5, 2, 7], [1, 2, 7, 7]], None),
+    ],
+    ids=["an earlier one of each peer", "an earlier one that is worse on the other's data", "a last one"],
 )
 def test_all_peers_end_with_the_best_checkpoint_of_any(scores, best, tmp_path):
     summaries, metrics, finals, states = zip(*in_two_processes(train_for_best, tmp_path, scores), strict=True)
     assert_agree(summaries)
-    assert metrics == (7, 7)
+    assert metrics == tuple(map(max, scores))
+    for summary, own in zip(summaries, scores):
+        assert ("BEST_CHECKPOINT_DIFFERS" in summary["warnings"]) == (own[-1] < max(own))
     assert finals[0] == finals[1]
     if best is None:
         # The final model holds the last steps of both peers, whole or averaged.
