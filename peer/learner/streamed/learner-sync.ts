@@ -92,14 +92,14 @@ export class LearnerSync {
   }
 
   async #takeSteps(): Promise<TakenSteps> {
-    const { engine, host, partitions, transfer } = this.#components;
+    const { engine, clock, host, partitions, transfer } = this.#components;
     const { batchSize, limits, layout } = this.#config;
     const { steps: plannedSteps, collectSteps, partition } = partitions.next;
     const members = engine.node.split.contributing();
     const firstSamples = engine.node.metrics.swarm.samples();
     const stepsLeft = Math.ceil((limits.samples - firstSamples) / (members * batchSize));
     const localSteps = Math.max(1, Math.min(plannedSteps, stepsLeft));
-    const report = { localSteps, loss: 0, computeMs: 0 };
+    const report = { localSteps, loss: 0, computeMs: 0, pausedMs: 0 };
     let stepSize = 0;
     for (let taken = 0; ; taken += collectSteps) {
       const steps = Math.min(collectSteps, localSteps - taken);
@@ -118,10 +118,14 @@ export class LearnerSync {
         synced,
         correction: this.#correction,
       };
+      const calledMs = clock.nowMs();
       const { loss, tookMs, upload, ...result } = await host.learner.call('train', request);
       this.#correction = null;
       report.loss += (loss * steps) / localSteps;
       report.computeMs += tookMs;
+      // A call to the learner's thread can take longer than a small model's step.
+      report.pausedMs += Math.max(0, Math.round(clock.nowMs() - calledMs - tookMs));
+
       stepSize = Math.max(stepSize, result.stepSize);
       if (upload !== null) return { report, stepSize, upload };
     }
