@@ -12,7 +12,7 @@ const DENSITY_MARGIN = 0.998;
 /** Prunes the two smallest of every four input channels first, so that a density of 0.5 or less is 2:4 sparse. */
 export const twoOfFourPruner: Pruner = {
   name: '2:4',
-  thresholds: (tensors, density) => evenPruner.thresholds(tensors, DENSITY_MARGIN * density),
+  thresholds: (tensors, density) => evenPruner.thresholds(tensors, density < 1 ? DENSITY_MARGIN * density : 1),
   createScorer: (layout) => ({
     learn: () => {},
     writeScores(parameters, into) {
