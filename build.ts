@@ -15,7 +15,7 @@ const require = createRequire(import.meta.url);
  */
 const staging = 'node_modules/.cache/murmuration';
 const made = join(staging, 'dist');
-const kernels = 'src/compute/kernels';
+const kernels = 'trainer/compute/kernels';
 const shared = 'shared';
 /** Node prints the source line of an uncaught error, which would otherwise be a whole chunk. */
 const LINE_LIMIT = 120;

@@ -6,9 +6,9 @@ import { Argument, Command } from 'commander';
 import { proxiedFetch } from '../peer/machine/proxied-fetch.ts';
 import { showDownloads } from '../runner/local/download-bar.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import type { NativeBackend } from '../src/compute/native-builds.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { systemClock } from '../src/support/system-clock.ts';
+import type { NativeBackend } from '../trainer/compute/native-builds.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 import { exitStatus } from './exit-status.ts';
 import { installTensorFlow } from './setup/install-tensorflow.ts';
@@ -37,7 +37,7 @@ export const setupCommand = new Command('setup')
 
 /** Compiles the kernels of the `native` backend inside the package's folder, where all its users share them. */
 async function setUpKernels({ check: onlyCheck }: SetupFlags): Promise<void> {
-  const folder = fileURLToPath(new URL('../src/compute/kernels', import.meta.url));
+  const folder = fileURLToPath(new URL('../trainer/compute/kernels', import.meta.url));
   if (!onlyCheck && !(await hasNativeKernels(folder))) {
     const { signal, release } = stopOnSignals();
     await buildNativeKernels(folder, process.env, signal).finally(release);

@@ -1,8 +1,8 @@
 import { rm, rmdir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { type NativeBackend, nativeBuilds } from '../../src/compute/native-builds.ts';
 import { type FetchComponents, fetchFile, rootMessage } from '../../src/support/download.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { type NativeBackend, nativeBuilds } from '../../trainer/compute/native-builds.ts';
 import { buildBinding, compiler } from './binding.ts';
 import { FileDraft } from './file-draft.ts';
 import { install, installPackages } from './installation.ts';

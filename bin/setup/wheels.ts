@@ -1,6 +1,6 @@
-import { type NativeBackend, nativeBuilds } from '../../src/compute/native-builds.ts';
 import type { PublishedFile } from '../../src/support/download.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { type NativeBackend, nativeBuilds } from '../../trainer/compute/native-builds.ts';
 
 /** A Python wheel that contains native libraries. Its Python code is not used. */
 export interface Wheel extends PublishedFile {

@@ -5,7 +5,7 @@ import type { Contribution } from '../../protocols/reduce/messages.ts';
 import { ReduceChannels } from '../../protocols/reduce/reduce-channels.ts';
 import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
-import { subtractFrom } from '../../src/sum/delta.ts';
+import { subtractFrom } from '../../src/compute/simd/elementwise.ts';
 import { fixedPointUnit, isWithin } from '../../src/sum/fixed-point.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';

@@ -1,8 +1,8 @@
+import { writeFloats } from '../../src/compute/simd/elementwise.ts';
 import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
-import { writeFloats } from '../../src/sum/fixed-point.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
 import type { UpdateOrder } from '../../src/sum/version-vector.ts';

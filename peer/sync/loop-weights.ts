@@ -1,8 +1,8 @@
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
 import { magnitudeRange } from '../../src/compute/simd/dead-zone.ts';
+import { roundTo, sharedWeights } from '../../src/compute/simd/elementwise.ts';
 import { scaleAndAddEntries } from '../../src/compute/simd/scatter.ts';
-import { roundTo, sharedWeights } from '../../src/compute/simd/simd.ts';
 import { nextWeights, type RowScaling } from '../../src/compute/simd/vectors.ts';
 import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
 import { addScaled } from '../../src/compute/vectors.ts';

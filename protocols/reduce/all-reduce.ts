@@ -1,4 +1,5 @@
-import { addTo, partitionRange } from '../../src/sum/delta.ts';
+import { addTo } from '../../src/compute/simd/elementwise.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Contribution } from './messages.ts';
 import type { ReduceChannels } from './reduce-channels.ts';

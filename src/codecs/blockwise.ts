@@ -1,11 +1,9 @@
-import { dequantize, quantize } from '../compute/simd/simd.ts';
+import { BLOCK, dequantize, quantize } from '../compute/simd/blockwise.ts';
 import { requireFinite } from '../sum/fixed-point.ts';
 import { type CodecContext, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 export const MIN_BLOCKWISE_BITS = 2;
 export const MAX_BLOCKWISE_BITS = 8;
-/** Number of entries that share one step size. */
-const BLOCK = 64;
 /** The cost of the step sizes in bits per entry. */
 export const BLOCKWISE_OVERHEAD_BITS = 8 / BLOCK;
 

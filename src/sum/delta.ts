@@ -1,6 +1,5 @@
-import { nativeLoop } from '../compute/native-loop.ts';
+import { addUnits } from '../compute/simd/elementwise.ts';
 import { addScaledEntries } from '../compute/simd/scatter.ts';
-import * as simd from '../compute/simd/simd.ts';
 
 /**
  * Integers to add to the shared sum. In a sparse delta, `values[i]` is added at `offset + positions[i]`, and the
@@ -12,22 +11,12 @@ export interface Delta {
   readonly values: Int32Array;
 }
 
-/** Computes `into += values` element-wise. */
-export const addTo = nativeLoop('addTo', simd.addTo);
-
-/** Computes `into -= values` element-wise. */
-export const subtractFrom = nativeLoop('subtractFrom', (into: Int32Array, values: Int32Array): void => {
-  for (let i = 0; i < into.length; i++) into[i]! -= values[i]!;
-});
-
 /** Adds `delta * unit` to a full-length float vector. */
 export function addInUnits(into: Float32Array, { positions, offset, values }: Delta, unit: number): void {
   const target = into.subarray(offset);
   if (positions === null) addUnits(target.subarray(0, values.length), values, unit);
   else addScaledEntries(target, positions, values, unit);
 }
-
-const addUnits = nativeLoop('addUnits', simd.addUnits);
 
 /** Returns the Euclidean norm of a delta in fixed-point units. The result is identical on every peer. */
 export function deltaNorm({ values }: Pick<Delta, 'values'>): number {

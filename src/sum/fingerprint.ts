@@ -1,5 +1,3 @@
-import { nativeLoop } from '../compute/native-loop.ts';
-import * as simd from '../compute/simd/simd.ts';
 import { hashedEntries, hashedSum } from '../compute/simd/vectors.ts';
 import type { Delta } from './delta.ts';
 
@@ -13,14 +11,6 @@ export const zeroFingerprint: Fingerprint = [0, 0];
 
 /** Added to the parameter index in the second lane, so that the two lanes use independent coefficients. */
 const LANE_OFFSET = 0x9e3779b9;
-
-/**
- * Number of entries whose hash coefficients are cached (8 MiB). Reading them is four times as fast as computing them.
- */
-const MAX_CACHED = 2 ** 20;
-
-/** Cached coefficients of both lanes for the most recent seed. All replicas in a process use the same seed. */
-let cache = { seed: 0, first: new Int32Array(0), second: new Int32Array(0) };
 
 /** Cached hashes of dense deltas, which are immutable. */
 const hashes = new WeakMap<Delta, { readonly seed: number; readonly fingerprint: Fingerprint }>();
@@ -54,48 +44,12 @@ export class LinearHash {
 
   #hash({ positions, offset, values }: Delta): Fingerprint {
     const seed = this.#seed;
-    if (positions === null && offset + values.length > MAX_CACHED) {
-      return [hashedSum(values, offset, seed) >>> 0, hashedSum(values, offset + LANE_OFFSET, seed) >>> 0];
-    }
-    if (positions === null) {
-      const { first, second } = cachedWeights(seed, offset + values.length);
-      return [weightedSum(values, first.subarray(offset)) >>> 0, weightedSum(values, second.subarray(offset)) >>> 0];
-    }
-    const lane = (shift: number) => hashedEntries(values, positions, offset + shift, seed) >>> 0;
+    const lane = (shift: number) =>
+      (positions === null
+        ? hashedSum(values, offset + shift, seed)
+        : hashedEntries(values, positions, offset + shift, seed)) >>> 0;
     return [lane(0), lane(LANE_OFFSET)];
   }
-}
-
-const weightedSum = nativeLoop('weightedSum', simd.weightedSum);
-
-/** Returns the cached coefficients, extending the cache to cover `count` entries. */
-function cachedWeights(seed: number, count: number): typeof cache {
-  if (cache.seed !== seed || cache.first.length < count) {
-    const first = new Int32Array(count);
-    const second = new Int32Array(count);
-    for (let index = 0; index < count; index++) {
-      first[index] = firstWeight(index, seed);
-      second[index] = secondWeight(index, seed);
-    }
-    cache = { seed, first, second };
-  }
-  return cache;
-}
-
-function firstWeight(index: number, seed: number): number {
-  return oddWeight(index ^ seed);
-}
-
-function secondWeight(index: number, seed: number): number {
-  return oddWeight((index + LANE_OFFSET) ^ seed);
-}
-
-/** MurmurHash3's 32-bit finalizer (Appleby 2011). The result is odd, so multiplying by it loses no bits. */
-function oddWeight(key: number): number {
-  let h = key | 0;
-  h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
-  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
-  return (h ^ (h >>> 16)) | 1;
 }
 
 export function addFingerprints(a: Fingerprint, b: Fingerprint): Fingerprint {

@@ -1,5 +1,6 @@
-import { nativeLoop } from '../compute/native-loop.ts';
-import * as simd from '../compute/simd/vectors.ts';
+import { magnitudeRange } from '../compute/simd/dead-zone.ts';
+import { writeFixedPoint } from '../compute/simd/elementwise.ts';
+import { largestMagnitude } from '../compute/simd/vectors.ts';
 import { MurmurError } from '../support/errors.ts';
 
 /**
@@ -32,8 +33,6 @@ export function isWithin(values: Int32Array, bound = MAX_MAGNITUDE): boolean {
   return largestMagnitude(values) <= bound;
 }
 
-const largestMagnitude = nativeLoop('largestMagnitude', simd.largestMagnitude);
-
 /**
  * Converts a finite number to fixed point, rounding to the nearest unit and clamping to `MAX_MAGNITUDE`. Encoders and
  * decoders must both use this function. It avoids `Math.round`, which is four times as slow.
@@ -49,25 +48,10 @@ export function fixedPointValues(entries: Float32Array, unit: number): Int32Arra
   return values;
 }
 
-const writeFixedPoint = nativeLoop('writeFixedPoint', (into: Int32Array, entries: Float32Array, unit: number): void => {
-  for (let i = 0; i < into.length; i++) into[i] = fixedPointValue(entries[i]!, unit);
-});
-
-/** Converts fixed-point values back to floats. */
-export const writeFloats = nativeLoop('writeFloats', (into: Float32Array, values: Int32Array, unit: number): void => {
-  for (let i = 0; i < into.length; i++) into[i] = values[i]! * unit;
-});
-
 /** Returns whether no entry is NaN or infinite. */
 export function areFinite(entries: Float32Array): boolean {
-  return countFinite(entries) === entries.length;
+  return Number.isFinite(magnitudeRange(entries).most);
 }
-
-const countFinite = nativeLoop('countFinite', (entries: Float32Array): number => {
-  let count = 0;
-  for (let i = 0; i < entries.length; i++) if (Number.isFinite(entries[i])) count++;
-  return count;
-});
 
 /** Returns whether `value` is a valid magnitude in an encoded update. */
 export function isMagnitude(value: number): boolean {

@@ -1,6 +1,7 @@
+import { addTo } from '../compute/simd/elementwise.ts';
 import { addIntegerEntries } from '../compute/simd/scatter.ts';
 import { Carries } from './carries.ts';
-import { addTo, type Delta } from './delta.ts';
+import type { Delta } from './delta.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFingerprint } from './fingerprint.ts';
 import type { OriginKey } from './origin.ts';
 import { type UpdateOrder, VersionVector } from './version-vector.ts';

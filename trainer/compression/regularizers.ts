@@ -1,6 +1,6 @@
-import { nativeLoop } from '../../src/compute/native-loop.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import type { Layout, TensorSlot } from '../../src/variable-layout.ts';
+import { nativeLoop } from '../compute/native-loop.ts';
 
 /** A sparsity penalty that pulls weights toward zero during training, so that they can be pruned. */
 export interface Regularizer {

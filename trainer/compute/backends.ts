@@ -1,8 +1,8 @@
 import { enableProdMode, getBackend, setBackend } from '@tensorflow/tfjs-core';
-import { NATIVE_ENGINE } from '../../src/compute/native-builds.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { type BackendName, backendNames } from './compute.ts';
 import { loadKernels, useKernels } from './kernel-set.ts';
+import { NATIVE_ENGINE } from './native-builds.ts';
 import { loadNativeTensorFlow } from './native-tensorflow.ts';
 import { WASM } from './wasm-backend.ts';
 import { loadWebGpu } from './webgpu/webgpu-backend.ts';

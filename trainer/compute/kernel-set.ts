@@ -1,9 +1,9 @@
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { findBackend } from '@tensorflow/tfjs-core';
-import { loadAddon } from '../../src/compute/native-loop.ts';
 import { type NativeVectors, useNativeVectors } from '../../src/compute/vectors.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
+import { loadAddon } from './native-loop.ts';
 import { WASM, type WasmBackend } from './wasm-backend.ts';
 
 /** The exports of `kernels/kernels.cc`. Pointer arguments are addresses in the `wasm` backend's heap, or 0 for null. */
@@ -77,7 +77,7 @@ interface Assembly {
 function portable(): KernelSet {
   const { wasm } = findBackend(WASM) as unknown as WasmBackend;
   const { Module, Instance } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
-  const file = fileURLToPath(new URL('../../src/compute/kernels/kernels.wasm', import.meta.url));
+  const file = fileURLToPath(new URL('./kernels/kernels.wasm', import.meta.url));
   const code = new Module(nodeDisk.readNow(file, MAX_CODE_BYTES)!);
   const { exports } = new Instance(code, { env: { memory: wasm.asm.memory } });
   const { __stack_pointer: stack, ...functions } = exports;

@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
 import util from 'node:util';
 import { findBackend } from '@tensorflow/tfjs-core';
-import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from '../../src/compute/native-builds.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
 import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
 /** The build that this process has loaded. Two copies of the library cannot coexist in one process. */

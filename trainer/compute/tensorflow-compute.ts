@@ -3,7 +3,6 @@ import { keep, type Tensor, tensor1d, tidy, valueAndGrads } from '@tensorflow/tf
 import { isGpu } from './compute.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
-import { locateBuild } from '../../src/compute/native-builds.ts';
 import type { MetricName, Scores } from '../../src/metrics.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { isTrainable, type Layout } from '../../src/variable-layout.ts';
@@ -25,6 +24,7 @@ import {
 } from './compute.ts';
 import { forwardPass, inputsOf, variablesOf } from './forward-pass.ts';
 import { HostGradient } from './host-gradient.ts';
+import { locateBuild } from './native-builds.ts';
 import { NoGpu } from './native-tensorflow.ts';
 import { runTrialStep } from './trial-step.ts';
 import { locateWebGpu, NoAdapter, openGpu } from './webgpu/adapter.ts';

@@ -1,5 +1,5 @@
 import { cast, getKernel, greater, registerKernel, Step, type Tensor, unregisterKernel } from '@tensorflow/tfjs-core';
-import { NATIVE_ENGINE } from '../../src/compute/native-builds.ts';
+import { NATIVE_ENGINE } from './native-builds.ts';
 
 /**
  * Registers a faster `Step` kernel, which the ReLU gradient uses, for native TensorFlow. The stock kernel spends eight

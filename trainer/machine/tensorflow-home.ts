@@ -3,9 +3,9 @@ import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { locateBuild, nativeEnvironment } from '../../src/compute/native-builds.ts';
 import type { ProbeRequest, Trial } from '../compute/backend-selection.ts';
 import { gpuForRank, parseGpuList } from '../compute/gpu-assignment.ts';
+import { locateBuild, nativeEnvironment } from '../compute/native-builds.ts';
 
 /** `nvidia-smi` can hang if a GPU has fallen off the bus. */
 const LIST_GPUS_TIMEOUT_MS = 20_000;

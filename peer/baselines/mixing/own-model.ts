@@ -1,5 +1,5 @@
 import type { ModelPart } from '../../../protocols/models/messages.ts';
-import { addTo } from '../../../src/sum/delta.ts';
+import { addTo } from '../../../src/compute/simd/elementwise.ts';
 import { isWithin, MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import type { Identity } from '../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';

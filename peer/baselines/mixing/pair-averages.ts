@@ -1,5 +1,4 @@
 import type { ModelPart } from '../../../protocols/models/messages.ts';
-import { nativeLoop } from '../../../src/compute/native-loop.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 
 /** AD-PSGD: a peer averages its model with that of a random other peer, while both keep training. */
@@ -35,6 +34,6 @@ function halfway(from: Int32Array, to: Int32Array): Int32Array {
   return change;
 }
 
-const writeHalfway = nativeLoop('writeHalfway', (into: Int32Array, from: Int32Array, to: Int32Array): void => {
+function writeHalfway(into: Int32Array, from: Int32Array, to: Int32Array): void {
   for (let i = 0; i < into.length; i++) into[i] = Math.trunc((to[i]! - from[i]!) / 2);
-});
+}

@@ -1,8 +1,9 @@
+import { writeFloats } from '../../../src/compute/simd/elementwise.ts';
 import { scaleAndAddEntries } from '../../../src/compute/simd/scatter.ts';
 import { addScaled } from '../../../src/compute/vectors.ts';
 import type { Fingerprint } from '../../../src/sum/fingerprint.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
-import { fixedPointUnit, writeFloats } from '../../../src/sum/fixed-point.ts';
+import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import { Replica } from '../../replica/replica.ts';
 import type { EntrySums } from '../../sync/update-queue.ts';

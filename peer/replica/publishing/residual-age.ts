@@ -1,4 +1,3 @@
-import { nativeLoop } from '../../../src/compute/native-loop.ts';
 import { overlaps } from './partition-schedule.ts';
 
 export interface RoundTimes {
@@ -68,28 +67,14 @@ export class ResidualAge {
 
 /** Returns the L1 norm of `values` from `low` up to `high`. Skips pruned entries, because they are never published. */
 export function mass(values: Float32Array, low: number, high: number, mask: Uint8Array | null = null): number {
-  const stretch = values.subarray(low, high);
-  return mask === null ? wholeMass(stretch) : maskedMass(stretch, mask.subarray(low, high));
+  let total = 0;
+  for (let i = low; i < high; i++) if (mask === null || mask[i] !== 0) total += Math.abs(values[i]!);
+  return total;
 }
 
-const wholeMass = nativeLoop('wholeMass', (values: Float32Array): number => {
-  let total = 0;
-  for (let i = 0; i < values.length; i++) total += Math.abs(values[i]!);
-  return total;
-});
-
-const maskedMass = nativeLoop('maskedMass', (values: Float32Array, mask: Uint8Array): number => {
-  let total = 0;
-  for (let i = 0; i < values.length; i++) if (mask[i] !== 0) total += Math.abs(values[i]!);
-  return total;
-});
-
 /** Returns the L1 norm of `entries - values * unit`. */
-export const massWithout = nativeLoop(
-  'massWithout',
-  (entries: Float32Array, values: Int32Array, unit: number): number => {
-    let total = 0;
-    for (let i = 0; i < values.length; i++) total += Math.abs(entries[i]! - values[i]! * unit);
-    return total;
-  },
-);
+export function massWithout(entries: Float32Array, values: Int32Array, unit: number): number {
+  let total = 0;
+  for (let i = 0; i < values.length; i++) total += Math.abs(entries[i]! - values[i]! * unit);
+  return total;
+}

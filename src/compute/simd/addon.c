@@ -13,13 +13,10 @@ enum { FEATURES = bit_AVX2 | bit_BMI | bit_BMI2, VECTOR_STATES = 6 };
 #endif
 
 #pragma clang attribute push(__attribute__((target(TARGET))), apply_to = function)
-#include "portable.h"
-#include "dead-zone.c"
-#include "matrices.c"
-#include "int16-matmul.c"
-#include "vectors.c"
+#include "kernels.c"
 #include "scatter.c"
 #pragma clang attribute pop
+#include "memory.c"
 
 #define MAX_OPERANDS 12
 
@@ -33,14 +30,6 @@ static double numberOf(napi_env env, napi_value value) {
   double number = 0;
   napi_get_value_double(env, value, &number);
   return number;
-}
-
-// Asks for transparent huge pages, as NumPy does. They save most page faults and TLB misses. A refusal does no harm.
-static void adviseHugePages(char* data, int64_t bytes) {
-  enum { PAGE = 4096, MADVISE = 28, MADV_HUGEPAGE = 14 };
-  const uintptr_t first = ((uintptr_t)data + PAGE - 1) & -PAGE, end = (uintptr_t)(data + bytes) & -PAGE;
-  long call = MADVISE;
-  if (end > first) __asm__ volatile("syscall" : "+a"(call) : "D"(first), "S"(end - first), "d"(MADV_HUGEPAGE) : "rcx", "r11");
 }
 
 // An operand is an array, an integer or a float.
@@ -59,14 +48,30 @@ static void adviseHugePages(char* data, int64_t bytes) {
   PROCEDURE(nextWeights, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), F(8)) \
   PROCEDURE(countBins, A(0), A(1), I(2), I(3), I(4), I(5)) \
   PROCEDURE(adviseHugePages, A(0), I(1)) \
+  PROCEDURE(unmap, I(0), I(1)) \
+  PROCEDURE(releasePages, I(0), I(1)) \
+  PROCEDURE(addTo, A(0), A(1), I(2)) \
+  PROCEDURE(subtractFrom, A(0), A(1), I(2)) \
+  PROCEDURE(toCorrection, A(0), A(1), I(2)) \
+  PROCEDURE(addUnits, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(writeFloats, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(writeFixedPoint, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(sharedWeights, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(roundToBfloat16, A(0), I(1)) \
+  PROCEDURE(roundToFloat16, A(0), I(1)) \
+  PROCEDURE(surveyBlocks, A(0), A(1), A(2), I(3), F(4)) \
   PROCEDURE(magnitudeRange, A(0), A(1), I(2)) \
   PROCEDURE(fromLevels, A(0), I(1), I(2), I(3)) \
   PROCEDURE(beginGaps, A(0), I(1), I(2), I(3), I(4), I(5)) \
   PROCEDURE(shiftEntries, A(0), A(1), A(2), A(3), I(4), I(5)) \
   PROCEDURE(addRowMagnitudes, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7)) \
   PROCEDURE(addDenseRowMagnitudes, A(0), A(1), A(2), I(3), I(4), I(5)) \
+  FUNCTION(mapFile, I(0), I(1), I(2)) \
+  FUNCTION(gather, A(0), A(1), I(2), F(3), I(4)) \
+  FUNCTION(quantize, A(0), A(1), A(2), I(3), I(4), F(5)) \
+  FUNCTION(dequantize, A(0), A(1), I(2), I(3), I(4)) \
   FUNCTION(findNonzero, A(0), A(1), A(2), I(3)) \
-  FUNCTION(toLevels, A(0), A(1), A(2), I(3), F(4), F(5), F(6)) \
+  FUNCTION(toLevels, A(0), A(1), A(2), A(3), I(4), F(5), F(6), F(7)) \
   FUNCTION(findHigher, A(0), A(1), A(2), I(3), I(4)) \
   FUNCTION(writeGaps, A(0), A(1), A(2), A(3), I(4), I(5)) \
   FUNCTION(readGaps, A(0), A(1), A(2), A(3), I(4), I(5), I(6)) \
@@ -84,12 +89,21 @@ static void adviseHugePages(char* data, int64_t bytes) {
     size_t count = MAX_OPERANDS; \
     napi_value operands[MAX_OPERANDS], result; \
     napi_get_cb_info(env, info, &count, operands, 0, 0); \
-    napi_create_int32(env, expression, &result); \
+    napi_create_int64(env, expression, &result); \
     return result; \
   }
 #define BIND_PROCEDURE(name, ...) BIND(name, (name(__VA_ARGS__), 0))
 #define BIND_FUNCTION(name, ...) BIND(name, name(__VA_ARGS__))
 EXPORTS(BIND_PROCEDURE, BIND_FUNCTION)
+
+// Takes an address and a size.
+static napi_value bufferAtBinding(napi_env env, napi_callback_info info) {
+  size_t count = 2;
+  napi_value operands[2], buffer = 0;
+  napi_get_cb_info(env, info, &count, operands, 0, 0);
+  napi_create_external_arraybuffer(env, (void*)I(0), I(1), 0, 0, &buffer);
+  return buffer;
+}
 
 __attribute__((target("xsave"))) static int isSupported(void) {
   unsigned a, b, c, d;
@@ -101,7 +115,7 @@ __attribute__((target("xsave"))) static int isSupported(void) {
 #define PROPERTY(name, ...) {.utf8name = #name, .method = name##Binding},
 
 NAPI_MODULE_INIT() {
-  static const napi_property_descriptor properties[] = {EXPORTS(PROPERTY, PROPERTY)};
+  static const napi_property_descriptor properties[] = {EXPORTS(PROPERTY, PROPERTY) PROPERTY(bufferAt)};
   if (isSupported()) napi_define_properties(env, exports, sizeof properties / sizeof *properties, properties);
   return exports;
 }

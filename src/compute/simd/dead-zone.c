@@ -1,5 +1,6 @@
 // The loops of the dead-zone codec over selected entries. dead-zone.ts documents them. The compiler vectorizes the first three.
-#define MAX_MAGNITUDE (1 << 28)
+// This many terms are summed in single precision.
+#define SUMMED 8192
 
 // The bits of a float without its sign sort like its magnitude, with NaN above infinity.
 void KERNEL(magnitudeRange)(int* range, const int* entries, int count) {
@@ -11,21 +12,25 @@ void KERNEL(magnitudeRange)(int* range, const int* entries, int count) {
   range[0] = least, range[1] = most;
 }
 
-// Returns the number of entries of level 1. Afterward, `sizes[0]` is the sum of their magnitudes. `sizes` has three spare entries.
+// Returns the number of entries of level 1, and adds their magnitudes to `total`. `sizes` holds SUMMED + 3 entries.
 int KERNEL(toLevels)(
-  int* restrict levels, float* restrict sizes, const float* entries, int count, float largest, float step, float offset) {
+  int* restrict levels, float* restrict sizes, double* total, const float* entries, int left, float largest, float step,
+  float offset) {
   int ones = 0;
-  for (int i = 0; i < count; i++) {
-    const float magnitude = __builtin_fabsf(entries[i]), size = largest < magnitude ? largest : magnitude;
-    const int level = larger(1, size / step + offset);
-    levels[i] = __builtin_signbitf(entries[i]) ? -level : level;
-    sizes[i] = level == 1 ? size : 0;
-    ones += level == 1;
+  for (; left > 0; left -= SUMMED, levels += SUMMED, entries += SUMMED) {
+    const int count = smaller(left, SUMMED);
+    for (int i = 0; i < count; i++) {
+      const float magnitude = __builtin_fabsf(entries[i]), size = largest < magnitude ? largest : magnitude;
+      const int level = larger(1, size / step + offset);
+      levels[i] = __builtin_signbitf(entries[i]) ? -level : level;
+      sizes[i] = level == 1 ? size : 0;
+      ones += level == 1;
+    }
+    Quad sum = 0;
+    UNROLLED(i, 3) sizes[count + i] = 0;
+    for (int i = 0; i < count; i += 4) sum += QUAD(sizes + i);
+    *total += quadSum(sum);
   }
-  Quad sum = 0;
-  UNROLLED(i, 3) sizes[count + i] = 0;
-  for (int i = 0; i < count; i += 4) sum += QUAD(sizes + i);
-  sizes[0] = quadSum(sum);
   return ones;
 }
 

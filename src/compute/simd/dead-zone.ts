@@ -1,9 +1,10 @@
-import { forEachTile } from './tiles.ts';
-import { FoundEntries, forEachStrip } from './vectors.ts';
+import { FoundEntries, forEachStrip, total, totalWords } from './vectors.ts';
 import { allocate, run, sliceOf, withWorkspace } from './workspace.ts';
 
 /** An entry takes at most 96 bits. The kernels access up to as many beyond the last one. */
 const ENTRY_WORDS = 3;
+/** See dead-zone.c. */
+const SUMMED = 8192;
 /** The size of a `GapList`, and its words that hold the incomplete byte. */
 const LIST_WORDS = 8;
 const BITS_WORD = 2;
@@ -56,16 +57,15 @@ export function toLevels(
   levels: Int32Array,
   { largest, step, offset }: Record<'largest' | 'step' | 'offset', number>,
 ): { ones: number; sum: number } {
-  let [ones, sum] = [0, 0];
-  forEachTile(entries.length, (low, count) =>
+  let ones = 0;
+  total[0] = 0;
+  forEachStrip(entries.length, (low, high) =>
     withWorkspace(() => {
-      const sizes = allocate(count + 3);
-      const outputs = [sliceOf(levels, low, low + count), sizes];
-      ones += run('toLevels', outputs, [entries.subarray(low, low + count)], count, largest, step, offset);
-      sum += sizes[0]!;
+      const outputs = [sliceOf(levels, low, high), allocate(SUMMED + 3), totalWords];
+      ones += run('toLevels', outputs, [entries.subarray(low, high)], high - low, largest, step, offset);
     }),
   );
-  return { ones, sum };
+  return { ones, sum: total[0]! };
 }
 
 /** Replaces each level with `first + (|level| - 1) * step`, up to 2^28 and with its sign. The step must be positive. */

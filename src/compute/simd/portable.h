@@ -31,6 +31,9 @@ typedef float Floats __attribute__((ext_vector_type(LANES), aligned(4), may_alia
 typedef int Ints __attribute__((ext_vector_type(LANES), aligned(4), may_alias));
 typedef float Quad __attribute__((ext_vector_type(4), aligned(4), may_alias));
 
+// See src/sum/fixed-point.ts.
+#define MAX_MAGNITUDE (1 << 28)
+
 #define FLOATS(at) (*(Floats*)(at))
 #define INTS(at) (*(Ints*)(at))
 #define QUAD(at) (*(Quad*)(at))

@@ -17,8 +17,6 @@ void KERNEL(nextWeights)(
 }
 
 #define SCANNED 64
-// This many squares are summed in single precision.
-#define SUMMED 8192
 
 // Returns the number of entries that it has found.
 int KERNEL(scan)(
@@ -47,6 +45,18 @@ int KERNEL(scan)(
     if (done % SUMMED == 0) *energy += quadSum(total), total = 0;
   }
   *energy += quadSum(total);
+  return found;
+}
+
+// Returns the number of entries that it has found.
+int KERNEL(gather)(unsigned* positions, const float* values, int count, float threshold, unsigned first) {
+  int found = 0;
+  for (int low = 0; low < count; low += SCANNED) {
+    uint64_t hits = 0;
+    for (int i = 0; i < SCANNED; i += LANES)
+      hits |= (uint64_t)SIGN_BITS(__builtin_elementwise_abs(loadFirst(values + low + i, count - low - i)) >= threshold) << i;
+    for (; hits != 0; hits &= hits - 1) positions[found++] = first + low + __builtin_ctzll(hits);
+  }
   return found;
 }
 
@@ -95,7 +105,7 @@ void KERNEL(addRowMagnitudes)(
       sum += part;
     }
     for (; k < count && positions[k] - origin < end; k++) sum += __builtin_abs(values[k]);
-    sums[row] += (double)sum, *total += sum;
+    sums[row] += (float)sum, *total += sum;
   }
 }
 
@@ -120,7 +130,7 @@ void KERNEL(addDenseRowMagnitudes)(float* sums, double* total, const int* values
   for (int k = 0, rowEnd = columns - skipped; k < count; rowEnd += columns) {
     uint64_t sum = 0;
     for (const int end = smaller(count, rowEnd); k < end; k++) sum += (unsigned)__builtin_elementwise_abs(values[k]);
-    *sums++ += (double)sum, *total += sum;
+    *sums++ += (float)sum, *total += sum;
   }
 }
 
@@ -135,7 +145,7 @@ unsigned KERNEL(largestMagnitude)(const int* values, int count) {
   return largest;
 }
 
-// See src/sum/fingerprint.ts.
+// MurmurHash3's 32-bit finalizer (Appleby 2011). The result is odd, so multiplying by it loses no bits.
 static inline unsigned oddWeight(unsigned key) {
   key = (key ^ key >> 16) * 0x85ebca6b;
   key = (key ^ key >> 13) * 0xc2b2ae35;

@@ -1,5 +1,5 @@
 import { countBelow } from '../../support/count-below.ts';
-import { TILE, type Vector } from './tiles.ts';
+import type { Vector } from './workspace.ts';
 import { allocate, run, sliceOf, stripEntries, withWorkspace } from './workspace.ts';
 
 /** Entries of a vector at ascending positions. `values` may be longer than `positions`. */
@@ -35,8 +35,8 @@ export function nextWeights(weights: Float32Array, parts: WeightParts, unit: num
 
 /** Memory for the entries that `scan` finds. It grows, and a caller may reuse it by setting `length` to 0. */
 export class FoundEntries implements Entries {
-  positions = new Uint32Array(TILE);
-  values = new Float32Array(TILE);
+  positions = new Uint32Array(0);
+  values = new Float32Array(0);
   length = 0;
 
   /** Returns room for this many more positions and values. Views of the earlier ones stay valid. */
@@ -53,8 +53,8 @@ export class FoundEntries implements Entries {
 }
 
 /** A sum that a kernel adds to, and the operand with its memory. */
-const total = new Float64Array(1);
-const totalWords = new Int32Array(total.buffer);
+export const total = new Float64Array(1);
+export const totalWords = new Int32Array(total.buffer);
 
 /** Appends each entry `i` whose magnitude is at least `threshold`, at `first + i`. Returns the sum of all squares. */
 export function scan(values: Float32Array, threshold: number, first: number, into: FoundEntries): number {
@@ -64,6 +64,24 @@ export function scan(values: Float32Array, threshold: number, first: number, int
     into.length += run('scan', outputs, [values.subarray(low, high)], high - low, threshold, first + low);
   });
   return total[0]!;
+}
+
+/**
+ * Writes `first + i` to `positions` for every entry `i` whose magnitude is at least `threshold`, which must be positive.
+ * Returns their count.
+ */
+export function gather(values: Float32Array, threshold: number, first: number, positions: Uint32Array): number {
+  let total = 0;
+  withWorkspace(() => {
+    const { buffer, byteOffset, length } = allocate(Math.min(values.length, stripEntries()));
+    const found = new Uint32Array(buffer, byteOffset, length);
+    forEachStrip(values.length, (low, high) => {
+      const count = run('gather', [found], [values.subarray(low, high)], high - low, threshold, first + low);
+      positions.set(found.subarray(0, count), total);
+      total += count;
+    });
+  });
+  return total;
 }
 
 /**

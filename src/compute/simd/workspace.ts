@@ -1,6 +1,7 @@
-/** Runs the kernels of portable.h: natively where a prebuilt addon loads, and otherwise in WebAssembly. */
+/** Runs the kernels of kernels.c: natively where a prebuilt addon loads, and otherwise in WebAssembly. */
+
 import { createRequire } from 'node:module';
-import { instantiate, PAGE_BYTES, type Vector } from './tiles.ts';
+import { instantiate, PAGE_BYTES } from './webassembly.ts';
 
 /** Only the pages that are used take memory. */
 const WORKSPACE_BYTES = 2 ** 26;
@@ -8,6 +9,7 @@ const CACHE_LINE_BYTES = 64;
 /** A smaller array may share its pages with others. */
 const MIN_HUGE_BYTES = 2 ** 22;
 
+export type Vector = Float32Array | Int32Array | Uint32Array;
 export type Build = 'avx512' | 'avx2' | 'wasm';
 type Addon = Readonly<Record<string, (...operands: (Vector | number)[]) => number>>;
 
@@ -65,7 +67,7 @@ export function run(
 
 /** Returns how many entries a call should take. WebAssembly's copies of them have to stay in the cache. */
 export function stripEntries(): number {
-  return isNative() ? 2 ** 18 : 2 ** 15;
+  return isNative() ? 2 ** 20 : 2 ** 15;
 }
 
 /** Like `subarray`, but throws instead of returning fewer entries than a kernel will access. */

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { buildNativeKernels, hasNativeKernels } from '../../../bin/setup/native-kernels.ts';
-import { nativeKernelsFile } from '../../../src/compute/native-builds.ts';
+import { nativeKernelsFile } from '../../../trainer/compute/native-builds.ts';
 
-const sources = fileURLToPath(new URL('../../../src/compute/kernels', import.meta.url));
+const sources = fileURLToPath(new URL('../../../trainer/compute/kernels', import.meta.url));
 let folder: string;
 
 beforeEach(async () => {

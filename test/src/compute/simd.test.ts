@@ -2,11 +2,10 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { roundTo } from '../../../src/compute/simd/elementwise.ts';
 import { empty, int16Matmul, matmul, matrixOf, transpose } from '../../../src/compute/simd/matrices.ts';
 import { SOURCE_HASH } from '../../../src/compute/simd/module.ts';
-import { gather, roundTo } from '../../../src/compute/simd/simd.ts';
-import { TILE } from '../../../src/compute/simd/tiles.ts';
-import { addDenseRowMagnitudes, findNonzero, nextWeights } from '../../../src/compute/simd/vectors.ts';
+import { addDenseRowMagnitudes, findNonzero, gather, nextWeights } from '../../../src/compute/simd/vectors.ts';
 import { isNative, withBuild, withWorkspace } from '../../../src/compute/simd/workspace.ts';
 import { addScaled } from '../../../src/compute/vectors.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
@@ -76,7 +75,9 @@ test('a swarm ends with the same bits whichever build of the kernels it runs', {
   expect(fingerprints.size).toBe(1);
 });
 
-const LENGTHS = [1, 63, TILE, 2 * TILE + 5];
+/** WebAssembly takes this many entries per call. */
+const STRIP = 2 ** 15;
+const LENGTHS = [1, 63, STRIP, STRIP + 5];
 const random = seededRandom('simd');
 const normals = (length: number) => new Float32Array(length).map(() => random.normal());
 const integers = (length: number) => new Int32Array(length).map(() => random.below(2 ** 20) - 2 ** 19);
@@ -145,7 +146,7 @@ test.each([0, 2 ** 20 - 100, 2 ** 31 - 20_000, 2 ** 33 - 100])(
   'hashes a dense delta at offset %i like a sparse one',
   (offset) => {
     const hash = new LinearHash(3);
-    const values = integers(TILE + 3);
+    const values = integers(STRIP + 3);
     const inSlice = offset % 2 ** 30;
     const sparse = { positions: Uint32Array.from(values, (_, i) => inSlice + i), offset: offset - inSlice, values };
     expect(hash.ofDelta({ positions: null, offset, values })).toEqual(hash.ofDelta(sparse));

@@ -12,7 +12,7 @@ import { initialParameters } from '../../../trainer/models/initial-parameters.ts
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
 
-const folder = new URL('../../../src/compute/kernels/', import.meta.url);
+const folder = new URL('../../../trainer/compute/kernels/', import.meta.url);
 
 interface Assembly {
   readonly Module: { new (code: Uint8Array): object; customSections(module: object, name: string): ArrayBuffer[] };

@@ -11,7 +11,7 @@ import {
 } from '@tensorflow/tfjs-core';
 import '@tensorflow/tfjs-backend-cpu';
 import { expect, test } from 'vitest';
-import { NATIVE_ENGINE } from '../../../src/compute/native-builds.ts';
+import { NATIVE_ENGINE } from '../../../trainer/compute/native-builds.ts';
 import { installTensorFlowKernels } from '../../../trainer/compute/tensorflow-kernels.ts';
 
 test('uses the fast Step kernel for gradients and the stock kernel otherwise', async () => {

@@ -7,8 +7,8 @@ import {
 } from '../../../src/compression/quantizers/quantizer.ts';
 import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
 import { hasWindows, SharedWindows } from '../../../src/compression/quantizers/shared-windows.ts';
-import { nativeLoop } from '../../../src/compute/native-loop.ts';
 import type { Layout, TensorSlot } from '../../../src/variable-layout.ts';
+import { nativeLoop } from '../../compute/native-loop.ts';
 
 /**
  * Small but sensitive tensors get at least `FINE_LEVELS` codebook values. These are biases, gains, embeddings, unpruned

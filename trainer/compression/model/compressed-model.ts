@@ -14,9 +14,9 @@ import {
   RESTORE_ABOVE,
   regrows,
 } from '../../../src/compression/schedule.ts';
-import { nativeLoop } from '../../../src/compute/native-loop.ts';
 import type { UnprunedIndices } from '../../../src/compute/vectors.ts';
 import type { Layout, TensorSlot } from '../../../src/variable-layout.ts';
+import { nativeLoop } from '../../compute/native-loop.ts';
 import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
 import type { Regularizer } from '../regularizers.ts';

@@ -1,5 +1,5 @@
 import { evenPruner, globalPruner } from '../../../src/compression/pruners/magnitude.ts';
-import { nativeLoop } from '../../../src/compute/native-loop.ts';
+import { nativeLoop } from '../../compute/native-loop.ts';
 import type { Pruner } from './pruner.ts';
 
 /** The averaging window in steps. It is limited because a weight's importance changes during training. */

@@ -1,4 +1,4 @@
-import { nativeLoop } from '../../../src/compute/native-loop.ts';
+import { nativeLoop } from '../../compute/native-loop.ts';
 
 /** The multiply-add budget for one matrix. Vectors beyond this budget are ignored. */
 const MAX_PRODUCTS = 2 ** 32;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { resolvePackage } from '../../../src/compute/native-builds.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import { resolvePackage } from '../native-builds.ts';
 
 /** The backend's name in TensorFlow.js. */
 export const WEBGPU = 'webgpu';

@@ -1,9 +1,8 @@
 /** @module-tag integration */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import '../../../peer/baselines/mixing/pair-averages.ts';
 import '../../../trainer/learner/trainer.ts';
-import { compiledLoops, nativeLoop, portableLoops } from '../../../src/compute/native-loop.ts';
+import { compiledLoops, nativeLoop, portableLoops } from '../../../trainer/compute/native-loop.ts';
 import { presentBackends } from '../../support/backends.ts';
 
 /** The size is not a multiple of any SIMD width. */
@@ -16,7 +15,6 @@ const weights = fc.int32Array(length(SIZE)).map((values) => Float32Array.from(va
 const halves = fc.int8Array(length(SIZE)).map((values) => Float32Array.from(values, (value) => value / 2));
 /** Includes infinities, NaN and denormal numbers. */
 const floats = fc.oneof(weights, halves, fc.float32Array(length(SIZE)));
-const integers = fc.int32Array(length(SIZE));
 const columns = weights.map((values) => Float64Array.from(values.subarray(0, COLUMNS), (value) => value / 3));
 const number = fc.constantFrom(1, 2 ** -24, -(2 ** -24), 0.1, 3e-5);
 const placesFrom = (offset: number) => fc.uint32Array({ min: offset, max: offset + SIZE - 1, ...length(SIZE) });
@@ -25,18 +23,6 @@ const codebook = fc
   .map((values) => Float32Array.from(values).sort());
 
 const argumentsOf: Readonly<Record<string, fc.Arbitrary<unknown>[]>> = {
-  addTo: [integers, integers],
-  subtractFrom: [integers, integers],
-  writeHalfway: [integers, integers, integers],
-  weightedSum: [integers, integers],
-  largestMagnitude: [integers],
-  countFinite: [floats],
-  writeFixedPoint: [integers, floats, number],
-  writeFloats: [floats, integers, number],
-  addUnits: [floats, integers, number],
-  wholeMass: [floats],
-  maskedMass: [floats, fc.uint8Array({ max: 1, ...length(SIZE) })],
-  massWithout: [floats, integers, number],
   addSigns: [floats, floats, number],
   addColumnSquares: [columns, floats],
   addScaledColumns: [floats, floats, columns],
@@ -69,16 +55,16 @@ describe.skipIf(!presentBackends.includes('native'))('native loops (skipped if n
   });
 
   test('stay within array bounds and reject arrays of the wrong type', () => {
-    const { addTo, copyAt } = compiledLoops() as Record<string, (...given: unknown[]) => void>;
-    const sums = new Int32Array(4);
-    addTo!(sums.subarray(0, 2), Int32Array.of(1, 1, 1, 1));
-    addTo!(sums, Int32Array.of(2, 2, 2, 2).subarray(0, 1));
+    const { addSigns, copyAt } = compiledLoops() as Record<string, (...given: unknown[]) => void>;
+    const sums = new Float32Array(4);
+    addSigns!(sums.subarray(0, 2), Float32Array.of(1, 1, 1, 1), 1);
+    addSigns!(sums, Float32Array.of(1, 1, 1, 1).subarray(0, 1), 2);
     expect([...sums]).toEqual([3, 1, 0, 0]);
     const copies = new Float32Array(3);
     copyAt!(copies.subarray(0, 2), Float32Array.of(1, 2, 3), Uint32Array.of(1, 2));
     expect([...copies]).toEqual([0, 2, 0]);
-    expect(() => addTo!(sums, new Uint8Array(4))).toThrow(TypeError);
-    expect(() => addTo!(sums)).toThrow(TypeError);
+    expect(() => addSigns!(sums, new Uint8Array(4), 1)).toThrow(TypeError);
+    expect(() => addSigns!(sums)).toThrow(TypeError);
   });
 });
 

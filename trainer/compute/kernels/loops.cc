@@ -1,6 +1,6 @@
-// Native versions of the loops that are wrapped with `nativeLoop` (src/compute/native-loop.ts) and documented there.
+// Native versions of the loops that are wrapped with `nativeLoop` (trainer/compute/native-loop.ts) and documented there.
 // They match JavaScript bit for bit: they use double precision, the same order of operations, denormals and no fused
-// multiply-adds. Vectors may come from the network, so every loop stops at the end of its shortest argument.
+// multiply-adds. Every loop stops at the end of its shortest argument.
 #include <node_api.h>
 
 namespace KERNEL_SET {
@@ -14,9 +14,7 @@ struct Span {
 };
 using Floats = Span<float, napi_float32_array>;
 using Doubles = Span<double, napi_float64_array>;
-using Integers = Span<int, napi_int32_array>;
 using Places = Span<unsigned, napi_uint32_array>;
-using Bytes = Span<unsigned char, napi_uint8_array>;
 
 template <typename... Spans>
 size_t shortest(Spans... spans) {
@@ -25,75 +23,6 @@ size_t shortest(Spans... spans) {
   return size;
 }
 #define EACH(i, ...) for (size_t i = 0, i##End = shortest(__VA_ARGS__); i < i##End; i++)
-
-void addTo(Integers into, Integers values) {
-  EACH(i, into, values) into[i] = (unsigned)into[i] + values[i];
-}
-
-void subtractFrom(Integers into, Integers values) {
-  EACH(i, into, values) into[i] = (unsigned)into[i] - values[i];
-}
-
-void writeHalfway(Integers into, Integers from, Integers to) {
-  EACH(i, into, from, to) into[i] = ((double)to[i] - from[i]) / 2;
-}
-
-double weightedSum(Integers values, Integers weights) {
-  unsigned sum = 0;
-  EACH(i, values, weights) sum += (unsigned)values[i] * weights[i];
-  return (int)sum;
-}
-
-double largestMagnitude(Integers values) {
-  unsigned largest = 0;
-  EACH(i, values) {
-    const unsigned magnitude = values[i] < 0 ? -(unsigned)values[i] : values[i];
-    largest = magnitude > largest ? magnitude : largest;
-  }
-  return largest;
-}
-
-double countFinite(Floats entries) {
-  unsigned count = 0;
-  EACH(i, entries) count += entries[i] - entries[i] == 0;
-  return count;
-}
-
-void writeFixedPoint(Integers into, Floats entries, double unit) {
-  constexpr double MAX_MAGNITUDE = 1 << 28;
-  EACH(i, into, entries) {
-    const double units = __builtin_floor(entries[i] / unit + 0.5);
-    const double below = units > MAX_MAGNITUDE ? MAX_MAGNITUDE : units;
-    const double bounded = below < -MAX_MAGNITUDE ? -MAX_MAGNITUDE : below;
-    into[i] = bounded == bounded ? bounded : 0;
-  }
-}
-
-void writeFloats(Floats into, Integers values, double unit) {
-  EACH(i, into, values) into[i] = values[i] * unit;
-}
-
-void addUnits(Floats into, Integers values, double unit) {
-  EACH(i, into, values) into[i] += values[i] * unit;
-}
-
-double wholeMass(Floats values) {
-  double total = 0;
-  EACH(i, values) total += __builtin_fabsf(values[i]);
-  return total;
-}
-
-double maskedMass(Floats values, Bytes mask) {
-  double total = 0;
-  EACH(i, values, mask) total += mask[i] ? __builtin_fabsf(values[i]) : 0;
-  return total;
-}
-
-double massWithout(Floats entries, Integers values, double unit) {
-  double total = 0;
-  EACH(i, entries, values) total += __builtin_fabs(entries[i] - values[i] * unit);
-  return total;
-}
 
 void addSigns(Floats into, Floats weights, double factor) {
   EACH(i, into, weights) into[i] += factor * (weights[i] > 0 ? 1 : weights[i] < 0 ? -1 : weights[i]);
@@ -182,18 +111,6 @@ napi_value exportLoops(napi_env env) {
   napi_create_function(                                                                                                              \
       env, #name, NAPI_AUTO_LENGTH, [](napi_env env, napi_callback_info info) { return run(name, env, info); }, nullptr, &made); \
   napi_set_named_property(env, loops, #name, made);
-  EXPORT(addTo)
-  EXPORT(subtractFrom)
-  EXPORT(writeHalfway)
-  EXPORT(weightedSum)
-  EXPORT(largestMagnitude)
-  EXPORT(countFinite)
-  EXPORT(writeFixedPoint)
-  EXPORT(writeFloats)
-  EXPORT(addUnits)
-  EXPORT(wholeMass)
-  EXPORT(maskedMass)
-  EXPORT(massWithout)
   EXPORT(addSigns)
   EXPORT(addColumnSquares)
   EXPORT(addScaledColumns)

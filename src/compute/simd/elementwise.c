@@ -1,0 +1,36 @@
+// Element-wise loops, which the compiler vectorizes. elementwise.ts documents them.
+#define EACH(i) for (int i = 0; i < count; i++)
+
+void KERNEL(addTo)(unsigned* into, const unsigned* values, int count) { EACH(i) into[i] += values[i]; }
+
+void KERNEL(subtractFrom)(unsigned* into, const unsigned* values, int count) { EACH(i) into[i] -= values[i]; }
+
+void KERNEL(toCorrection)(float* snapshot, const float* weights, int count) { EACH(i) snapshot[i] = weights[i] - snapshot[i]; }
+
+// These three use double precision, as JavaScript would.
+void KERNEL(addUnits)(float* into, const int* values, int count, double unit) { EACH(i) into[i] += values[i] * unit; }
+
+void KERNEL(writeFloats)(float* into, const int* values, int count, double unit) { EACH(i) into[i] = values[i] * unit; }
+
+void KERNEL(writeFixedPoint)(int* into, const float* entries, int count, double unit) {
+  EACH(i) {
+    const double units = __builtin_elementwise_floor(entries[i] / unit + 0.5);
+    into[i] = units > MAX_MAGNITUDE ? MAX_MAGNITUDE : units < -MAX_MAGNITUDE ? -MAX_MAGNITUDE : units == units ? units : 0;
+  }
+}
+
+// Subtracting the negated change preserves an untouched -0, which adding +0 would not.
+void KERNEL(sharedWeights)(float* start, const unsigned* sum, int count, float unit) { EACH(i) start[i] -= (int)-sum[i] * unit; }
+
+// Drops the lowest bits of the mantissa, with ties to even.
+static inline float withoutBits(float value, int dropped) {
+  const unsigned bits = __builtin_bit_cast(unsigned, value);
+  return __builtin_bit_cast(float, (bits + (bits >> dropped & 1) + (1 << (dropped - 1)) - 1) & -(1 << dropped));
+}
+
+void KERNEL(roundToBfloat16)(float* values, int count) { EACH(i) values[i] = withoutBits(values[i], 16); }
+
+// Below 2^-14, float16 numbers are 2^-24 apart, which is the spacing of float32 numbers near 0.75.
+void KERNEL(roundToFloat16)(float* values, int count) {
+  EACH(i) values[i] = __builtin_fabsf(values[i]) < 0x1p-14f ? values[i] + 0.75f - 0.75f : withoutBits(values[i], 13);
+}

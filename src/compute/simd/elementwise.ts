@@ -1,0 +1,51 @@
+import { forEachStrip } from './vectors.ts';
+import type { Vector } from './workspace.ts';
+import { run } from './workspace.ts';
+
+/** Computes `into += values` modulo 2^32. */
+export function addTo(into: Int32Array, values: Int32Array): void {
+  zip('addTo', into, values);
+}
+
+/** Computes `into -= values` modulo 2^32. */
+export function subtractFrom(into: Int32Array, values: Int32Array): void {
+  zip('subtractFrom', into, values);
+}
+
+/** Replaces `snapshot` with `weights - snapshot`. */
+export function toCorrection(snapshot: Float32Array, weights: Float32Array): void {
+  zip('toCorrection', snapshot, weights);
+}
+
+/** Computes `into += values * unit` in double precision. */
+export function addUnits(into: Float32Array, values: Int32Array, unit: number): void {
+  zip('addUnits', into, values, unit);
+}
+
+/** Converts fixed-point values to floats. */
+export function writeFloats(into: Float32Array, values: Int32Array, unit: number): void {
+  zip('writeFloats', into, values, unit);
+}
+
+/** Applies `fixedPointValue` to every entry. NaN becomes 0. */
+export function writeFixedPoint(into: Int32Array, entries: Float32Array, unit: number): void {
+  zip('writeFixedPoint', into, entries, unit);
+}
+
+/** Replaces `start` with `start + sum * unit`. Where the sum is 0, the bits stay as they are. */
+export function sharedWeights(start: Float32Array, sum: Int32Array, unit: number): void {
+  zip('sharedWeights', start, sum, unit);
+}
+
+/** Rounds float32 values in place to the nearest value of a 16-bit format, with ties to even, as PyTorch's casts do. */
+export function roundTo(precision: 'bfloat16' | 'float16', values: Float32Array): void {
+  const kernel = precision === 'bfloat16' ? 'roundToBfloat16' : 'roundToFloat16';
+  forEachStrip(values.length, (low, high) => run(kernel, [values.subarray(low, high)], [], high - low));
+}
+
+/** Runs a kernel up to the end of the shorter vector, since either may come from the network. */
+function zip(kernel: string, into: Vector, values: Vector, ...numbers: number[]): void {
+  forEachStrip(Math.min(into.length, values.length), (low, high) => {
+    run(kernel, [into.subarray(low, high)], [values.subarray(low, high)], high - low, ...numbers);
+  });
+}
