@@ -187,7 +187,7 @@ export class PartitionSync {
     this.rule.beginSync({
       range: this.range,
       members: this.schedule.publishers,
-      isPrivate: this.schedule.isPrivate,
+      trainsAlone: this.schedule.trainsAlone,
       weight: this.fairness.weight(scaling),
       rate: rounds.plan.rate! * rounds.plan.passRounds,
       takenSteps: engine.steps + steps,

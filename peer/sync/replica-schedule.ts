@@ -75,6 +75,11 @@ export class ReplicaSchedule implements ReplicaPhase {
     );
   }
 
+  /** Whether the private phase leaves nobody to sum this peer's steps with. */
+  get trainsAlone(): boolean {
+    return this.isPrivate || (this.publishers === 1 && this.#node.split.contributing() > 1);
+  }
+
   /** The number of peers whose replicas are as large as this one's, including it. */
   get equals(): number {
     return 1 + this.#partners().filter((member) => bitsOf(member) === this.size?.bitsPerWeight).length;

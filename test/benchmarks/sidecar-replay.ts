@@ -83,7 +83,7 @@ export class ReplayedSidecar {
         swing: 0,
         receivedPasses: 0,
         isStalled: false,
-        isPrivate: false,
+        trainsAlone: false,
         finalOthers: null,
         historyOf,
       });

@@ -133,7 +133,7 @@ export class DampedSum {
   }
 
   /** Sets the residual to all that the replica is ahead of the shared weights. */
-  keepPrivate({ change, residual, firstRow }: SyncedBlock): void {
+  keepAll({ change, residual, firstRow }: SyncedBlock): void {
     const lookahead = this.lookahead.subarray(firstRow, firstRow + change.rows);
     const factors = empty(change.rows, 3);
     for (const [row, factor] of lookahead.entries()) factors.values.set([factor, 1, 0], 3 * row);

@@ -18,8 +18,8 @@ interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
 export interface Sync extends SyncConditions {
   /** A partition, or the whole model. */
   readonly range: Range;
-  /** Whether the residual holds this peer's own fine-tuning, which is not published. */
-  readonly isPrivate: boolean;
+  /** See `ReplicaSchedule.trainsAlone`. */
+  readonly trainsAlone: boolean;
   /** Returns what has happened to a block since its last sync. */
   readonly historyOf: (block: Range) => BlockHistory;
 }
@@ -142,10 +142,10 @@ export class LearningRule {
     // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
     const isEdit = isJump || (isFirst && this.overlapOf(tensor) > 0);
     const synced = { ...block, ...history, ...change, isEdit, residual: this.#weights.residual(block) };
-    if (sync.finalOthers === null || sync.isPrivate) {
+    if (sync.finalOthers === null || sync.trainsAlone) {
       const rule = this.#tensors[tensor]!;
-      if (sync.isPrivate) rule.keepPrivate(synced);
-      const setback = sync.isPrivate ? null : rule.accumulate(synced, sync);
+      if (sync.trainsAlone) rule.keepAll(synced);
+      const setback = sync.trainsAlone ? null : rule.accumulate(synced, sync);
       const energy = sumOf(change.energies);
       this.#energy.total += energy;
       if (rule.isTable && !rule.view.isVector) this.#energy.tables += energy;
