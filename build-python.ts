@@ -25,7 +25,7 @@ export async function bundleForPython(): Promise<void> {
   const { metafile } = await build({
     entryPoints: {
       sidecar: 'runner/sidecar/sidecar-process.ts',
-      'coding-worker': 'runner/sidecar/coding-worker.ts',
+      'pool-worker': 'runner/sidecar/pool-worker.ts',
       'model-file': 'runner/sidecar/model-file-process.ts',
       murmur: 'bin/murmur-for-python.ts',
     },

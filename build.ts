@@ -30,7 +30,7 @@ const entries = [
   'trainer/learner/threads/start-thread.ts',
   'trainer/compute/probe-process.ts',
   'runner/sidecar/sidecar-process.ts',
-  'runner/sidecar/coding-worker.ts',
+  'runner/sidecar/pool-worker.ts',
   'api/index.ts',
   'api/swarm.ts',
   'test/benchmarks/main.ts',

@@ -7,7 +7,7 @@ import {
 } from '../peer/planner/estimate.ts';
 import { estimateLoop } from '../runner/sidecar/estimate-loop.ts';
 import { formatBytes } from '../src/support/format.ts';
-import { parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
+import { parseCores, parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
 import { printNotice } from './output.ts';
 
 interface EstimateFlags {
@@ -15,6 +15,7 @@ interface EstimateFlags {
   step: number;
   uplink: number;
   peers: number;
+  cores?: number;
 }
 
 export const estimateCommand = new Command('estimate')
@@ -31,18 +32,19 @@ export const estimateCommand = new Command('estimate')
       .default(12.5e6, '100mbit'),
   )
   .option('--peers <n>', 'number of peers', parseSwarmPeers, 4)
-  .action(({ parameters, step, uplink, peers }: EstimateFlags) => {
-    const estimate = estimateLoop({ parameters, stepMs: step, uplinkBytesPerSecond: uplink, peers });
+  .option('--cores <n>', "CPU cores of each peer's job (default: as many as the model needs)", parseCores)
+  .action(({ parameters, step, uplink, peers, cores }: EstimateFlags) => {
+    const estimate = estimateLoop({ parameters, stepMs: step, uplinkBytesPerSecond: uplink, peers, cores });
     const { bits, plan, speedUp } = describeEstimate(estimate);
     const setup = `${peers} peers, with steps of ${step / 1000} s and uplinks of ${uplink / 125_000} Mbit/s`;
-    const workers = estimate.threads === 0 ? '' : `, and up to ${estimate.threads} more for its coding threads`;
+    const threads = estimate.threads === 0 ? 'one slow core' : `a pool of ${estimate.threads} threads`;
     process.stdout.write(`This is an estimate for ${setup}.
 It scales figures that were measured on smaller models.
 
 upload       ${bits}, for all receivers together
 plan         ${plan}
-cores        1 for the sidecar${workers}
-sidecar      busy for ${Math.round(100 * estimate.busyShare)}% of the time on one slow core, beside a loop on a GPU
+cores        ${cores ?? estimate.neededCores} per peer; this model needs ${estimate.neededCores}, including one for the loop
+sidecar      busy for ${Math.round(100 * estimate.busyShare)}% of the time on ${threads}, beside a loop on a GPU
 host memory  ${formatBytes(estimate.memoryBytes)} per peer, beside the loop
 speed-up     ${speedUp}
 
@@ -50,5 +52,5 @@ The speed-up is how many times fewer steps each peer needs than one machine with
 with four peers, seven small models and mixed data. Yours may differ, and is far lower if each peer has its own classes.
 `);
     if (estimate.isTooSlow) printNotice(TOO_SLOW_MESSAGE);
-    if (isSidecarTooSlow(estimate)) printNotice(`on such a core, ${SIDECAR_TOO_SLOW_MESSAGE}`);
+    if (isSidecarTooSlow(estimate)) printNotice(`on such cores, ${SIDECAR_TOO_SLOW_MESSAGE}`);
   });

@@ -33,7 +33,7 @@ const entries = (path: string) =>
   [
     'bin/murmur.ts',
     'bin/murmur-for-python.ts',
-    'runner/sidecar/coding-worker.ts',
+    'runner/sidecar/pool-worker.ts',
     'runner/sidecar/model-file-process.ts',
     'api/index.ts',
     'api/swarm.ts',
@@ -117,7 +117,7 @@ describe('layers', () => {
   test.each([
     'peer/engine/engine.ts',
     'runner/sidecar/sidecar-process.ts',
-    'runner/sidecar/coding-worker.ts',
+    'runner/sidecar/pool-worker.ts',
     'runner/sidecar/model-file-process.ts',
     'api/swarm.ts',
   ])('keep the built-in trainer and TensorFlow.js out of %s, even as types', (entry) => {

@@ -116,7 +116,7 @@ export interface SidecarHost {
 
 const childProcess: SidecarHost = {
   connect: (log) => new SidecarClient(log),
-  openSlots: ({ buffer, chunkValues }) => new TransferBuffer(buffer, chunkValues),
+  openSlots: ({ buffer }) => new TransferBuffer(buffer),
 };
 
 export async function joinThrough(host: SidecarHost, options: JoinOptions): Promise<Swarm> {

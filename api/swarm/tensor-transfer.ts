@@ -1,5 +1,6 @@
 import type { Request, Responses } from '../../runner/sidecar/messages.ts';
 import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
+import { slotOf } from '../../runner/sidecar/transfer-buffer.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { editable, type LoopTensor, sizeOf, store } from './loop-tensors.ts';
 import type { SidecarLink } from './sidecar-client.ts';
@@ -34,10 +35,11 @@ export class TensorTransfer {
         const { slot, offset, count } = this.#chunkAt(position, total);
         if (position === offset) await inFlight[slot];
         const piece = values.subarray(done, done + offset + count - position);
-        this.#buffer.write(slot, piece, position - offset);
+        slotOf(this.#buffer, slot, count).set(piece, position - offset);
         done += piece.length;
         position += piece.length;
         if (position < offset + count) continue;
+        this.#buffer.store(slotOf(this.#buffer, slot, count));
         inFlight[slot] = this.#send({ op: 'upload', region, slot, offset: first + offset, count });
       }
     }
@@ -60,7 +62,7 @@ export class TensorTransfer {
           const { slot, offset, count } = this.#chunkAt(position, total);
           await inFlight[slot];
           const piece = values.subarray(done, done + offset + count - position);
-          this.#buffer.read(slot, piece, position - offset);
+          piece.set(this.#read(slot, piece.length, position - offset));
           done += piece.length;
           position += piece.length;
           if (position === offset + count) prefetch(offset + this.#slots * this.#chunkValues);
@@ -95,7 +97,7 @@ export class TensorTransfer {
     for (let from: number | null = 0; from !== null; ) {
       const response: Responses['collect'] = await this.#client.request({
         op: 'collect',
-        slot: 0,
+        stage: null,
         from,
         isEarly: false,
       });
@@ -103,10 +105,8 @@ export class TensorTransfer {
       for (const { tensor: index, count } of response.pieces) {
         const tensor = tensors[index]!;
         const values = changed.get(tensor) ?? (await editable(tensor));
-        const [words, changes] = [new Float32Array(count), new Float32Array(count)];
-        this.#buffer.read(0, words, at);
-        this.#buffer.read(0, changes, this.#chunkEntries + at);
-        const indices = new Uint32Array(words.buffer);
+        const [words, changes] = [this.#read(0, count, at), this.#read(0, count, this.#chunkEntries + at)];
+        const indices = new Uint32Array(words.buffer, words.byteOffset, count);
         for (let k = 0; k < count; k++) values[indices[k]!]! += changes[k]!;
         changed.set(tensor, values);
         at += count;
@@ -118,6 +118,10 @@ export class TensorTransfer {
 
   close(): void {
     this.#buffer.close();
+  }
+
+  #read(slot: number, count: number, at: number): Float32Array {
+    return this.#buffer.load(slotOf(this.#buffer, slot, count, at));
   }
 
   /** Returns the chunk that contains a position. */

@@ -2,6 +2,7 @@ import { densityAtRate, MAX_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-e
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { batchesOf } from '../../src/support/batches.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Mutex } from '../../src/support/mutex.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
@@ -10,7 +11,7 @@ import type { RoundPlanner } from '../planner/round-planner.ts';
 import type { SendAllowance } from '../planner/send-allowance.ts';
 import { MAX_STREAMED_RATE } from '../planner/stream-plan.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
-import type { PublishedUpdate, ReplicaHost, RoundConditions } from '../replica/replica-host.ts';
+import type { PublishedUpdate, ReplicaHost, RoundConditions, UpdatePart } from '../replica/replica-host.ts';
 import type { SwarmNode } from './swarm-node.ts';
 import { UnpublishedWork } from './unpublished-work.ts';
 
@@ -109,19 +110,20 @@ export class RoundPublisher {
     const most = Math.min(planner.link.maxRoundBytes, (MAX_STREAMED_RATE * size) / passRounds / 8);
     const bonus = planner.isLinkBound ? Math.max(0, Math.min(this.#reservoir.bonus, most - available)) : 0;
     const rate = (8 * (available + bonus) * passRounds) / size;
-    const rangeOf = (index: number) => partitionRange(partition * updates + index, passRounds * updates, size);
-    const ranges = Array.from({ length: updates }, (_, index) => rangeOf(index));
-    const stream = { ranges };
-    const split = { ...conditions, setting: { ...conditions.setting, partitions: passRounds * updates, stream } };
+    const setting = { ...conditions.setting, partitions: passRounds * updates, isStreamed: true };
+    const parts = Array.from({ length: updates }, (_, index) => ({
+      partition: partition * updates + index,
+      // Only the last frame carries the new sample count, so that receivers know when they have the whole round.
+      ownSamples: index === updates - 1 ? conditions.ownSamples : this.#publishedSamples,
+    }));
     let bytes = 0;
     let sentMs: number | null = null;
     const encodedMs = this.#encodingMs;
-    for (let index = 0; index < updates && !replica.isBusy; index++) {
-      // Only the last frame carries the new sample count, so that receivers know when they have the whole round.
-      const ownSamples = index === updates - 1 ? conditions.ownSamples : this.#publishedSamples;
-      bytes += await this.#publish({ ...split, ownSamples }, partition * updates + index, rate);
+    for (const batch of batchesOf(parts, replica.width ?? 1)) {
+      if (sentMs !== null) await betweenPartitions();
+      if (replica.isBusy) break;
+      bytes += await this.#publish(setting, batch, rate);
       sentMs ??= clock.nowMs();
-      if (index < updates - 1) await betweenPartitions();
     }
     if (sentMs === null) return 0;
     this.#publishedSamples = conditions.ownSamples;
@@ -144,9 +146,9 @@ export class RoundPublisher {
   }
 
   /** Publishes a partition at this rate, outside of any round. Returns the size of the update. */
-  async publishAt(conditions: RoundConditions, partition: number, rate: number): Promise<number> {
+  async publishAt({ setting, ownSamples }: RoundConditions, partition: number, rate: number): Promise<number> {
     const { node, clock, planner, allowance } = this.#components;
-    const bytes = await this.#publish(conditions, partition, rate);
+    const bytes = await this.#publish(setting, [{ partition, ownSamples }], rate);
     planner.link.sent(node.exchange.published, bytes, clock.nowMs());
     allowance.spend(bytes);
     return bytes;
@@ -178,7 +180,9 @@ export class RoundPublisher {
   async #flush(conditions: RoundConditions, partition: number): Promise<void> {
     const { allowance, betweenPartitions } = this.#components;
     this.#isPublishing = true;
-    allowance.spend(await this.#publish({ ...conditions, ownSamples: this.#publishedSamples }, partition, MAX_RATE));
+    allowance.spend(
+      await this.#publish(conditions.setting, [{ partition, ownSamples: this.#publishedSamples }], MAX_RATE),
+    );
     await betweenPartitions();
     this.#isPublishing = false;
   }
@@ -206,7 +210,7 @@ export class RoundPublisher {
       const isLast = partition === partitions - 1;
       // Only the last frame carries the new sample count, so that it tells receivers when they have the whole round.
       const ownSamples = isLast ? conditions.ownSamples : this.#publishedSamples;
-      bytes += await this.#publish({ ...conditions, ownSamples }, partition, rate);
+      bytes += await this.#publish(conditions.setting, [{ partition, ownSamples }], rate);
       sentMs ??= clock.nowMs();
       if (isLast) planner.link.sent(node.exchange.published, bytes, sentMs);
       if (!(await betweenPartitions())) break;
@@ -216,20 +220,21 @@ export class RoundPublisher {
     allowance.spend(bytes);
   }
 
-  #publish(conditions: RoundConditions, partition: number, rate: number): Promise<number> {
+  /** Returns the total size of the updates. */
+  #publish(planned: ExchangeSetting, parts: readonly UpdatePart[], rate: number): Promise<number> {
     const { clock, replica, mutex } = this.#components;
-    const setting = { ...conditions.setting, rate, density: densityAtRate(rate) };
-    const range = partitionRange(partition, setting.partitions, this.#layout.size);
+    const setting = { ...planned, rate, density: densityAtRate(rate) };
+    const ranges = parts.map(({ partition }) => partitionRange(partition, setting.partitions, this.#layout.size));
     // Record the update first, because a jump may be added to the partition while it is encoded.
-    this.work.published(range, rate);
+    for (const range of ranges) this.work.published(range, rate);
     return mutex.run(async () => {
       const startMs = clock.nowMs();
-      const update = await replica.publish!({ ...conditions, setting }, partition);
+      const updates = await replica.publish!(setting, parts);
       const tookMs = clock.nowMs() - startMs;
       this.#encodingMs += tookMs;
       this.coded(tookMs);
-      if (update.isClipped) this.work.addClipped(range);
-      return this.#send(update);
+      for (const [index, { isClipped }] of updates.entries()) if (isClipped) this.work.addClipped(ranges[index]!);
+      return updates.reduce((bytes, update) => bytes + this.#send(update), 0);
     });
   }
 

@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { close, ftruncateSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { mapFile } from '../../src/compute/simd/mapped-memory.ts';
 import type { Spool } from '../../src/support/spool.ts';
+import { MAX_MAPPED_VIEW } from '../../src/support/spool.ts';
 import { temporaryFileError } from './temporary-file-error.ts';
 
 /**
@@ -10,11 +12,15 @@ import { temporaryFileError } from './temporary-file-error.ts';
  */
 const openFiles = new FinalizationRegistry<number>((descriptor) => close(descriptor, () => {}));
 
+/** A file is mapped in overlapping windows that begin this far apart. */
+const WINDOW_BYTES = 2 ** 30;
+
 /** A spool in an anonymous file, which disappears with the process. Methods throw STATE_UNUSABLE on a disk error. */
 export class FileSpool implements Spool {
   length = 0;
   readonly #folder: string;
   readonly #descriptor: number;
+  readonly #windows = new Map<number, ArrayBuffer | null>();
 
   constructor(folder: string) {
     this.#folder = folder;
@@ -39,6 +45,17 @@ export class FileSpool implements Spool {
       if (count === 0) throw new RangeError('attempt to read past the end of a spool');
       done += count;
     }
+  }
+
+  mapped(from: number, to: number): Uint8Array | null {
+    const first = from - (from % WINDOW_BYTES);
+    if (!this.#windows.has(first))
+      this.#windows.set(
+        first,
+        mapFile(this.#descriptor, first, Math.min(this.length - first, WINDOW_BYTES + MAX_MAPPED_VIEW)),
+      );
+    const window = this.#windows.get(first);
+    return window ? new Uint8Array(window, from - first, to - from) : null;
   }
 
   /** A failed write empties the spool, so that it does not keep the disk full until it is garbage collected. */

@@ -16,7 +16,7 @@ export const MAX_ROUND_MS = 8_000;
 /** What a round costs per receiver besides its payload: the frame's header, a receipt and an acknowledgment. */
 export const ROUND_OVERHEAD_BYTES = 96;
 
-/** What a stream costs a sidecar. */
+/** What a stream costs a sidecar on one thread. */
 export interface StreamCosts {
   /** The time to move the whole model in and out, one partition at a time. */
   readonly copyMs: number;
@@ -24,6 +24,8 @@ export interface StreamCosts {
   readonly encodingMs: number;
   /** The fraction of those times in which the sidecar has had a core. Defaults to 1. */
   readonly cpuShare?: number;
+  /** The size of the pool that shares the work. Defaults to 0. */
+  readonly threads?: number;
 }
 
 /** The measurements and limits from which a round is planned. */

@@ -1,6 +1,6 @@
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import { type StreamCosts, streamCodingCost } from './round-plan.ts';
-import { CALL_PARAMETERS } from './time-to-result.ts';
+import { roundShare } from './time-to-result.ts';
 
 /** Weight of the latest round. Partitions differ in their costs, so the average has to span most of a pass. */
 const SMOOTHING = 0.15;
@@ -13,28 +13,37 @@ const WARM_UP_ROUNDS = 4;
 export class StreamCostMeter {
   /** Replaces the measurements in a simulation, whose coding takes no virtual time. */
   charged: StreamCosts | null = null;
+  /** See `StreamCosts`. */
+  threads = 0;
   readonly #copyMs = new RoundCost();
   readonly #encodingMs = new RoundCost();
   readonly #busyMs = new MovingAverage(SMOOTHING);
   readonly #cpuMs = new MovingAverage(SMOOTHING);
   #totals: { readonly busyMs: number; readonly cpuMs: number } | null = null;
-  readonly #callShare: number;
+  readonly #parameters: number;
 
   constructor(parameters: number) {
-    this.#callShare = CALL_PARAMETERS / parameters;
+    this.#parameters = parameters;
   }
 
   get value(): StreamCosts {
     const cpuShare = this.#busyMs.value ? Math.min(1, this.#cpuMs.value! / this.#busyMs.value) : 1;
-    return this.charged ?? { copyMs: this.#copyMs.value, encodingMs: this.#encodingMs.value, cpuShare };
+    return (
+      this.charged ?? {
+        copyMs: this.#copyMs.value,
+        encodingMs: this.#encodingMs.value,
+        cpuShare,
+        threads: this.threads,
+      }
+    );
   }
 
   copied(ms: number, share: number): void {
-    this.#copyMs.add(ms / (share + this.#callShare));
+    this.#copyMs.add(ms / roundShare(this.#parameters, share, this.threads));
   }
 
   encoded(ms: number, rate: number, share: number): void {
-    this.#encodingMs.add(ms / (share + this.#callShare) / streamCodingCost(rate));
+    this.#encodingMs.add(ms / roundShare(this.#parameters, share, this.threads) / streamCodingCost(rate));
   }
 
   /** Takes the sidecar's total busy time and its total CPU time, once per round. */

@@ -14,6 +14,9 @@ const BEST_SKEWED_PASS = 12;
 const MAX_BUSY_SHARE = 0.75;
 /** In the client and in the sidecar, the calls of a round take as long as the work on this many parameters. */
 export const CALL_PARAMETERS = 2 ** 19;
+/** The fraction of a sidecar's work that stays on its main thread, and the parameters in one job of the rest. */
+const SERIAL_SHARE = 0.15;
+const JOB_PARAMETERS = 2 ** 20;
 /** About what `join` and `finish` take, for a small model on a fast link. */
 export const JOIN_AND_FINISH_MS = 3_000;
 
@@ -79,10 +82,16 @@ export function sidecarPassMs(
   { rate, passRounds }: RoundPlan,
   conditions: Pick<PlanningConditions, 'parameters' | 'receivers' | 'streamCosts'>,
 ): number {
-  const { parameters, receivers, streamCosts: { copyMs, encodingMs } = NO_COSTS } = conditions;
+  const { parameters, receivers, streamCosts: { copyMs, encodingMs, threads = 0 } = NO_COSTS } = conditions;
   const cost = streamCodingCost(rate * passRounds);
   const workMs = copyMs + encodingMs * (cost + receivers * (cost - streamCodingCost(0)));
-  return workMs * (1 + (passRounds * CALL_PARAMETERS) / parameters);
+  return workMs * passRounds * roundShare(parameters, 1 / passRounds, threads);
+}
+
+/** Returns the time of a round that covers a `share` of the model, as a fraction of one thread's time for all of it. */
+export function roundShare(parameters: number, share: number, threads: number): number {
+  const busy = Math.max(1, Math.min(threads, (share * parameters) / JOB_PARAMETERS));
+  return share * (SERIAL_SHARE + (1 - SERIAL_SHARE) / busy) + CALL_PARAMETERS / parameters;
 }
 
 /** A smaller swarm has less to lose: its speed-up is this power of that of the measured one. */

@@ -2,7 +2,11 @@ import type { Block, SnapshotContext } from '../../protocols/snapshot/block-snap
 import { BlockSnapshotReader, encodeBlockSnapshot } from '../../protocols/snapshot/block-snapshot.ts';
 import { invalidSnapshot } from '../../protocols/snapshot/byte-planes.ts';
 import type { DecodedUpdate } from '../../protocols/updates/update-reader.ts';
+import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import { inlinePool } from '../../src/compute/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
+import { chunksOf } from '../../src/sum/delta.ts';
+import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { addFingerprints, formatFingerprint, LinearHash, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
@@ -24,7 +28,14 @@ import type { Adoption, ArrivedFrame, Drift, PublishedUpdate, SumCheck } from '.
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
 
+export const hashJob: Job<{ values: Int32Array; offset: number; hashSeed: number }, Fingerprint> = {
+  name: 'hash',
+  run: ({ values, offset, hashSeed }) => new LinearHash(hashSeed).ofDelta({ positions: null, offset, values }),
+};
+
 export interface ReplicaCoreComponents {
+  /** Defaults to no threads. */
+  readonly pool?: JobPool;
   readonly config: SwarmConfig;
   /** The initial weights in fixed point. Not modified. If omitted, the shared sum holds only the change since the start. */
   readonly start?: Int32Array;
@@ -53,14 +64,16 @@ export class ReplicaCore {
   readonly #context: SnapshotContext;
 
   constructor(components: ReplicaCoreComponents, origin: OriginKey) {
-    const { config, start, createReplica = (...args) => new Replica(...args) } = components;
+    const { config, start, pool = inlinePool, createReplica = (...args) => new Replica(...args) } = components;
     const { layout, exchange, seed: hashSeed } = config;
     const onApplied = (from: OriginKey, delta: Delta) => {
       this.detector?.applied(from, delta);
       this.onReceived(delta);
     };
-    const init = { unit: fixedPointUnit(exchange.latticeBits), origin, hashSeed, hasCarries: !start, onApplied };
-    this.replica = createReplica(start?.slice() ?? new Int32Array(layout.size), init);
+    const init = { unit: fixedPointUnit(exchange.latticeBits), origin, hashSeed, hasCarries: !start, onApplied, pool };
+    const values = new Int32Array(pool.allocate(Int32Array.BYTES_PER_ELEMENT * layout.size));
+    if (start !== undefined) values.set(start);
+    this.replica = createReplica(values, init);
     this.#components = components;
     this.#context = { parameters: layout.size, hashSeed, start };
   }
@@ -138,13 +151,15 @@ export class ReplicaCore {
   /** Computes the fingerprint of the shared sum, and checks it against the applied updates. */
   *check(): SlicedTask<SumCheck> {
     const { sum } = this.replica;
-    const hash = new LinearHash(this.#context.hashSeed);
+    const { pool = inlinePool } = this.#components;
+    const { hashSeed } = this.#context;
     let fingerprint = zeroFingerprint;
-    for (let offset = 0; offset < sum.values.length; offset += HASHED_AT_ONCE) {
-      const values = sum.values.subarray(offset, offset + HASHED_AT_ONCE);
-      fingerprint = addFingerprints(fingerprint, hash.ofDelta({ positions: null, offset, values }));
-      yield;
-    }
+    yield* pool.forEach(chunksOf({ low: 0, high: sum.values.length }, HASHED_AT_ONCE), hashJob, {
+      prepare: ({ low, high }) => ({ values: sum.values.subarray(low, high), offset: low, hashSeed }),
+      conclude: (part) => {
+        fingerprint = addFingerprints(fingerprint, part);
+      },
+    });
     return {
       vector: this.vector,
       fingerprint: formatFingerprint(fingerprint),

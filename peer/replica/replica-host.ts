@@ -124,10 +124,12 @@ export interface ReplicaHost {
    */
   start(checkpoint: ReadableBytes | null): Promise<ReplicaInfo>;
   /**
-   * Encodes one partition of the residual, and moves it to the shared sum. Throws TRAINING_DIVERGED. A pinned plan has no
+   * Encodes partitions of the residual, and moves them to the shared sum. Throws TRAINING_DIVERGED. A pinned plan has no
    * use for it, because each of its rounds comes with its update.
    */
-  publish?(conditions: RoundConditions, partition: number): Promise<PublishedUpdate>;
+  publish?(setting: ExchangeSetting, parts: readonly UpdatePart[]): Promise<PublishedUpdate[]>;
+  /** The number of partitions that `publish` can work on at once. Defaults to 1. */
+  readonly width?: number;
   /** Adds received updates to the shared sum. */
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]>;
 
@@ -140,4 +142,9 @@ export interface ReplicaHost {
   adopt(adoption: Adoption): Promise<readonly Drift[]>;
   /** Serializes the state that a restarted process needs to resume. */
   checkpoint(head: CheckpointHead): Promise<EncodedCheckpoint>;
+}
+
+/** A partition to publish, and the sample count that its update announces. */
+export interface UpdatePart extends Pick<RoundConditions, 'ownSamples'> {
+  readonly partition: number;
 }

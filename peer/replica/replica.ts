@@ -1,9 +1,12 @@
+import type { JobPool } from '../../src/compute/job-pool.ts';
+import { allocateFloats, inlinePool } from '../../src/compute/job-pool.ts';
 import { writeFloats } from '../../src/compute/simd/elementwise.ts';
 import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
+import type { AddedDelta } from '../../src/sum/replicated-sum.ts';
 import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
 import type { UpdateOrder } from '../../src/sum/version-vector.ts';
 import { ReturnedUpdates } from './returned-updates.ts';
@@ -26,6 +29,8 @@ export interface ReplicaInit {
   readonly hashSeed: number;
   /** Whether the shared sum may leave the 32-bit range. See `Carries`. Defaults to false. */
   readonly hasCarries?: boolean;
+  /** The pool whose jobs write the residual. Defaults to none. */
+  readonly pool?: JobPool;
   /** Called for each received update that is added to the shared sum. */
   readonly onApplied?: (origin: OriginKey, delta: Delta) => void;
 }
@@ -65,7 +70,7 @@ export class Replica {
   constructor(start: Int32Array, init: ReplicaInit) {
     adviseHugePages(start);
     this.sum = new ReplicatedSum(start, init.hashSeed, init.hasCarries);
-    this.residual = new Float32Array(start.length);
+    this.residual = allocateFloats(init.pool ?? inlinePool, start.length);
     adviseHugePages(this.residual);
     this.unit = init.unit;
     this.#origin = init.origin;
@@ -161,10 +166,10 @@ export class Replica {
    * Moves one of this peer's updates from the residual to the shared sum, and returns its sequence number. `delta`
    * holds the decoded values that receivers will add, so the quantization error stays in the residual.
    */
-  publish(delta: Delta): number {
+  publish(delta: AddedDelta): number {
     const from = this.sum.vector.get(this.origin);
     this.sum.apply({ origin: this.origin, from, to: from + 1, delta });
-    addInUnits(this.residual, delta, -this.unit);
+    if (delta.added === undefined) addInUnits(this.residual, delta, -this.unit);
     return from + 1;
   }
 

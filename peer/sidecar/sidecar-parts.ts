@@ -3,6 +3,8 @@ import type { Network } from '../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
+import type { JobPool } from '../../src/compute/job-pool.ts';
+import { inlinePool } from '../../src/compute/job-pool.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import type { Disk } from '../../src/support/disk.ts';
@@ -18,7 +20,7 @@ import { LoopWeights } from '../sync/loop-weights.ts';
 import { PartitionSync } from '../sync/partition-sync.ts';
 import { streamPlanningOf } from '../sync/stream-settings.ts';
 import type { ReplicaClient } from '../sync/streamed-replica.ts';
-import { type CodingThreads, StreamedReplica } from '../sync/streamed-replica.ts';
+import { StreamedReplica } from '../sync/streamed-replica.ts';
 import type { ControlVariates } from '../sync/variates/control-variates.ts';
 import { BestModelKeeper } from './evaluation/best-model.ts';
 import { LoopEvaluation } from './evaluation/loop-evaluation.ts';
@@ -55,8 +57,8 @@ export interface SidecarComponents {
   /** See `StreamCostMeter.charged`. */
   readonly chargedCosts?: StreamCosts | undefined;
   readonly memory?: () => MemoryUse;
-  /** Without them, the sidecar's own thread codes all updates. */
-  readonly threads?: CodingThreads | null;
+  /** Defaults to no threads. */
+  readonly pool?: JobPool;
 }
 
 export interface SidecarInit {
@@ -119,7 +121,7 @@ export function createSidecarParts(
   init: SidecarInit,
   supervise: (task: Promise<void>) => void,
 ): SidecarParts {
-  const { network, clock, createSpool, yieldToIo, threads = null } = components;
+  const { network, clock, createSpool, yieldToIo, pool = inlinePool } = components;
   const { config, model, identity, budget, launch, framework, maxSteps, batchSize, isAccelerated = false } = init;
   const parameters = config.layout.size;
   const isTrusted = config.maxUpdateNorm === null;
@@ -138,7 +140,7 @@ export function createSidecarParts(
   };
   const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
   const replica = new StreamedReplica(
-    { clock, createSpool, threads, pause, client },
+    { clock, createSpool, pool, pause, client },
     { config, origin: identity.origin, random },
   );
   const describe = (): Description => ({
@@ -152,7 +154,7 @@ export function createSidecarParts(
       ...components,
       replica,
       reader: replica,
-      prepare: threads === null ? undefined : (frame) => replica.decoded.prepare(frame),
+      prepare: replica.prepareFrame,
       allocate: createSpool,
       pause: priority.afterSync,
       yieldThread: pause,
@@ -179,10 +181,10 @@ export function createSidecarParts(
   );
   const { node, rounds } = engine;
   engine.planner.streamCosts.charged = components.chargedCosts ?? null;
+  engine.planner.streamCosts.threads = pool.threads;
   const weights = new LoopWeights(
+    { replica: replica.core.replica, pool, start: () => tensors.regions.start! },
     model.trainable,
-    replica.core.replica,
-    () => tensors.regions.start!,
     init.compression,
   );
   const monitor = new StepMonitor(node, replica.core.replica);
@@ -213,7 +215,7 @@ export function createSidecarParts(
     bitsPerWeight: compressor.bitsPerWeight,
   };
   const { fairness, rule, variates } = partitions;
-  const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, rule }, config);
+  const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, rule, pool }, config);
   const sync = new LoopSync(
     { engine, clock, partitions, weights, isAccelerated, monitor, probe, priority, status, average, supervise },
     model.trainable,

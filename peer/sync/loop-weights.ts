@@ -1,21 +1,28 @@
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
+import type { JobPool } from '../../src/compute/job-pool.ts';
+import { allocateFloats, inlinePool } from '../../src/compute/job-pool.ts';
 import { magnitudeRange } from '../../src/compute/simd/dead-zone.ts';
-import { roundTo, sharedWeights } from '../../src/compute/simd/elementwise.ts';
-import { scaleAndAddEntries } from '../../src/compute/simd/scatter.ts';
-import { nextWeights, type RowScaling } from '../../src/compute/simd/vectors.ts';
+import { sharedWeights } from '../../src/compute/simd/elementwise.ts';
+import type { RowScaling } from '../../src/compute/simd/vectors.ts';
 import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
+import { chunksOf } from '../../src/sum/delta.ts';
 import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { Collected, SparsePiece } from './collect-entries.ts';
+import { collectEntries } from './collect-entries.ts';
+import type { Destination, Finishing } from './hand-out.ts';
+import { deliver, handOutJob } from './hand-out.ts';
 import { bytesOf, type Region } from './region.ts';
 import type { ReplicaPhase } from './replica-schedule.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 import { type EntrySums, UpdateQueue } from './update-queue.ts';
 
-/** The most values that the client and the sidecar transfer at once. */
+/** The most values that the main thread works on at once. */
 export const CHUNK_VALUES = 2 ** 18;
 
 /**
@@ -30,17 +37,20 @@ export function createChunk(values = CHUNK_VALUES): Float32Array {
 /** Maximum number of received entries per chunk. Their indices within their tensors fill its first half, and their values the second. */
 export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
 
-/** Consecutive entries of one tensor to add to the loop's weights. Their indices are distinct. */
-export interface SparsePiece {
-  /** The index of the tensor among the trainable ones. */
-  readonly tensor: number;
-  readonly count: number;
+/** The most weights that one job hands out. */
+const JOB_VALUES = 2 ** 19;
+
+export interface LoopWeightsComponents {
+  readonly replica: Replica;
+  readonly pool: JobPool;
+  /** Returns the initial weights, on which peers agree before the first hand-out. Null if the shared sum includes them. */
+  readonly start: (() => Region) | null;
 }
 
-/** The entries in a chunk. `next` is the position at which the next chunk has to go on, or null if this is the last. */
-export interface Collected {
-  readonly pieces: readonly SparsePiece[];
-  readonly next: number | null;
+/** The rule's terms in the next weights. */
+export interface HandOutTerms {
+  readonly lookaheadAt: (position: number) => RowScaling;
+  readonly setbackOf: (range: Range) => Float32Array | null;
 }
 
 /**
@@ -51,11 +61,10 @@ export interface Collected {
  * A peer that compresses its replica hands out those weights pruned and quantized. The steps are measured from what was
  * handed out, so masks and rounding never enter the residual.
  *
- * The shared sum, the residual and the weights handed out take 12 bytes per parameter. The start stays on disk. Weights
- * are computed in chunks of at most `CHUNK_VALUES` values.
+ * The shared sum, the residual and the weights handed out take 12 bytes per parameter. The start stays in a file.
  */
 export class LoopWeights {
-  /** Returns the initial weights, on which peers agree before the first hand-out. Null if the shared sum includes them. */
+  readonly pool: JobPool;
   readonly #start: (() => Region) | null;
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #replica: Replica;
@@ -70,18 +79,18 @@ export class LoopWeights {
   phase: ReplicaPhase & { readonly isPrivate: boolean } = { isMixed: false, isDense: false, isPrivate: false };
 
   constructor(
+    { replica, pool, start }: LoopWeightsComponents,
     layout: TensorLayout<SyncedTensor>,
-    replica: Replica,
-    start: (() => Region) | null,
     plan: CompressionPlan | null,
   ) {
+    this.pool = pool;
     this.compressor = plan && new ReplicaCompressor(layout, plan, (offset, count) => this.#uncompressed(offset, count));
     this.#start = start;
     this.#startChunk = createChunk(layout.size);
     this.#layout = layout;
     this.#replica = replica;
     this.queue = new UpdateQueue(layout.size);
-    this.#handedOut = new Float32Array(layout.size);
+    this.#handedOut = allocateFloats(pool, layout.size);
     adviseHugePages(this.#handedOut);
     // Page faults would make the first pass several times as slow. The largest models accept that, so that tensors
     // which never change take no memory here.
@@ -133,30 +142,25 @@ export class LoopWeights {
     }
   }
 
-  /** Moves as many queued entries of these ascending ranges as fit into a chunk, and counts them as handed out. */
-  collect(chunk: Float32Array, ranges: readonly Range[]): Collected {
-    const { positions, values } = entriesIn(chunk);
-    const pieces: SparsePiece[] = [];
-    let at = 0;
-    for (const slice of ranges.flatMap((range) => [...tensorSlices(this.#layout, range)])) {
-      const first = at;
-      let next: number | null = null;
-      for (const part of this.queue.filledParts(slice)) {
-        if (at + part.count > CHUNK_ENTRIES) next = part.low;
-        if (next !== null) break;
-        at += this.queue.take(part, slice.tensor.offset, {
-          positions: positions.subarray(at),
-          values: values.subarray(at),
-        });
-      }
-      if (at > first) {
-        const entries = { positions: positions.subarray(first, at), values: values.subarray(first, at) };
-        this.#handOutEntries(entries, slice.tensor);
-        pieces.push({ tensor: tensorIndexAt(this.#layout, slice.low), count: at - first });
-      }
-      if (next !== null) return { pieces, next };
-    }
-    return { pieces, next: null };
+  /** See `collectEntries`. */
+  collect(into: EntrySums, ranges: readonly Range[]): SlicedTask<Collected> {
+    const { queue, compressor, unit } = this;
+    const targetOf = (tensor: number) => {
+      const { name, offset, size, precision } = this.#layout.tensors[tensor]!;
+      return {
+        offset,
+        precision,
+        unit,
+        handedOut: this.handedOut(offset, size),
+        mask: compressor?.maskOf(name) ?? null,
+      };
+    };
+    // Only this thread has the masks.
+    return collectEntries(
+      { queue, layout: this.#layout, pool: compressor ? inlinePool : this.pool, targetOf },
+      ranges,
+      into,
+    );
   }
 
   /** Records that the loop has not added a chunk of collected entries. */
@@ -172,11 +176,6 @@ export class LoopWeights {
   /** Records that the loop has not added a change that was handed out. */
   takeBack(change: Float32Array, offset: number): void {
     addScaled(this.#handedOut.subarray(offset, offset + change.length), change, -1);
-  }
-
-  /** Keeps a chunk of the last upload for `limitByLast` and `moveTowardLast`. Nothing is handed out after it. */
-  keepLast(weights: Float32Array, offset: number): void {
-    this.#handedOut.set(weights, offset);
   }
 
   /** Sets the residual to a fraction of the way from the shared weights to those of the last upload. */
@@ -195,32 +194,41 @@ export class LoopWeights {
   }
 
   /** Computes the weights to train on next, which `handedOut` then returns. */
-  handOut(chunk: Range, slices: readonly (Range & { lookahead: RowScaling })[], setback: Float32Array | null): void {
-    const { sum, residual, unit } = this.#replica;
-    const [offset, count] = [chunk.low, chunk.high - chunk.low];
-    const base = this.#readBase(offset, count);
-    for (const { low, high, lookahead } of slices) {
-      const parts = {
-        start: base.subarray(low - offset),
-        sum: sum.values.subarray(low),
-        residual: residual.subarray(low),
-      };
-      nextWeights(this.handedOut(low, high - low), { ...parts, lookahead }, unit);
-    }
-    if (setback !== null) addScaled(this.handedOut(offset, count), setback, -1);
-    this.#round(offset, count);
+  handOut(range: Range, { lookaheadAt, setbackOf }: HandOutTerms, destination: Destination | null): SlicedTask {
+    const { sum, unit } = this.#replica;
+    return this.pool.forEach(this.#partsOf(range, destination), handOutJob, {
+      prepare: ({ part, finishing }) => ({
+        // A replica has to be compressed first.
+        ...(this.compressor === null
+          ? finishing
+          : { weights: finishing.weights, precision: 'float32' as const, destination: null }),
+        start: this.#mappedBase(part) ?? this.#readBase(part.low, finishing.weights),
+        sum: sum.values.subarray(part.low, part.high),
+        residual: this.residual(part),
+        lookahead: lookaheadAt(part.low),
+        setback: setbackOf(part),
+        unit,
+      }),
+      conclude: (_, { part, finishing }) => {
+        this.queue.drop(part);
+        if (this.compressor !== null) this.#compressAndDeliver(part, finishing);
+      },
+    });
   }
 
   /** Like `handOut`, but for the initial weights. */
-  handOutStart(offset: number, count: number): void {
-    this.#handedOut.set(this.#readStart(offset, count), offset);
-    this.#round(offset, count);
+  handOutStart(range: Range, destination: Destination | null): void {
+    this.queue.drop(range);
+    for (const { part, finishing } of this.#partsOf(range, destination)) {
+      this.#readStart(part.low, finishing.weights);
+      this.#compressAndDeliver(part, finishing);
+    }
   }
 
   /** Returns the shared weights, which are the same bits on all peers that have applied the same updates. */
   shared(offset: number, count: number): Float32Array {
     const { sum, unit } = this.#replica;
-    const weights = this.#readBase(offset, count);
+    const weights = this.#readBase(offset, this.#startChunk.subarray(0, count));
     sharedWeights(weights, sum.values.subarray(offset, offset + count), unit);
     return weights;
   }
@@ -234,7 +242,7 @@ export class LoopWeights {
 
   /** Returns the initial weights plus a chunk of a `change` that is relative to the shared sum's low words. */
   startPlus(change: Float32Array, offset: number, count: number): Float32Array {
-    const weights = this.#readBase(offset, count);
+    const weights = this.#readBase(offset, this.#startChunk.subarray(0, count));
     addScaled(weights, change.subarray(offset, offset + count), 1);
     return weights;
   }
@@ -253,37 +261,6 @@ export class LoopWeights {
     );
   }
 
-  /**
-   * Turns the sums of a tensor's entries into changes, in place. Each change is a value of the tensor's precision, and is
-   * added here as the loop will add it, so that rounding never counts as a step.
-   */
-  #handOutEntries(
-    { positions, values: changes }: EntrySums,
-    { name, offset, precision }: TensorLayout<SyncedTensor>['tensors'][number],
-  ): void {
-    const handedOut = this.#handedOut.subarray(offset);
-    const { unit } = this.#replica;
-    const mask = this.compressor?.maskOf(name);
-    // A pruned weight is not zero if it was handed out in a dense phase.
-    if (mask)
-      for (let k = 0; k < changes.length; k++) if (handedOut[positions[k]!] === 0) changes[k]! *= mask[positions[k]!]!;
-    if (precision !== 'bfloat16' && precision !== 'float16') {
-      scaleAndAddEntries(handedOut, { positions, values: changes }, unit);
-      return;
-    }
-    const weights = this.#startChunk.subarray(0, changes.length);
-    for (let k = 0; k < changes.length; k++) {
-      weights[k] = handedOut[positions[k]!]!;
-      changes[k] = weights[k]! + unit * changes[k]!;
-    }
-    roundTo(precision, changes);
-    for (let k = 0; k < changes.length; k++) changes[k]! -= weights[k]!;
-    roundTo(precision, changes);
-    for (let k = 0; k < changes.length; k++) weights[k]! += changes[k]!;
-    roundTo(precision, weights);
-    for (let k = 0; k < changes.length; k++) handedOut[positions[k]!] = weights[k]!;
-  }
-
   /** Returns the shared weights with any private fine-tuning. */
   #uncompressed(offset: number, count: number): Float32Array {
     const weights = this.shared(offset, count);
@@ -291,25 +268,43 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Compresses a chunk of the weights to hand out, and rounds it to the loop's precision. */
-  #round(offset: number, count: number): void {
-    this.queue.drop({ low: offset, high: offset + count });
-    if (!this.phase.isDense) this.compressor?.compress(this.handedOut(offset, count), offset);
-    for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + count })) {
-      const { precision } = tensor;
-      if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, this.#handedOut.subarray(low, high));
-    }
+  /** Splits a range into the parts for one job each. */
+  #partsOf(range: Range, whole: Destination | null): { part: Range; finishing: Finishing }[] {
+    return [...tensorSlices(this.#layout, range)].flatMap((slice) =>
+      chunksOf(slice, JOB_VALUES).map((part) => {
+        const weights = this.#handedOut.subarray(part.low, part.high);
+        const destination = whole && {
+          ...whole,
+          values: whole.values.subarray(part.low - range.low, part.high - range.low),
+        };
+        return { part, finishing: { weights, precision: slice.tensor.precision, destination } };
+      }),
+    );
   }
 
-  /** Returns the initial weights plus the carries of the shared sum, so that only its low words remain to be added. */
-  #readBase(offset: number, count: number): Float32Array {
-    const chunk = this.#readStart(offset, count);
+  #compressAndDeliver({ low }: Range, finishing: Finishing): void {
+    if (!this.phase.isDense) this.compressor?.compress(finishing.weights, low);
+    deliver(finishing);
+  }
+
+  /** Like `#readBase` without a copy, or null if that is not possible. */
+  #mappedBase({ low, high }: Range): Float32Array | null {
+    if (this.#replica.sum.carries?.size) return null;
+    const bytes = this.#start?.().content.mapped?.(
+      Float32Array.BYTES_PER_ELEMENT * low,
+      Float32Array.BYTES_PER_ELEMENT * high,
+    );
+    return bytes ? new Float32Array(bytes.buffer, bytes.byteOffset, high - low) : null;
+  }
+
+  /** Reads the initial weights plus the carries of the shared sum, so that only its low words remain to be added. */
+  #readBase(offset: number, chunk: Float32Array): Float32Array {
+    this.#readStart(offset, chunk);
     this.#replica.sum.carries?.addTo(chunk, offset, this.#replica.unit);
     return chunk;
   }
 
-  #readStart(offset: number, count: number): Float32Array {
-    const chunk = this.#startChunk.subarray(0, count);
+  #readStart(offset: number, chunk: Float32Array): Float32Array {
     if (this.#start === null) return chunk.fill(0);
     this.#start().content.readInto(bytesOf(chunk), Float32Array.BYTES_PER_ELEMENT * offset);
     return chunk;
@@ -321,14 +316,14 @@ export function isSame(chunk: Float32Array, other: Float32Array): boolean {
   return Buffer.compare(bytesOf(chunk), bytesOf(other)) === 0;
 }
 
-function isZero(chunk: Float32Array): boolean {
+export function isZero(chunk: Float32Array): boolean {
   return chunk[0] === 0 && isSame(chunk.subarray(1), chunk.subarray(0, -1));
 }
 
 /** Returns the two halves of a chunk of received entries. */
 export function entriesIn(chunk: Float32Array): EntrySums {
   const positions = new Uint32Array(chunk.buffer, chunk.byteOffset, CHUNK_ENTRIES);
-  return { positions, values: chunk.subarray(CHUNK_ENTRIES) };
+  return { positions, values: chunk.subarray(CHUNK_ENTRIES, CHUNK_VALUES) };
 }
 
 /** Throws TRAINING_DIVERGED, naming the tensor, if a value of this chunk is NaN or infinite. */

@@ -97,6 +97,7 @@ export class PartitionSync {
     this.fairness = new LoopFairness({ node, conflicts, variates: this.variates }, init);
     this.cursor = new PartitionCursor(layout.size);
     this.#syncs = new SyncQueue(this.cursor);
+    replica.adder.gridsIn = (range) => this.rule.gridsIn(range);
     replica.onCoded = (ms) => engine.rounds.coded(ms);
     replica.core.onPublished = (delta) => {
       this.fairness.detector.published(delta);
@@ -169,7 +170,8 @@ export class PartitionSync {
 
   /** Call after the last upload. The records of the updates would take a third of the time of the closing passes. */
   stopRecording(): void {
-    const { core } = this.#components.replica;
+    const { core, adder } = this.#components.replica;
+    adder.gridsIn = () => [];
     core.onPublished = core.onReceived = () => {};
   }
 

@@ -1,5 +1,9 @@
 import { createHash } from 'node:crypto';
+import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
+import { chunksOf } from '../../src/sum/delta.ts';
 import type { Spool } from '../../src/support/spool.ts';
+import { MAX_MAPPED_VIEW, piecesOf } from '../../src/support/spool.ts';
 
 /** Tensors that the peer stores on disk, concatenated as 32-bit words. */
 export interface Region {
@@ -25,6 +29,26 @@ export class RegionWriter {
   finish(): Region {
     return { content: this.#content, digest: this.#hash.digest('hex') };
   }
+}
+
+export const digestJob: Job<Iterable<Uint8Array>, string> = {
+  name: 'digest',
+  run(pieces) {
+    const hash = createHash('sha256');
+    for (const piece of pieces) {
+      hash.update(piece);
+      releasePages(piece);
+    }
+    return hash.digest('hex');
+  },
+};
+
+/** Makes a region of a complete spool. Threads can read it only if it is mapped. */
+export async function regionOf(content: Spool, pool: JobPool): Promise<Region> {
+  const chunks = chunksOf({ low: 0, high: content.length }, MAX_MAPPED_VIEW);
+  const pieces = chunks.map(({ low, high }) => content.mapped?.(low, high) ?? null);
+  const isMapped = pieces.every((piece) => piece !== null);
+  return { content, digest: isMapped ? await pool.call(digestJob, pieces) : digestJob.run(piecesOf(content)) };
 }
 
 /** Returns the memory of an array as bytes, in this machine's byte order. */

@@ -1,14 +1,16 @@
 import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
-import type { Frame } from '../../protocols/updates/frame.ts';
 import type { DecodedUpdate, UpdateReader } from '../../protocols/updates/update-reader.ts';
 import { FrameReader } from '../../protocols/updates/update-reader.ts';
-import { type Delta, partitionRange } from '../../src/sum/delta.ts';
+import type { JobPool } from '../../src/compute/job-pool.ts';
+import { widthOf } from '../../src/compute/job-pool.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
+import { batchesOf } from '../../src/support/batches.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import { runInSlices } from '../../src/support/sliced-task.ts';
+import { runInSlices, timed } from '../../src/support/sliced-task.ts';
 import type { CreateSpool, ReadableBytes } from '../../src/support/spool.ts';
 import { joinPieces } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
@@ -17,10 +19,12 @@ import { NO_PROGRESS } from '../checkpoint/checkpoint.ts';
 import type { CheckpointContent } from '../checkpoint/checkpoint-format.ts';
 import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
+import { DeltaMemory } from '../replica/delta-memory.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
-import type { Publisher, PublisherComponents } from '../replica/publishing/publisher.ts';
+import type { ExchangeSetting, Publication, Publisher, PublisherComponents } from '../replica/publishing/publisher.ts';
 import { HostEntries } from '../replica/publishing/residual-entries.ts';
-import { type EncodingThreads, inStream, withoutEntries } from '../replica/publishing/stream-codec.ts';
+import { inStream, withoutEntries } from '../replica/publishing/stream-codec.ts';
+import { applyFrame } from '../replica/publishing/update-frames.ts';
 import type { ReplicaCoreComponents } from '../replica/replica-core.ts';
 import { ReplicaCore } from '../replica/replica-core.ts';
 import type {
@@ -31,18 +35,15 @@ import type {
   PublishedUpdate,
   ReplicaHost,
   ReplicaInfo,
-  RoundConditions,
   SumCheck,
+  UpdatePart,
 } from '../replica/replica-host.ts';
+import type { LeasedUpdate } from './decoded-updates.ts';
 import { DecodedUpdates } from './decoded-updates.ts';
 import { RegionWriter } from './region.ts';
+import { PARTITION_PARAMETERS } from './stream-settings.ts';
+import { UpdateAdder } from './update-adder.ts';
 import { isClipped, requireRoom } from './weight-range.ts';
-
-/** Worker threads that select, encode and decode. They give the same bits as the sidecar's own thread. */
-export interface CodingThreads extends EncodingThreads {
-  /** Throws MESSAGE_INVALID. */
-  readonly decode: (frame: Frame) => Promise<Delta>;
-}
 
 export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress'>;
 
@@ -61,7 +62,7 @@ export interface StreamedReplicaComponents
     Pick<PublisherComponents, 'guard'> {
   readonly clock: Clock;
   readonly createSpool: CreateSpool;
-  readonly threads: CodingThreads | null;
+  readonly pool: JobPool;
   /** Lets the network and the user's loop run. Long operations call it every few milliseconds. */
   readonly pause: () => Promise<void>;
   readonly client: ReplicaClient;
@@ -81,13 +82,16 @@ export interface StreamedReplicaInit extends Pick<ReplicaCoreComponents, 'start'
 }
 
 /**
- * Hosts a replica of any size on the network thread, by running every operation in small slices. Syncs with the
+ * Hosts a replica of any size. Its arithmetic runs on a pool, or in small slices on the network thread. Syncs with the
  * loop do not wait for these operations, because they can use the shared sum in any state.
  */
 export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly timesAbsorbing = true;
   readonly core: ReplicaCore;
-  readonly decoded: DecodedUpdates;
+  readonly adder: UpdateAdder;
+  readonly width: number;
+  /** Decodes a frame on the pool, for the `read` that follows. A small model has no use for it. */
+  readonly prepareFrame: ((bytes: Uint8Array) => Promise<void>) | undefined;
   /** Held by everything that changes the shared sum or reads all of it. */
   readonly mutex = new Mutex();
   /** How many times the received updates have covered the model, including the empty ones. */
@@ -103,16 +107,12 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   readonly #components: StreamedReplicaComponents;
   readonly #init: StreamedReplicaInit;
   readonly #publisher: Publisher;
+  readonly #decoded: DecodedUpdates;
 
   constructor(components: StreamedReplicaComponents, init: StreamedReplicaInit) {
     const { config, origin, random, measuresResidual = false } = init;
-    const { clock, threads, guard } = components;
-    const read = (frame: ArrivedFrame) => {
-      this.onFrame(frame.bytes);
-      const update = this.decoded.take(frame.origin, frame.bytes, clock.nowMs());
-      this.receivedPasses += 1 / update.frame.partitions;
-      return update;
-    };
+    const { pool, guard } = components;
+    const read = (frame: ArrivedFrame) => this.#take(frame);
     this.core = new ReplicaCore({ ...components, ...init, read }, origin);
     const { replica } = this.core;
     const entries = new HostEntries(replica, random, config.exchange);
@@ -120,8 +120,15 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     this.#components = components;
     this.#init = init;
     const reader = components.reader ?? new FrameReader(config.layout, replica.unit);
-    this.decoded = new DecodedUpdates(config.layout, reader, threads?.decode ?? null);
-    const [encode, skip] = [inStream(parts, threads), withoutEntries(parts)];
+    // The poisoning detector and a shared reader keep the deltas that they have seen.
+    const recycles =
+      config.layout.size > PARTITION_PARAMETERS && config.maxUpdateNorm === null && components.reader === undefined;
+    const memory = recycles ? new DeltaMemory(pool) : null;
+    this.#decoded = new DecodedUpdates({ reader, pool, memory }, config.layout, replica.unit);
+    this.prepareFrame = recycles ? (bytes) => this.#prepareFrame(bytes) : undefined;
+    this.adder = new UpdateAdder(pool, replica, config.seed);
+    this.width = widthOf(pool);
+    const [encode, skip] = [inStream(parts, pool, memory), withoutEntries(parts)];
     this.#publisher = new PartitionPublisher(parts, (part) => (this.isPrivate ? skip : encode)(part));
   }
 
@@ -143,29 +150,30 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
 
   /** Decodes a frame for the inbox, and keeps the result for `absorb`. */
   read(origin: OriginKey, bytes: Uint8Array, nowMs: number): DecodedUpdate {
-    return this.#timed(() => this.decoded.read(origin, bytes, nowMs));
+    return this.#timed(() => this.#decoded.read(origin, bytes, nowMs));
   }
 
   absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {
-    return this.#run(this.#inTimedSlices(this.core.absorb(arrived)));
+    return this.#run(timed(this.#absorb(arrived), this.#components.clock, this.onCoded));
   }
 
-  publish({ setting, ownSamples }: RoundConditions, partition: number): Promise<PublishedUpdate> {
+  publish(setting: ExchangeSetting, parts: readonly UpdatePart[]): Promise<PublishedUpdate[]> {
+    const { clock, pause, onPublished } = this.#components;
     return this.mutex.run(async () => {
-      const { layout } = this.#init.config;
-      const nowMs = this.#components.clock.nowMs();
-      const moment = { round: 0, partition, setting, mask: null, beganMs: nowMs, nowMs };
-      const publication = await this.#publisher.publication(moment);
-      const isLarge = isClipped(publication.delta);
-      const { replica } = this.core;
-      const { carries } = replica.sum;
-      if (carries !== null && (isLarge || carries.size > 0))
-        requireRoom(replica, layout, partitionRange(partition, setting.partitions, layout.size));
-      const header = { samples: ownSamples, publishedAtMs: this.#components.clock.nowMs(), isTraceable: true };
-      const frame = this.core.publish(publication, header);
-      this.onFrame(frame.bytes);
-      this.#components.onPublished?.(frame.bytes);
-      return { frame, isClipped: isLarge, residualShare: publication.residualShare };
+      const encoded = await Promise.all(parts.map((part) => this.#encode(setting, part)));
+      const updates: PublishedUpdate[] = [];
+      const adding = this.adder.add(encoded, 'published', ({ ownSamples, isClipped, ...publication }) => {
+        const frame = this.core.publish(publication, {
+          samples: ownSamples,
+          publishedAtMs: clock.nowMs(),
+          isTraceable: true,
+        });
+        this.onFrame(frame.bytes);
+        onPublished?.(frame.bytes);
+        updates.push({ frame, isClipped, residualShare: publication.residualShare });
+      });
+      await runInSlices(adding, pause);
+      return updates;
     });
   }
 
@@ -183,7 +191,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   }
 
   adopt(adoption: Adoption): Promise<readonly Drift[]> {
-    return this.#runLong(() => runInSlices(this.core.adopt(adoption), this.#components.pause));
+    const { pool, pause } = this.#components;
+    return this.#runLong(() => runInSlices(pool.exclusively(this.core.adopt(adoption)), pause));
   }
 
   async checkpoint(head: CheckpointHead): Promise<EncodedCheckpoint> {
@@ -196,6 +205,54 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
 
   check(): Promise<SumCheck> {
     return this.#runLong(() => runInSlices(this.core.check(), this.#components.pause));
+  }
+
+  async #encode(
+    setting: ExchangeSetting,
+    { partition, ownSamples }: UpdatePart,
+  ): Promise<Publication & UpdatePart & { isClipped: boolean }> {
+    const { layout } = this.#init.config;
+    const { replica } = this.core;
+    const nowMs = this.#components.clock.nowMs();
+    const publication = await this.#publisher.publication({
+      round: 0,
+      partition,
+      setting,
+      mask: null,
+      beganMs: nowMs,
+      nowMs,
+    });
+    const isLarge = isClipped(publication.delta);
+    const { carries } = replica.sum;
+    if (carries !== null && (isLarge || carries.size > 0))
+      requireRoom(replica, layout, partitionRange(partition, setting.partitions, layout.size));
+    return { ...publication, ownSamples, isClipped: isLarge };
+  }
+
+  *#absorb(arrived: readonly ArrivedFrame[]): SlicedTask<readonly Drift[]> {
+    const drifts: Drift[] = [];
+    for (const batch of batchesOf(arrived, this.width)) {
+      if (batch[0] !== arrived[0]) yield;
+      if (this.prepareFrame !== undefined) yield Promise.all(batch.map(({ bytes }) => this.#decoded.prepare(bytes)));
+      const updates = batch.map((frame) => ({ ...this.#take(frame), origin: frame.origin }));
+      yield* this.adder.add(updates, 'received', (update) => {
+        const drift = applyFrame(this.core.replica, update.origin, update);
+        if (drift !== null) drifts.push(drift);
+      });
+    }
+    return drifts;
+  }
+
+  /** Without threads, the frame is decoded within the call. */
+  #prepareFrame(bytes: Uint8Array): Promise<void> {
+    return this.#timed(() => this.#decoded.prepare(bytes));
+  }
+
+  #take({ origin, bytes }: ArrivedFrame): LeasedUpdate {
+    this.onFrame(bytes);
+    const update = this.#decoded.take(origin, bytes, this.#components.clock.nowMs());
+    this.receivedPasses += 1 / update.frame.partitions;
+    return update;
   }
 
   async *#streamCheckpoint(head: CheckpointHead, state: ClientState): AsyncGenerator<Uint8Array> {
@@ -219,14 +276,6 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
   #runLong<T>(operation: () => Promise<T>): Promise<T> {
     this.#longOperations++;
     return this.mutex.run(operation).finally(() => this.#longOperations--);
-  }
-
-  *#inTimedSlices<T>(task: SlicedTask<T>): SlicedTask<T> {
-    for (;;) {
-      const { done, value } = this.#timed(() => task.next());
-      if (done) return value;
-      yield;
-    }
   }
 
   #timed<T>(coding: () => T): T {

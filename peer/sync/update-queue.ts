@@ -1,6 +1,7 @@
 import { findNonzero, shiftEntries } from '../../src/compute/simd/vectors.ts';
-import type { Delta, Range } from '../../src/sum/delta.ts';
+import type { Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
+import type { LeasedDelta } from '../replica/delta-memory.ts';
 
 /** The queue holds at most this fraction of the model's entries, or the minimum, at 8 bytes each. */
 const MAX_SHARE = 1 / 8;
@@ -12,7 +13,7 @@ const sums = new Float32Array(BLOCK_POSITIONS);
 const occupied = new Int32Array(BLOCK_POSITIONS / 32);
 
 /** A top-k update, or a part of one. */
-interface SparseUpdate extends Delta {
+export interface SparseUpdate extends LeasedDelta {
   readonly positions: Uint32Array;
 }
 
@@ -36,11 +37,12 @@ export class UpdateQueue {
     this.#blocks = Array.from({ length: Math.ceil(parameters / BLOCK_POSITIONS) }, () => []);
   }
 
-  add(delta: Delta): void {
+  add(delta: LeasedDelta): void {
     if (this.#entries + delta.values.length > this.#capacity) return;
     for (const part of splitByBlock(delta)) {
       this.#blocks[blockOf(part.offset + part.positions[0]!)]!.push(part);
       this.#entries += part.values.length;
+      part.lease?.retain();
     }
   }
 
@@ -66,7 +68,7 @@ export class UpdateQueue {
 
   /** Drops the entries of a range whose weights have been computed from the shared sum. */
   drop(range: Range): void {
-    for (const part of this.filledParts(range)) this.#remove(part);
+    for (const part of this.filledParts(range)) releaseAll(this.remove(part));
   }
 
   /**
@@ -75,13 +77,14 @@ export class UpdateQueue {
    * @param origin The position from which the written ones count.
    */
   take(part: Range, origin: number, into: EntrySums): number {
-    const updates = this.#remove(part);
-    if (updates.length > 1) return merge(updates, blockOf(part.low) * BLOCK_POSITIONS, origin, into);
-    for (const update of updates) shiftEntries(into, update, update.offset - origin);
-    return updates[0]?.values.length ?? 0;
+    const updates = this.remove(part);
+    const count = sumEntries(updates, origin, into);
+    releaseAll(updates);
+    return count;
   }
 
-  #remove({ low, high }: Range): SparseUpdate[] {
+  /** Removes the entries of one of the `filledParts`. The caller has to release them. */
+  remove({ low, high }: Range): SparseUpdate[] {
     const kept: SparseUpdate[] = [];
     const removed: SparseUpdate[] = [];
     for (const update of this.#blocks[blockOf(low)]!) {
@@ -92,12 +95,28 @@ export class UpdateQueue {
         const [inside, after] = splitAt(rest, high);
         kept.push(...[before, after].filter(({ values }) => values.length > 0));
         if (inside.values.length > 0) removed.push(inside);
+        for (const { values, lease } of [before, inside, after]) if (values.length > 0) lease?.retain();
+        update.lease?.release();
       }
     }
     this.#blocks[blockOf(low)] = kept;
     for (const { values } of removed) this.#entries -= values.length;
     return removed;
   }
+}
+
+export function releaseAll(updates: readonly SparseUpdate[]): void {
+  for (const { lease } of updates) lease?.release();
+}
+
+/** Like `UpdateQueue.take`, for the updates that `remove` has returned. */
+export function sumEntries(updates: readonly SparseUpdate[], origin: number, into: EntrySums): number {
+  const [first] = updates;
+  if (first === undefined) return 0;
+  if (updates.length > 1)
+    return merge(updates, blockOf(first.offset + first.positions[0]!) * BLOCK_POSITIONS, origin, into);
+  shiftEntries(into, first, first.offset - origin);
+  return first.values.length;
 }
 
 function blockOf(position: number): number {
@@ -128,24 +147,24 @@ function merge(updates: readonly SparseUpdate[], first: number, origin: number, 
 }
 
 /** Yields the entries of an update in each block that has any. The zeros of a dense update are left out. */
-function* splitByBlock({ positions, offset, values }: Delta): Generator<SparseUpdate> {
+function* splitByBlock({ positions, offset, values, lease }: LeasedDelta): Generator<SparseUpdate> {
   for (let low = 0; low < values.length; ) {
     const end = (blockOf(offset + (positions?.[low] ?? low)) + 1) * BLOCK_POSITIONS - offset;
     const high = positions === null ? end : countBelow(positions, end);
     const part =
       positions === null
         ? { ...findNonzero(values.subarray(low, high)), offset: offset + low }
-        : { positions: positions.subarray(low, high), values: values.subarray(low, high), offset };
+        : { positions: positions.subarray(low, high), values: values.subarray(low, high), offset, lease };
     if (part.values.length > 0) yield part;
     low = high;
   }
 }
 
 /** Returns the entries below a position, and the others. */
-function splitAt({ positions, offset, values }: SparseUpdate, position: number): [SparseUpdate, SparseUpdate] {
+function splitAt({ positions, offset, values, lease }: SparseUpdate, position: number): [SparseUpdate, SparseUpdate] {
   const count = countBelow(positions, position - offset);
   return [
-    { positions: positions.subarray(0, count), offset, values: values.subarray(0, count) },
-    { positions: positions.subarray(count), offset, values: values.subarray(count) },
+    { positions: positions.subarray(0, count), offset, values: values.subarray(0, count), lease },
+    { positions: positions.subarray(count), offset, values: values.subarray(count), lease },
   ];
 }

@@ -85,6 +85,12 @@ def sidecar_of(swarm: murmuration.Swarm) -> object:
     return (swarm._syncs.peer if hasattr(swarm, "_syncs") else swarm._peer).sidecar
 
 
+def cpu_times(process: psutil.Process) -> tuple[float, float]:
+    """Returns the CPU seconds of a process, and those of its main thread."""
+    first = next(each for each in process.threads() if each.id == process.pid)
+    return sum(process.cpu_times()[:2]), first.user_time + first.system_time
+
+
 def main(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
     if options.device == "sim":
@@ -105,24 +111,26 @@ def main(options: argparse.Namespace) -> None:
     (process,) = psutil.Process().children()
     loop.run(WARM_UP_STEPS)
     with recorded_requests(type(sidecar_of(swarm))) as requests:
-        cpu_seconds = sum(process.cpu_times()[:2])
+        before = cpu_times(process)
         in_swarm = loop.run(options.steps)
-        cpu_seconds = sum(process.cpu_times()[:2]) - cpu_seconds
-    streamed = sum(each["count"] for each in requests if each["op"] == "upload")
+        cpu_seconds, main_seconds = (now - then for now, then in zip(cpu_times(process), before))
+    streamed = sum(each["count"] for each in requests if each["op"] in ("exchange", "upload"))
     result = {
         "slowdown": in_swarm / alone - 1,
         "measured_blocked": 1 - alone / in_swarm,
         "logged_blocked": sum(each.get("blockedMs", 0) for each in requests) / 1000 / options.steps / in_swarm,
         "pass_steps": options.steps * options.parameters / streamed,
-        "syncs_per_step": sum(each["op"] == "sync" for each in requests) / options.steps,
+        "syncs_per_step": sum(each["op"] in ("exchange", "sync") for each in requests) / options.steps,
         "per_cpu_second": streamed / cpu_seconds,
+        "main_thread_share": main_seconds / cpu_seconds,
         "of_copy": streamed / cpu_seconds / copies_per_second,
         "bytes_per_parameter": peak_bytes(process.pid) / options.parameters,
     }
     # The other peer may still be measuring.
     loop.run(options.steps // 8)
-    print(json.dumps(result), flush=True)
+    began = time.perf_counter()
     swarm.finish()
+    print(json.dumps({**result, "finish_seconds": time.perf_counter() - began}), flush=True)
 
 
 if __name__ == "__main__":

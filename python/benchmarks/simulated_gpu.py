@@ -190,6 +190,20 @@ class Gpu(_DummyBackendModule):
         """Launches kernels that take this long, like those of a forward and a backward pass."""
         self.current_stream(device).enqueue(lambda: self.speeds or time.sleep(seconds), seconds)
 
+    def cudart(self) -> Gpu:
+        return self
+
+    def cudaHostRegister(self, address: int, size: int, flags: int) -> int:
+        self.note_call()
+        self.contexts.add(self._current)
+        self.pinned[address] = _Accesses()
+        return 0
+
+    def cudaHostUnregister(self, address: int) -> int:
+        self.note_call()
+        del self.pinned[address]
+        return 0
+
     def note_call(self) -> None:
         self.threads.add(threading.current_thread().name)
 

@@ -22,7 +22,7 @@ import murmuration
 from murmuration._torch import device as _device
 from murmuration._torch import doctor as _doctor
 from murmuration._torch import group as _group
-from murmuration._torch import staging
+from murmuration._torch import stage_buffer
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
 from support import ROOT, faults_in, in_process, places
@@ -185,7 +185,7 @@ def copy_with_fault(gpu, fault):
     elif fault == "upload is not waited for":
         link.upload = link._copy
     elif fault == "memory is not pinned":
-        staging.host_buffer = lambda size, dtype, _: torch.zeros(size, dtype=dtype)
+        stage_buffer.pin_in_place = lambda *_: True
     elif fault == "device is not set":
         gpu.device = lambda _: contextlib.nullcontext()
     weights, partition = weights_of([torch.ones(1000).to("sim:1")]), {"low": 100, "high": 200}
@@ -222,7 +222,7 @@ def reuse_stage(gpu, second_device, has_fault):
         stage.reserve(1000, 0)
     weights.snapshot(0, first)
     weights.stages[0].wait()
-    weights.stages[0].dense(1000).write(0, memoryview(bytearray(4000)))
+    weights.stages[0].dense.host.neg_()
     gpu.compute(0.5, torch.device("sim:0"))
     weights.snapshot(1, first)
     weights.apply(0, {"partition": first, "pieces": []})
@@ -279,7 +279,9 @@ class FakeStream:
 def count_launches(send, dtype, gpus):
     torch.cuda.Stream = torch.cuda.current_stream = FakeStream
     torch.cuda.device = torch.cuda.stream = contextlib.nullcontext
-    _device.host_buffer = staging.host_buffer = lambda size, dtype, _: torch.empty(size, dtype=dtype)
+    stage_buffer.pin_in_place = lambda *_: False
+    torch.frombuffer = lambda words, dtype: torch.empty(len(words) // 4, dtype=dtype)
+    _device.host_buffer = stage_buffer.host_buffer = lambda size, dtype, _: torch.empty(size, dtype=dtype)
     with FakeTensorMode():
         tensors = [torch.empty(1626, 2048, dtype=dtype, device=f"cuda:{k * gpus // 300}") for k in range(300)]
         weights, size = weights_of(tensors), sum(each.numel() for each in tensors)
@@ -345,9 +347,9 @@ def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal(tmp_path
     planted = """
 import sys
 if "--multiprocessing-fork" in sys.orig_argv:
-    from murmuration._torch.regions import CorrectionRegion
-    write = CorrectionRegion.write
-    CorrectionRegion.write = lambda self, offset, words: (write(self, offset, words), self._vector[offset].add_(1e-3))
+    from murmuration._torch.staging import Stage
+    correct = Stage.correct
+    Stage.correct = lambda self, slices: (self.dense.host[0].add_(1e-3), correct(self, slices))
 """
     status, states = doctor("cpu", tmp_path, planted)
     assert (status, states["training"]) == (1, "bad")

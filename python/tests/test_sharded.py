@@ -196,12 +196,12 @@ def exercise(weights, seed):
         indices = [at for index, count in pieces for at in sorted(draw.sample(range(tensors[index].size), count))]
         stage.reserve(size, size)
         weights.snapshot(0, partition := {"low": low, "high": high})
-        stage.dense(high - low).read(0, memoryview(snapshot := bytearray(4 * (high - low))))
-        stage.dense(high - low).write(0, memoryview(torch.randn(high - low, generator=generator).numpy()))
-        stage.indices.write(0, memoryview(torch.tensor([*indices, 0], dtype=torch.int32)[:size].numpy()))
-        stage.values.write(0, memoryview((torch.randint(-8, 8, (size,), generator=generator) / 4).numpy()))
+        snapshot = stage.dense.host[: high - low].numpy().tobytes()
+        stage.dense.host[: high - low] = torch.randn(high - low, generator=generator)
+        stage.indices.host[: len(indices)] = torch.tensor(indices)
+        stage.values.host.copy_(torch.randint(-8, 8, (size,), generator=generator) / 4)
         weights.apply(0, {"partition": partition, "pieces": pieces})
-        given.append(bytes(snapshot))
+        given.append(snapshot)
     return given
 
 

@@ -1,13 +1,17 @@
 import { type ExchangeEstimate, estimateOf } from '../../peer/planner/estimate.ts';
 import { planStream } from '../../peer/planner/stream-plan.ts';
-import { sidecarPassMs } from '../../peer/planner/time-to-result.ts';
+import { relativeTime, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import { sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
-import { codingThreadCount } from './coding-threads.ts';
+import { poolThreadsFor, RESERVED_CORES } from './sidecar-pool.ts';
 
 /** The shared sum, the residual and the weights as handed out. */
 const BYTES_PER_PARAMETER = 12;
 /** Node and the network stack. */
 const BASE_BYTES = 140e6;
+/** The heap and the workspace of a thread of the pool. */
+const THREAD_BYTES = 25e6;
+/** More cores are not needed if they would save less than this fraction of the time to a result. */
+const NEGLIGIBLE_GAIN = 0.05;
 /** A sidecar's milliseconds per parameter on one core of 2 GHz, from `measureStreamCosts` of the benchmarks. */
 const COPY_MS = 18e-6;
 const ENCODING_MS = 6e-6;
@@ -18,37 +22,63 @@ export interface LoopSetup {
   readonly uplinkBytesPerSecond: number;
   /** At least 2. */
   readonly peers: number;
+  /** The cores of each peer's job. Defaults to as many as the model needs. */
+  readonly cores?: number | undefined;
 }
 
 export interface LoopEstimate extends ExchangeEstimate {
   /** The host memory of the peer process. */
   readonly memoryBytes: number;
-  /** The fraction of one core that it takes. */
+  /** The fraction of the time in which it is busy. */
   readonly busyShare: number;
-  /** The coding threads that it starts if there are cores for them. */
+  /** The size of its pool. */
   readonly threads: number;
+  /** The cores beyond which more gain little, including one for the loop. */
+  readonly neededCores: number;
 }
 
-/** Returns what the planner would choose in the middle of a run on a GPU, if the sidecar has one slow core. */
-export function estimateLoop({ parameters, stepMs, uplinkBytesPerSecond, peers }: LoopSetup): LoopEstimate {
+/** Returns what the planner would choose in the middle of a run on a GPU, if the host has slow cores. */
+export function estimateLoop(setup: LoopSetup): LoopEstimate {
+  const fastest = estimateWith(setup, Number.POSITIVE_INFINITY).time;
+  let neededCores = RESERVED_CORES;
+  while (estimateWith(setup, neededCores).time > (1 + NEGLIGIBLE_GAIN) * fastest) neededCores++;
+  return { ...estimateWith(setup, setup.cores ?? neededCores).estimate, neededCores };
+}
+
+function estimateWith(
+  { parameters, stepMs, uplinkBytesPerSecond, peers }: LoopSetup,
+  cores: number,
+): { estimate: Omit<LoopEstimate, 'neededCores'>; time: number } {
+  const threads = poolThreadsFor(parameters, cores);
   const { logBytes, streaming } = sidecarLimits(parameters);
   const receivers = peers - 1;
   const bytesPerMs = uplinkBytesPerSecond / 1000 / receivers;
   const link = { latencyMs: 0, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY };
-  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters };
+  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters, threads };
   const costs = {
     fixedMs: 0,
     streamCosts,
     isAccelerated: true,
     mayWait: false,
   };
-  const conditions = { parameters, receivers, link, budget: null, logBytes, stepMs, ...costs };
-  const plan = planStream({ ...conditions, streaming, takenSteps: Number.POSITIVE_INFINITY });
+  const conditions = {
+    parameters,
+    receivers,
+    link,
+    budget: null,
+    logBytes,
+    stepMs,
+    ...costs,
+    streaming,
+    takenSteps: Number.POSITIVE_INFINITY,
+  };
+  const plan = planStream(conditions);
   const passMs = sidecarPassMs(plan, conditions);
-  return {
+  const estimate = {
     ...estimateOf(conditions, plan),
-    memoryBytes: BASE_BYTES + BYTES_PER_PARAMETER * parameters + logBytes,
-    threads: codingThreadCount(parameters, Number.POSITIVE_INFINITY),
+    memoryBytes: BASE_BYTES + BYTES_PER_PARAMETER * parameters + logBytes + THREAD_BYTES * threads,
+    threads,
     busyShare: Math.min(1, passMs / (plan.passRounds * plan.steps * stepMs)),
   };
+  return { estimate, time: relativeTime(plan, conditions) };
 }

@@ -5,7 +5,7 @@ import type { ProbeRequest } from '../../peer/sidecar/guards/loop-probe.ts';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
-import type { Collected } from '../../peer/sync/loop-weights.ts';
+import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
@@ -16,7 +16,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 10;
+export const SIDECAR_PROTOCOL_VERSION = 11;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -35,6 +35,16 @@ const chunk = { slot: count.max(BUFFER_SLOTS - 1), offset: count, count: count.m
 
 /** The largest optimizer step since the last sync, if the client can measure it. See `relativeStep`. */
 const stepSize = z.number().min(0).nullable().optional();
+
+/** A client has one stage, or two on an accelerator. */
+const stage = count.max(1);
+
+/** See `SyncedSteps`. */
+const synced = {
+  steps: count,
+  optimizer: z.enum(['linear', 'adaptive']),
+  gradient: z.array(z.number()).max(MAX_GRADIENT_ENTRIES),
+};
 
 /** See `UntrainedTensors`. */
 const untrained = { tensors: tensorsSchema, changed: z.array(z.string()).max(MAX_TENSORS) };
@@ -61,8 +71,6 @@ export const requestSchema = z.discriminatedUnion('op', [
     region: z.enum(['start', 'constants', 'weights', 'declined', 'buffers', 'variates', 'replica']),
     ...chunk,
     stepSize,
-    /** The steps since the last sync, if they may differ from those of the plan. */
-    steps: count.optional(),
     /** Those of the order that `variates` answers. */
     ranks: z.array(count).max(MAX_TENSORS).optional(),
   }),
@@ -84,21 +92,27 @@ export const requestSchema = z.discriminatedUnion('op', [
   }),
   /** See `LearningRule.setGradient`. */
   z.strictObject({ op: z.literal('gradient'), slot: chunk.slot, tensor: count, count: count.min(1).max(CHUNK_VALUES) }),
-  /** See `LoopSync.collect`. */
-  z.strictObject({ op: z.literal('collect'), slot: chunk.slot, from: count, isEarly: z.boolean() }),
+  /** See `LoopSync.collect`. Without a stage, the entries go to the first slot. */
+  z.strictObject({ op: z.literal('collect'), stage: stage.nullable(), from: count, isEarly: z.boolean() }),
   z.strictObject({
     op: z.literal('decline'),
     slot: chunk.slot,
     pieces: z.array(z.strictObject({ tensor: count, count: count.max(CHUNK_ENTRIES) })).max(MAX_TENSORS),
   }),
   z.strictObject({ op: z.literal('join') }),
+  z.strictObject({ op: z.literal('sync'), ...synced }),
+  z.strictObject({ op: z.literal('map'), stage, part: z.enum(['weights', 'indices', 'values']), path: z.string() }),
   z.strictObject({
-    op: z.literal('sync'),
-    steps: count,
-    optimizer: z.enum(['linear', 'adaptive']),
-    gradient: z.array(z.number()).max(MAX_GRADIENT_ENTRIES),
-    blockedMs: z.number().min(0).optional(),
-    waitedMs: z.number().min(0).optional(),
+    op: z.literal('exchange'),
+    stage,
+    offset: count,
+    count,
+    stepSize,
+    ...synced,
+    blockedMs: z.number().min(0),
+    waitedMs: z.number().min(0),
+    /** Whether to `collect` early afterward. */
+    collects: z.boolean(),
   }),
   z.strictObject({
     op: z.literal('log'),
@@ -132,6 +146,7 @@ export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('finish'), timeout: z.number().min(0).nullable() }),
 ]);
 export type Request = z.input<typeof requestSchema>;
+export type RequestOf<Op> = Extract<Request, { op: Op }>;
 
 /** The last line of a client that leaves. It overtakes any pending request, and has no response. */
 export const departureSchema = z.strictObject({
@@ -204,6 +219,8 @@ export interface Responses {
     /** `size` is that of the `variates` region to download, if there is a correction. */
     readonly variates: VariateOrders & { readonly size: number };
   };
+  readonly map: object;
+  readonly exchange: Responses['sync'] & { readonly collected: Collected };
   /** `next` is null after the last request. */
   readonly probe: { readonly next: ProbeRequest | null; readonly batches: number };
   readonly log: object;

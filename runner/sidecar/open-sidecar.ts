@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { availableParallelism, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
@@ -23,12 +23,12 @@ import { unlessKeysDiffer } from '../key-watch.ts';
 import { readRunKey } from '../run-key.ts';
 import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
 import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
-import { codingThreadCount, startCodingThreads } from './coding-threads.ts';
 import { expandHome, variableIn } from './environment.ts';
 import type { LoopLog } from './loop-log.ts';
 import { compressionOf, criterionOf, resolveLoopOptions, warningsAboutVariables } from './loop-options.ts';
 import type { Request } from './messages.ts';
 import type { OpenedSidecar } from './session.ts';
+import { startSidecarPool } from './sidecar-pool.ts';
 
 /** The sidecar of a loop that was just killed holds the state folder until it has left the swarm. */
 const LOCK_WAIT_MS = 10_000;
@@ -48,6 +48,7 @@ export async function openSidecar(
   const options = resolveLoopOptions(given, process.env, inGroup, invitation);
   const sharedKey = invitation !== null && options.key === undefined ? invitation.key : await readRunKey(options.key);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
+  const pool = await startSidecarPool(model.trainable.size, process.env);
   const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state, LOCK_WAIT_MS);
   try {
     const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
@@ -87,7 +88,6 @@ export async function openSidecar(
       ...(process.env['_MURMUR_PINNED_PLAN'] && { streaming: 'pinned' as const }),
       state: options.state ?? null,
     };
-    const threadCount = codingThreadCount(run.parameters, availableParallelism());
     const sidecar = new Sidecar(
       {
         network,
@@ -97,7 +97,7 @@ export async function openSidecar(
         yieldToIo,
         cpuMs,
         memory: memoryOfProcess,
-        threads: threadCount === 0 ? null : startCodingThreads(threadCount, config),
+        pool,
       },
       { ...settings, config, model, run, launch, framework, broadcastsBuffers, shard, identity, emit },
     );

@@ -3,14 +3,16 @@ import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import { CHUNK_ENTRIES, CHUNK_VALUES, createChunk, requireFiniteWeights } from '../../peer/sync/loop-weights.ts';
-import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
-import type { RegionName } from '../../protocols/tensors/messages.ts';
+import type { SyncedSteps } from '../../peer/sidecar/syncing/loop-sync.ts';
+import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
+import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import type { LoopLog } from './loop-log.ts';
 import type { LoopOptions } from './loop-options.ts';
 import { BUFFER_SLOTS, PROBE_BATCHES, type Request, type Responses, SLOT_VALUES } from './messages.ts';
+import { RegionTransfer } from './region-transfer.ts';
+import { Stages } from './stages.ts';
 import type { ChunkSlots } from './transfer-buffer.ts';
 
 /** A sidecar together with the network and the files that it runs on. */
@@ -27,8 +29,6 @@ export interface OpenedSidecar {
   /** Stops the sidecar, and releases the state folder and the event sinks. */
   close(): Promise<void>;
 }
-
-type RequestOf<Op> = Extract<Request, { op: Op }>;
 
 /** A longer timer would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -47,13 +47,14 @@ export class Session {
   readonly #opened: OpenedSidecar;
   readonly #log: LoopLog;
   readonly #buffer: ChunkSlots;
-  readonly #chunk = createChunk();
-  /** The region that is being uploaded. */
-  #writer: RegionWriter | null = null;
+  readonly #regions: RegionTransfer;
+  readonly #stages: Stages;
   #phase: 'opened' | 'uploading' | 'training' | 'finished' = 'opened';
 
   constructor(model: ModelLayout, opened: OpenedSidecar, log: LoopLog, buffer: ChunkSlots) {
     this.#buffer = buffer;
+    this.#regions = new RegionTransfer(opened.sidecar, buffer, opened.createSpool);
+    this.#stages = new Stages(opened.sidecar);
     this.#log = log;
     this.#model = model;
     this.#opened = opened;
@@ -80,32 +81,31 @@ export class Session {
     sidecar.check();
     switch (request.op) {
       case 'upload':
-      case 'download':
-        if (request.region === 'weights') sidecar.sync.timer.copying(() => this.#transfer(request));
-        else this.#transfer(request);
+        await this.#regions.upload(request);
         return {};
+      case 'download':
+        await this.#regions.download(request);
+        return {};
+      case 'map':
+        // A client with stages hardly uses the slots until it finishes.
+        releasePages(this.#buffer.words);
+        this.#stages.map(request);
+        return {};
+      case 'exchange':
+        return this.#stages.exchange(request, () => this.#commit(request));
       case 'gradient':
-        sidecar.sync.rule.setGradient(request.tensor, this.#read(request.slot, 0, request.count));
+        sidecar.sync.rule.setGradient(request.tensor, this.#regions.read(request.slot, request.count));
         return {};
       case 'collect':
-        return this.#collect(request);
+        if (request.stage === null) return this.#regions.collect(request);
+        return this.#stages.collect(request.stage, request.from, request.isEarly);
       case 'decline':
-        sidecar.weights.takeBackEntries(this.#read(request.slot, 0, CHUNK_VALUES), request.pieces);
+        sidecar.weights.takeBackEntries(this.#regions.read(request.slot, CHUNK_VALUES), request.pieces);
         return {};
       case 'join':
         return this.#join();
-      case 'sync': {
-        const discarded = await sidecar.commit(request);
-        const probes = sidecar.probe?.isDue ?? false;
-        const variates = { ...sidecar.variates?.takeOrders(), size: sidecar.variates?.correction.length ?? 0 };
-        return {
-          ...this.#outlook,
-          isUncorrected: sidecar.sync.isUncorrected,
-          discarded,
-          probes,
-          variates,
-        } satisfies Responses['sync'];
-      }
+      case 'sync':
+        return this.#commit(request);
       case 'probe':
         return { next: await sidecar.probe!.next(request.losses), batches: PROBE_BATCHES } satisfies Responses['probe'];
       case 'log':
@@ -126,6 +126,7 @@ export class Session {
         sidecar.status.stop();
         return {};
       case 'end':
+        this.#stages.close();
         sidecar.blocked(request.blockedMs ?? 0);
         return sidecar.end(request.steps, request, request.best) satisfies Promise<Responses['end']>;
       case 'finish':
@@ -159,59 +160,12 @@ export class Session {
     return { next: sync.plan, done: status.isDone, progress: status.schedule?.progress ?? null };
   }
 
-  #read(slot: number, at: number, count: number): Float32Array {
-    const values = this.#chunk.subarray(0, count);
-    this.#buffer.read(slot, values, at);
-    return values;
-  }
-
-  /** Works through a slot in chunks that fit in the processor's cache. */
-  #transfer(request: RequestOf<'upload' | 'download'>): void {
-    const { slot } = request;
-    for (let at = 0; at < request.count; at += CHUNK_VALUES) {
-      const [offset, count] = [request.offset + at, Math.min(CHUNK_VALUES, request.count - at)];
-      if (request.op === 'upload') this.#upload(request, this.#read(slot, at, count), offset);
-      else this.#buffer.write(slot, this.#download(request.region, offset, count), at);
-    }
-  }
-
-  #collect({ slot, from, isEarly }: RequestOf<'collect'>): Responses['collect'] {
-    const collected = this.#opened.sidecar.sync.collect(this.#chunk, from, isEarly);
-    const entries = collected.pieces.reduce((sum, { count }) => sum + count, 0);
-    for (const at of [0, CHUNK_ENTRIES]) this.#buffer.write(slot, this.#chunk.subarray(at, at + entries), at);
-    return collected;
-  }
-
-  #upload({ region, stepSize = null, steps, ranks }: RequestOf<'upload'>, values: Float32Array, offset: number): void {
-    const { sync, weights, variates, evaluation } = this.#opened.sidecar;
-    if (region === 'weights') sync.upload(values, offset, stepSize, steps);
-    else if (region === 'declined') weights.takeBack(values, offset);
-    else if (region === 'variates') variates!.upload(values, offset, ranks!);
-    else if (region === 'replica') evaluation.region(region).set(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
-    else this.#writeRegion(region, values, offset);
-  }
-
-  #writeRegion(region: RegionName, values: Float32Array, offset: number): void {
-    const { sidecar, createSpool } = this.#opened;
-    const layout = sidecar.tensors.layouts[region];
-    if (region === 'start') requireFiniteWeights(layout, values, offset);
-    if (offset === 0) this.#writer = new RegionWriter(createSpool());
-    this.#writer!.append(bytesOf(values));
-    if (offset + values.length === layout.size) sidecar.tensors.regions[region] = this.#writer!.finish();
-  }
-
-  #download(region: RequestOf<'download'>['region'], offset: number, count: number): Float32Array {
+  async #commit(synced: SyncedSteps): Promise<Responses['sync']> {
     const { sidecar } = this.#opened;
-    if (region === 'weights') return sidecar.sync.download(offset, count);
-    if (region === 'current') return sidecar.weights.handedOut(offset, count);
-    if (region === 'probe') return sidecar.weights.startPlus(sidecar.probe!.change, offset, count);
-    if (region === 'shared') return sidecar.weights.final(offset, count);
-    if (region === 'variates') return sidecar.variates!.correction.subarray(offset, offset + count);
-    const isShared = region === 'constants' || region === 'buffers';
-    const content = isShared ? sidecar.tensors.regions[region]!.content : sidecar.evaluation.region(region);
-    const values = this.#chunk.subarray(0, count);
-    content.readInto(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
-    return values;
+    const discarded = await sidecar.commit(synced);
+    const probes = sidecar.probe?.isDue ?? false;
+    const variates = { ...sidecar.variates?.takeOrders(), size: sidecar.variates?.correction.length ?? 0 };
+    return { ...this.#outlook, isUncorrected: sidecar.sync.isUncorrected, discarded, probes, variates };
   }
 
   async #join(): Promise<Responses['join']> {

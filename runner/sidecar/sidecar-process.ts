@@ -10,7 +10,7 @@ import { printable } from '../../src/support/printable.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { allowHeadroom, tuneGarbageCollection } from './garbage-collection.ts';
 import { LoopLog } from './loop-log.ts';
-import { BUFFER_SLOTS, departureSchema, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
+import { departureSchema, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
 import { openSidecar } from './open-sidecar.ts';
 import { rescueFrom } from './rescue.ts';
 import { Session, slotValuesFor } from './session.ts';
@@ -56,7 +56,7 @@ async function respond(message: unknown): Promise<object> {
   const model = modelLayoutOf(request.tensors);
   allowHeadroom(model.trainable.size);
   const opened = await openSidecar(request, model, log, yieldToIo);
-  session = new Session(model, opened, log, TransferBuffer.create(BUFFER_SLOTS, slotValuesFor(model)));
+  session = new Session(model, opened, log, TransferBuffer.create(slotValuesFor(model), opened.sidecar.weights.pool));
   return session.opening;
 }
 

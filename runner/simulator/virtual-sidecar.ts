@@ -13,7 +13,7 @@ import { Mutex } from '../../src/support/mutex.ts';
 import type { LoopLog } from '../sidecar/loop-log.ts';
 import { compressionOf, criterionOf } from '../sidecar/loop-options.ts';
 import type { Request, Responses } from '../sidecar/messages.ts';
-import { parseRequest, SLOT_VALUES } from '../sidecar/messages.ts';
+import { BUFFER_SLOTS, parseRequest, SLOT_VALUES } from '../sidecar/messages.ts';
 import { Session } from '../sidecar/session.ts';
 import type { ChunkSlots } from '../sidecar/transfer-buffer.ts';
 import { peerName } from './virtual-peer.ts';
@@ -28,16 +28,13 @@ export interface VirtualSidecarComponents {
 /** Passes chunks in memory. */
 class MemorySlots implements ChunkSlots {
   readonly path = '';
-  readonly #slots: Float32Array[] = [];
+  readonly words = new Float32Array(BUFFER_SLOTS * SLOT_VALUES);
 
-  write(slot: number, values: Float32Array, at = 0): void {
-    this.#slots[slot] ??= new Float32Array(SLOT_VALUES);
-    this.#slots[slot].set(values, at);
+  load(view: Float32Array): Float32Array {
+    return view;
   }
 
-  read(slot: number, into: Float32Array, at = 0): void {
-    into.set(this.#slots[slot]!.subarray(at, at + into.length));
-  }
+  store(): void {}
 
   unlink(): void {}
 

@@ -1,6 +1,6 @@
 import { BLOCK, dequantize, quantize } from '../compute/simd/blockwise.ts';
 import { requireFinite } from '../sum/fixed-point.ts';
-import { type CodecContext, invalidUpdate, type UpdateCodec } from './update-codec.ts';
+import { type CodecContext, deltaMemory, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 export const MIN_BLOCKWISE_BITS = 2;
 export const MAX_BLOCKWISE_BITS = 8;
@@ -17,14 +17,16 @@ export function blockwiseCodec(bits: number): UpdateCodec {
     id: 7,
     name: 'blockwise',
     encode(residual, positions, context) {
-      const { range, unit } = context;
-      const { payload, values } = encodeBlocks(selectedEntries(residual, positions, context), bits, unit);
+      const { range } = context;
+      const { payload, values } = encodeBlocks(selectedEntries(residual, positions, context), bits, context);
       return { encoded: { magnitudes: [], payload }, delta: { positions: null, offset: range.low, values } };
     },
-    decode({ magnitudes, payload }, { range }) {
+    decode({ magnitudes, payload }, { range, into }) {
       if (magnitudes.length > 0) throw invalidUpdate('magnitudes', 'are not used by this codec');
-      return { positions: null, offset: range.low, values: decodeBlocks(payload, range.high - range.low) };
+      return { positions: null, offset: range.low, values: decodeBlocks(payload, range.high - range.low, into) };
     },
+    // Every block takes at least one byte.
+    decodedWords: (payload, { low, high }) => Math.min(high - low, BLOCK * payload.length),
   };
 }
 
@@ -36,8 +38,12 @@ function selectedEntries(residual: Float32Array, positions: Uint32Array | null, 
   return entries;
 }
 
-function encodeBlocks(entries: Float32Array, bits: number, unit: number): { payload: Uint8Array; values: Int32Array } {
-  const values = new Int32Array(entries.length);
+function encodeBlocks(
+  entries: Float32Array,
+  bits: number,
+  { unit, into }: CodecContext,
+): { payload: Uint8Array; values: Int32Array } {
+  const [, values] = deltaMemory(into, 0, entries.length);
   const payload = new Uint8Array(1 + Math.ceil(entries.length / BLOCK) * (1 + (BLOCK * bits) / 8));
   payload[0] = bits;
   const length = quantize(entries, { bits, unit }, values, payload.subarray(1));
@@ -45,12 +51,12 @@ function encodeBlocks(entries: Float32Array, bits: number, unit: number): { payl
   return { payload: payload.subarray(0, 1 + length), values };
 }
 
-function decodeBlocks(payload: Uint8Array, length: number): Int32Array {
+function decodeBlocks(payload: Uint8Array, length: number, into: CodecContext['into']): Int32Array {
   // Every block takes at least one byte, which bounds the allocation.
   if (payload.length < 1 + Math.ceil(length / BLOCK)) throw invalidUpdate('payload', 'is truncated');
   const bits = payload[0]!;
   if (bits < MIN_BLOCKWISE_BITS || bits > MAX_BLOCKWISE_BITS) throw invalidUpdate('payload', 'has an invalid width');
-  const values = new Int32Array(length);
+  const [, values] = deltaMemory(into, 0, length);
   if (dequantize(payload.subarray(1), bits, values) !== payload.length - 1) {
     throw invalidUpdate('payload', 'has an invalid block or the wrong length');
   }

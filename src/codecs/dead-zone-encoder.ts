@@ -14,21 +14,11 @@ const SIZE_EXPONENT = -1 / 3;
 
 const selection = new FoundEntries();
 
-/** Like `encodeCandidates`, but it may run on another thread, for which it copies the candidates at once. */
-export type CandidateEncoder = (
-  ...given: Parameters<typeof encodeCandidates>
-) => CodedUpdate | number[] | Promise<CodedUpdate | number[]>;
-
 /**
  * Encodes a range of the residual with `deadZoneCodec`, in `rate` bits per parameter. The bits that a frozen
  * or sparse tensor cannot use go to the others. It usually reads the residual only once. Throws TRAINING_DIVERGED.
  */
-export async function encodeWithDeadZone(
-  residual: Float32Array,
-  rate: number,
-  context: CodecContext,
-  encode: CandidateEncoder = encodeCandidates,
-): Promise<CodedUpdate> {
+export function encodeWithDeadZone(residual: Float32Array, rate: number, context: CodecContext): CodedUpdate {
   const { layout, unit } = context;
   const density = densityAtRate(rate) * Math.max(1, rate / MAX_SPARSE_RATE) ** 2;
   let wanted = Array.from(tensorSlices(layout, context.range), ({ low, high }) => ({
@@ -37,7 +27,7 @@ export async function encodeWithDeadZone(
   }));
   for (;;) {
     const candidates = findCandidates(residual, wanted);
-    const result = await encode(candidates, rate, context);
+    const result = encodeCandidates(candidates, rate, context);
     if (!Array.isArray(result)) return result;
     wanted = candidates.map((each, index) =>
       result.includes(index) ? { ...each, firstBin: floorBinOf(each, unit) } : each,
@@ -46,7 +36,7 @@ export async function encodeWithDeadZone(
 }
 
 /** Selects and encodes the candidates of each tensor. If some have too few for their bits, it returns their indices instead. */
-export function encodeCandidates(
+function encodeCandidates(
   candidates: readonly Candidates[],
   rate: number,
   context: CodecContext,
@@ -69,7 +59,7 @@ export function encodeCandidates(
   selection.length = 0;
   for (const [index, { histogram }] of slices.entries()) histogram.select(allowed[index]!, selection);
   const { positions, values, length } = selection;
-  return { code: deadZoneCodec.id, ...encodeEntries({ positions: positions.slice(0, length), values }, context) };
+  return { code: deadZoneCodec.id, ...encodeEntries({ positions: positions.subarray(0, length), values }, context) };
 }
 
 function floorBinOf({ energy, range }: Candidates, unit: number): number {

@@ -13,7 +13,7 @@ import { BitReader, BitWriter, invalidCode } from '../entropy-coding/bits.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, isMagnitude, isWithin, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
 import { countBits, everyPosition, readCount, runsByTensor } from './gaps.ts';
-import { type CodecContext, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
+import { type CodecContext, deltaMemory, type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
 /** The dead zone reaches this many steps from zero. Each level above it is one step wide. */
 export const DEAD_ZONE = 0.7;
@@ -32,20 +32,23 @@ export const deadZoneCodec: UpdateCodec = {
   name: 'dead-zone',
 
   encode(residual, selected, context) {
-    const positions = selected === null ? everyPosition(context.range) : selected.slice();
+    const positions = selected === null ? everyPosition(context.range) : selected;
     return encodeEntries({ positions, values: Float32Array.from(positions, (at) => residual[at]!) }, context);
   },
 
-  decode: ({ magnitudes, payload }, context) => dequantize(read(payload, context.range), magnitudes, context),
+  decode: ({ magnitudes, payload }, context) => dequantize(read(payload, context), magnitudes, context),
+  decodedWords: (payload, range) => 2 * readCount(readerAt(payload, 0), range),
 };
 
-/** Encodes the selected entries. Takes ownership of `positions`. */
+/** Encodes the selected entries. */
 export function encodeEntries(
-  { positions, values }: Entries,
+  { positions: selected, values }: Entries,
   context: CodecContext,
 ): { readonly encoded: EncodedDelta; readonly delta: Delta } {
   const { layout, range, unit } = context;
-  const entries = { positions, levels: new Int32Array(positions.length) };
+  const [positions, levels] = deltaMemory(context.into, selected.length, selected.length);
+  positions.set(selected);
+  const entries = { positions, levels };
   const magnitudes = [...runsByTensor(positions, layout)].flatMap(({ low, high }) =>
     quantize(values.subarray(low, high), entries.levels.subarray(low, high), unit),
   );
@@ -101,17 +104,23 @@ function write(entries: Levels, range: Range): Uint8Array {
   return writer.finish();
 }
 
-function read(payload: Uint8Array, range: Range): Levels {
-  const entries = readList(payload, 0, { ...range, hasSigns: true });
+function read(payload: Uint8Array, { range, into }: CodecContext): Levels {
+  const entries = readList(payload, 0, { ...range, hasSigns: true }, into);
   const higher = readList(payload, entries.end, { low: 0, high: entries.levels.length, hasSigns: false });
   readerAt(payload, higher.end).finish();
   for (let k = 0; k < higher.levels.length; k++) entries.levels[higher.positions[k]!]! *= higher.levels[k]!;
   return entries;
 }
 
-function readList(payload: Uint8Array, firstBit: number, format: ListFormat): Levels & { readonly end: number } {
+function readList(
+  payload: Uint8Array,
+  firstBit: number,
+  format: ListFormat,
+  into?: Int32Array,
+): Levels & { readonly end: number } {
   const count = readCount(readerAt(payload, firstBit), format);
-  const list = { positions: new Uint32Array(count), levels: new Int32Array(count) };
+  const [positions, levels] = deltaMemory(into, count, count);
+  const list = { positions, levels };
   const end = readGaps(payload, firstBit + countBits(format), format, list);
   if (typeof end === 'string') throw invalidCode(end);
   return { ...list, end };

@@ -36,12 +36,15 @@ export async function encodeAtRate(
   context: CodecContext,
   select: SelectTopK,
 ): Promise<CodedUpdate> {
-  if (rate >= MIN_DENSE_RATE) {
-    const codec = blockwiseCodec(Math.min(MAX_BLOCKWISE_BITS, Math.floor(rate - BLOCKWISE_OVERHEAD_BITS)));
-    return { code: codec.id, ...codec.encode(residual, null, context) };
-  }
+  if (rate >= MIN_DENSE_RATE) return encodeDensely(residual, rate, context);
   const positions = await topKPerTensor(context.layout, context.range, densityAtRate(rate), select);
   return { code: signMagnitudeCodec.id, ...signMagnitudeCodec.encode(residual, positions, context) };
+}
+
+/** Quantizes every entry. The rate must be at least `MIN_DENSE_RATE`. */
+export function encodeDensely(residual: Float32Array, rate: number, context: CodecContext): CodedUpdate {
+  const codec = blockwiseCodec(Math.min(MAX_BLOCKWISE_BITS, Math.floor(rate - BLOCKWISE_OVERHEAD_BITS)));
+  return { code: codec.id, ...codec.encode(residual, null, context) };
 }
 
 /** Returns the fraction of entries that an update at this rate contains. */

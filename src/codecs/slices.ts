@@ -1,5 +1,5 @@
 import type { Delta, Range } from '../sum/delta.ts';
-import { sliceSizeOf, type TensorLayout } from '../sum/tensor-layout.ts';
+import { sliceSizeOf, type TensorLayout, tensorIndexAt } from '../sum/tensor-layout.ts';
 import type { CodecContext } from './update-codec.ts';
 
 /** Codecs and their kernels hold positions as 31-bit integers. */
@@ -16,6 +16,13 @@ export interface SliceContext extends CodecContext {
 export function sliceContextOf(layout: TensorLayout, { low, high }: Range, unit: number): SliceContext {
   const base = low - (low % sliceSizeOf(layout));
   return { layout: shifted(layout, base), range: { low: low - base, high: high - base }, unit, base };
+}
+
+/** Drops the tensors outside a context's range, so that it is small enough to send with every job. */
+export function narrowed(context: SliceContext): SliceContext {
+  const { layout, range } = context;
+  const tensors = layout.tensors.slice(tensorIndexAt(layout, range.low), 1 + tensorIndexAt(layout, range.high - 1));
+  return { ...context, layout: { size: layout.size, tensors } };
 }
 
 /** Moves a codec's delta from its slice to its place in the model. */

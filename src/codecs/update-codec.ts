@@ -8,6 +8,15 @@ export interface CodecContext {
   readonly range: Range;
   /** Size of one fixed-point step, a power of two. */
   readonly unit: number;
+  /** Memory that the codec may use for the delta, if it is long enough. */
+  readonly into?: Int32Array | undefined;
+}
+
+/** Returns uninitialized memory for the positions and the values of a delta. */
+export function deltaMemory(into: CodecContext['into'], positions: number, values: number): [Uint32Array, Int32Array] {
+  if (into === undefined || into.length < positions + values)
+    return [new Uint32Array(positions), new Int32Array(values)];
+  return [new Uint32Array(into.buffer, into.byteOffset, positions), into.subarray(positions, positions + values)];
 }
 
 /** The encoded form of one update. */
@@ -40,6 +49,8 @@ export interface UpdateCodec {
     context: CodecContext,
   ): { encoded: EncodedDelta; delta: Delta };
   decode(encoded: EncodedDelta, context: CodecContext): Delta;
+  /** Returns how many words of `into` a payload needs. A codec without this method ignores that memory. Throws MESSAGE_INVALID. */
+  decodedWords?(payload: Uint8Array, range: Range): number;
 }
 
 /** Creates the error that a decoder throws for a malformed update. */

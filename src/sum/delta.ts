@@ -35,3 +35,14 @@ export interface Range {
 export function partitionRange(index: number, count: number, size: number): Range {
   return { low: Math.floor((index * size) / count), high: Math.floor(((index + 1) * size) / count) };
 }
+
+/** Splits a range into consecutive ones of at most `length` entries. */
+export function chunksOf({ low, high }: Range, length: number): Range[] {
+  const chunks: Range[] = [];
+  for (let at = low; at < high; at += length) chunks.push({ low: at, high: Math.min(high, at + length) });
+  return chunks;
+}
+
+export function intersects(a: Range, b: Range): boolean {
+  return a.low < b.high && b.low < a.high;
+}

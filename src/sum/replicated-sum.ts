@@ -6,6 +6,18 @@ import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFin
 import type { OriginKey } from './origin.ts';
 import { type UpdateOrder, VersionVector } from './version-vector.ts';
 
+/** What is left to record once a job has added a delta to the values. */
+export interface Addition {
+  readonly fingerprint: Fingerprint;
+  /** See `Carries.entries`. */
+  readonly carries: readonly (readonly [number, number])[];
+}
+
+export interface AddedDelta extends Delta {
+  /** Set if a job has added the delta to the shared sum, and has subtracted an own one from the residual. */
+  readonly added?: Addition;
+}
+
 /** The updates of one origin with sequence numbers in `(from, to]`, as a delta to add to the shared sum. */
 export interface Update {
   readonly origin: OriginKey;
@@ -13,7 +25,7 @@ export interface Update {
   readonly from: number;
   /** Sequence number of the last update. Equals `from + 1` unless several updates were merged. */
   readonly to: number;
-  readonly delta: Delta;
+  readonly delta: AddedDelta;
 }
 
 /** The state of the shared sum at one instant. `vector` and `fingerprints` list the same origins. */
@@ -33,7 +45,7 @@ export interface SumSnapshot {
  * arithmetic, so two peers that have applied the same updates hold identical bits. See src/sum/README.md.
  */
 export class ReplicatedSum {
-  /** The shared weights, one fixed-point integer per parameter. Only this class may modify them. */
+  /** The shared weights, one fixed-point integer per parameter. Only this class and the job of an `AddedDelta` may modify them. */
   readonly values: Int32Array;
   readonly vector = new VersionVector();
   /** Null if the values wrap around at 32 bits. */
@@ -54,10 +66,14 @@ export class ReplicatedSum {
   apply(update: Update): UpdateOrder {
     const order = this.vector.classify(update.origin, update.from, update.to);
     if (order !== 'next') return order;
-    addDelta(this.values, update.delta, this.carries);
+    const { added } = update.delta;
+    if (added !== undefined) for (const [index, direction] of added.carries) this.carries?.add(index, direction);
+    else {
+      addDelta(this.values, update.delta, this.carries);
+    }
     this.#origins.set(
       update.origin,
-      addFingerprints(this.originFingerprint(update.origin), this.#hash.ofDelta(update.delta)),
+      addFingerprints(this.originFingerprint(update.origin), added?.fingerprint ?? this.#hash.ofDelta(update.delta)),
     );
     this.vector.advance(update.origin, update.to);
     return order;
@@ -103,7 +119,7 @@ export class ReplicatedSum {
   }
 }
 
-function addDelta(values: Int32Array, delta: Delta, carries: Carries | null): void {
+export function addDelta(values: Int32Array, delta: Delta, carries: Carries | null): void {
   const { positions, offset, values: added } = delta;
   if (positions === null) {
     carries?.addDense(values, delta);

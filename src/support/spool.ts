@@ -14,7 +14,11 @@ export type ReadableBytes = Omit<ByteStore, 'set'>;
 export interface Spool extends ByteStore {
   /** Fills `into` with the bytes at offset `at`, without allocating. */
   readInto(into: Uint8Array, at: number): void;
+  /** Returns up to `MAX_MAPPED_VIEW` bytes without a copy, or null if it cannot. The spool must not change afterward. */
+  mapped?(from: number, to: number): Uint8Array | null;
 }
+
+export const MAX_MAPPED_VIEW = 2 ** 22;
 
 export type CreateSpool = () => Spool;
 

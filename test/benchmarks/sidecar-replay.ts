@@ -5,18 +5,26 @@ import { type StreamCosts, streamCodingCost } from '../../peer/planner/round-pla
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
+import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_VALUES, createChunk, LoopWeights } from '../../peer/sync/loop-weights.ts';
 import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import { LearningRule } from '../../peer/sync/rule/learning-rule.ts';
-import { type CodingThreads, StreamedReplica } from '../../peer/sync/streamed-replica.ts';
-import { partitionRange, type Range } from '../../src/sum/delta.ts';
+import { StreamedReplica } from '../../peer/sync/streamed-replica.ts';
+import type { EntrySums } from '../../peer/sync/update-queue.ts';
+import { allocateFloats, inlinePool } from '../../src/compute/job-pool.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
+import { batchesOf } from '../../src/support/batches.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { SlicedTask } from '../../src/support/sliced-task.ts';
+import { runInSlices } from '../../src/support/sliced-task.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 
 const PARTITIONS = 12;
 const TENSOR_SIZE = 1_000_000;
 const COLUMNS = 1_000;
+
+const run = <T>(task: SlicedTask<T>) => runInSlices(task, () => undefined);
 
 /** A sidecar's work on partitions and updates, without a loop or a network. Its steps are noise. */
 export class ReplayedSidecar {
@@ -25,16 +33,16 @@ export class ReplayedSidecar {
   readonly #rule: LearningRule;
   readonly #size: number;
   readonly #updates: number;
-  readonly #hasThreads: boolean;
   readonly #random;
   readonly #noise: Float32Array;
-  readonly #chunk = createChunk();
+  readonly #stage: Float32Array;
+  readonly #entries: EntrySums;
 
-  static modelOf(parameters: number) {
+  static modelOf(parameters: number, tensorSize: number) {
     const model = modelLayoutOf(
-      Array.from({ length: Math.ceil(parameters / TENSOR_SIZE) }, (_, index) => ({
+      Array.from({ length: Math.ceil(parameters / tensorSize) }, (_, index) => ({
         name: `weight.${index}`,
-        shape: [Math.ceil(Math.min(parameters, TENSOR_SIZE) / COLUMNS), COLUMNS],
+        shape: [Math.ceil(Math.min(parameters, tensorSize) / COLUMNS), COLUMNS],
         role: 'trainable',
         precision: 'float32',
         probe: [],
@@ -43,26 +51,33 @@ export class ReplayedSidecar {
     return { layout: model.trainable, config: sidecarConfigOf(model, 2, null) };
   }
 
-  constructor(name: string, parameters: number, threads: CodingThreads | null = null) {
-    const { layout, config } = ReplayedSidecar.modelOf(parameters);
+  constructor(name: string, parameters: number, pool = inlinePool, tensorSize = TENSOR_SIZE) {
+    const { layout, config } = ReplayedSidecar.modelOf(parameters, tensorSize);
     const createSpool = () => new FileSpool(tmpdir());
     const nothing = async () => {};
     const random = seededRandom(name);
     this.replica = new StreamedReplica(
-      { clock: systemClock, createSpool, threads, pause: nothing, client: { start: async () => UNDESCRIBED_LEARNER } },
+      { clock: systemClock, createSpool, pool, pause: nothing, client: { start: async () => UNDESCRIBED_LEARNER } },
       { config, origin: new Identity(name, () => 1n).origin, random },
     );
     const writer = new RegionWriter(createSpool());
-    for (let at = 0; at < layout.size; at += CHUNK_VALUES) writer.append(bytesOf(this.#chunk));
+    for (let at = 0; at < layout.size; at += CHUNK_VALUES) writer.append(bytesOf(createChunk()));
     const start = writer.finish();
-    this.#weights = new LoopWeights(layout, this.replica.core.replica, () => start, null);
+    this.#weights = new LoopWeights({ replica: this.replica.core.replica, pool, start: () => start }, layout, null);
     this.#rule = new LearningRule(layout, this.#weights);
     this.replica.core.onPublished = (delta) => this.#rule.published(delta);
     this.#size = layout.size;
     this.#updates = Math.ceil(config.exchange.partitions / PARTITIONS);
-    this.#hasThreads = threads !== null;
+    this.replica.adder.gridsIn = (range) => this.#rule.gridsIn(range);
+    this.#stage = allocateFloats(pool, Math.ceil(layout.size / PARTITIONS));
+    const room = Math.max(CHUNK_VALUES, this.#stage.length);
+    this.#entries = {
+      positions: new Uint32Array(allocateFloats(pool, room).buffer),
+      values: allocateFloats(pool, room),
+    };
     this.#random = random;
-    this.#noise = Float32Array.from({ length: 2 * CHUNK_VALUES }, () => 1e-3 * random.normal());
+    this.#noise = allocateFloats(pool, this.#stage.length + CHUNK_VALUES);
+    for (let i = 0; i < this.#noise.length; i++) this.#noise[i] = 1e-3 * random.normal();
   }
 
   /** Syncs each partition once, and returns the frames of each. `arriving` has those of the other peers, in that form. */
@@ -87,45 +102,48 @@ export class ReplayedSidecar {
         finalOthers: null,
         historyOf,
       });
-      for (const { low, high } of chunksOf(range)) {
-        const shift = Math.floor(this.#random.uniform() * CHUNK_VALUES);
-        this.#rule.upload(this.#noise.subarray(shift, shift + high - low), low);
+      const [shift, count] = [Math.floor(this.#random.uniform() * CHUNK_VALUES), range.high - range.low];
+      await run(this.#rule.upload(this.#noise.subarray(shift, shift + count), range.low));
+      rounds.push(await this.#publish(partition, rate));
+      await this.#receive(arriving.map((sender) => sender[partition]!));
+      for (let from: number | null = 0; from !== null; ) {
+        const { next }: Collected = await run(this.#weights.collect(this.#entries, [{ low: from, high: this.#size }]));
+        from = next;
       }
-      const [frames] = await Promise.all([
-        this.#publish(partition, rate, 1 + arriving.length),
-        ...arriving.map((sender) => this.#receive(sender[partition]!)),
-      ]);
-      for (let from: number | null = 0; from !== null; )
-        from = this.#weights.collect(this.#chunk, [{ low: from, high: this.#size }]).next;
-      for (const { low, high } of chunksOf(range)) this.#rule.handOut(low, high - low);
-      rounds.push(frames);
+      await run(this.#rule.handOut(range, { values: this.#stage.subarray(0, count), isCorrection: true }));
     }
     return rounds;
   }
 
-  async #publish(partition: number, rate: number, peers: number): Promise<ArrivedFrame[]> {
+  async #publish(partition: number, rate: number): Promise<ArrivedFrame[]> {
     const partitions = PARTITIONS * this.#updates;
-    const indices = Array.from({ length: this.#updates }, (_, index) => partition * this.#updates + index);
-    const stream = { ranges: indices.map((index) => partitionRange(index, partitions, this.#size)) };
-    const setting = { localSteps: 1, partitions, density: 1, rate, stream };
-    const conditions = { members: peers, swarmSamples: 0, ownSamples: 0, delayRounds: 1, setting };
+    const parts = Array.from({ length: this.#updates }, (_, index) => ({
+      partition: partition * this.#updates + index,
+      ownSamples: 0,
+    }));
+    const setting = { localSteps: 1, partitions, density: 1, rate, isStreamed: true };
     const frames: ArrivedFrame[] = [];
-    for (const index of indices) {
-      const { frame } = await this.replica.publish(conditions, index);
-      frames.push({ origin: this.replica.core.replica.origin, bytes: frame!.bytes });
-    }
+    for (const batch of batchesOf(parts, this.replica.width))
+      for (const { frame } of await this.replica.publish(setting, batch))
+        frames.push({ origin: this.replica.core.replica.origin, bytes: frame!.bytes });
     return frames;
   }
 
-  async #receive(frames: readonly ArrivedFrame[]): Promise<void> {
+  async #receive(senders: readonly (readonly ArrivedFrame[])[]): Promise<void> {
     this.replica.core.onReceived = (delta) => {
       this.#rule.received(delta);
       this.#weights.queue.add(delta);
     };
-    for (const { origin, bytes } of frames) {
-      if (this.#hasThreads) await this.replica.decoded.prepare(bytes);
-      await this.replica.absorb([this.replica.read(origin, bytes, Date.now()).entry]);
-    }
+    // Like a feed, each sender has one frame decoded at a time.
+    const validate = async (frames: readonly ArrivedFrame[]) => {
+      const entries: ArrivedFrame[] = [];
+      for (const { origin, bytes } of frames) {
+        await this.replica.prepareFrame?.(bytes);
+        entries.push(this.replica.read(origin, bytes, Date.now()).entry);
+      }
+      return entries;
+    };
+    await this.replica.absorb((await Promise.all(senders.map(validate))).flat());
   }
 }
 
@@ -145,8 +163,4 @@ export async function measureStreamCosts(parameters: number): Promise<StreamCost
   const [dense, sparse] = [await passAt(1.25), await passAt(0.2)];
   const encodingMs = Math.max(0, (dense.ms - sparse.ms) / (dense.coding - sparse.coding));
   return { copyMs: sparse.ms - encodingMs * sparse.coding, encodingMs };
-}
-
-function* chunksOf({ low, high }: Range): Generator<Range> {
-  for (let at = low; at < high; at += CHUNK_VALUES) yield { low: at, high: Math.min(high, at + CHUNK_VALUES) };
 }

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
-import { startCodingThreads } from '../../runner/sidecar/coding-threads.ts';
+import { startSidecarPool } from '../../runner/sidecar/sidecar-pool.ts';
 import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { readCachedOutput } from './commands.ts';
@@ -16,7 +16,8 @@ const CASES = [
   { rate: 0.17, senders: 1, threads: 0 },
   { rate: 0.17, senders: 7, threads: 0 },
   { rate: 1.25, senders: 1, threads: 0 },
-  { rate: 1.25, senders: 1, threads: 1 },
+  { rate: 0.17, senders: 1, threads: 2 },
+  { rate: 1.25, senders: 1, threads: 2 },
 ];
 
 type Result = (typeof CASES)[number] & { readonly perSecond: number };
@@ -53,7 +54,7 @@ export async function replay(setup: (typeof CASES)[number]): Promise<Result> {
     const sender = new ReplayedSidecar(`sender${index}`, PARAMETERS);
     for (const pass of recorded) pass.push(await sender.pass(rate));
   }
-  const pool = threads === 0 ? null : startCodingThreads(threads, ReplayedSidecar.modelOf(PARAMETERS).config);
+  const pool = await startSidecarPool(PARAMETERS, { MURMUR_THREADS: String(threads) });
   const sidecar = new ReplayedSidecar('receiver', PARAMETERS, pool);
   await sidecar.pass(rate, recorded[0]);
   const startMs = performance.now();

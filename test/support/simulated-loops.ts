@@ -10,7 +10,8 @@ import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
-import { CHUNK_VALUES, entriesIn, type SparsePiece } from '../../peer/sync/loop-weights.ts';
+import type { Collected, SparsePiece } from '../../peer/sync/collect-entries.ts';
+import { CHUNK_VALUES, entriesIn } from '../../peer/sync/loop-weights.ts';
 import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import type { Scores } from '../../protocols/evaluation/messages.ts';
@@ -22,6 +23,7 @@ import type { Range } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
+import { runAtOnce } from '../../src/support/sliced-task.ts';
 import type { Spool } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { LoopWorld } from './loop-world.ts';
@@ -217,7 +219,7 @@ export class SimulatedLoop {
   async join(): Promise<void> {
     await this.sidecar.join();
     this.#next = this.sidecar.sync.plan;
-    this.#download((offset, count) => this.sidecar.sync.download(offset, count));
+    this.#downloadNext(null);
   }
 
   /** Takes steps toward the target, or calls `update` for each step instead. */
@@ -307,7 +309,7 @@ export class SimulatedLoop {
     const uploaded = this.#overlapsSync && partition && this.weights.slice(partition.low, partition.high);
     this.#upload(partition);
     await this.#commit();
-    this.#download((offset, count) => sync.download(offset, count), partition);
+    this.#downloadNext(partition);
     if (uploaded) this.#postpone(this.#restore(uploaded, partition.low));
     this.#next = sync.plan;
     if (this.#costs !== undefined) await this.#charge(this.#costs);
@@ -357,7 +359,7 @@ export class SimulatedLoop {
   /** Fills `collected` again and again, and yields its pieces. */
   *#received(isEarly: boolean): Generator<readonly SparsePiece[]> {
     for (let from: number | null = 0; from !== null; ) {
-      const { pieces, next } = this.sidecar.sync.collect(collected, from, isEarly);
+      const { pieces, next }: Collected = runAtOnce(this.sidecar.sync.collect(entriesIn(collected), from, isEarly));
       if (pieces.length > 0) yield pieces;
       from = next;
     }
@@ -374,10 +376,7 @@ export class SimulatedLoop {
 
   #upload(range: Range | null = null): void {
     const { low, high } = range ?? { low: 0, high: this.weights.length };
-    const stepSize = this.#takeStepSize();
-    for (let at = low; at < high; at += CHUNK_VALUES) {
-      this.sidecar.sync.upload(this.weights.subarray(at, Math.min(high, at + CHUNK_VALUES)), at, stepSize);
-    }
+    runAtOnce(this.sidecar.sync.upload(this.weights.subarray(low, high), low, this.#takeStepSize()));
   }
 
   async #commit(): Promise<void> {
@@ -395,8 +394,13 @@ export class SimulatedLoop {
     this.orders = this.sidecar.variates?.takeOrders() ?? {};
   }
 
-  #download(read: (offset: number, count: number) => Float32Array, range: Range | null = null): void {
-    const { low, high } = range ?? { low: 0, high: this.weights.length };
+  #downloadNext(range: Range | null): void {
+    const values = this.weights.subarray(range?.low, range?.high);
+    runAtOnce(this.sidecar.sync.download({ values, isCorrection: false }, range?.low ?? 0));
+  }
+
+  #download(read: (offset: number, count: number) => Float32Array): void {
+    const [low, high] = [0, this.weights.length];
     for (let at = low; at < high; at += CHUNK_VALUES) this.weights.set(read(at, Math.min(CHUNK_VALUES, high - at)), at);
   }
 

@@ -1,3 +1,4 @@
+import { inlinePool } from '../../../src/compute/job-pool.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { requireRange } from '../../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
@@ -55,7 +56,7 @@ export class StreamedHost implements ModelHost {
     const guard = { check: (delta: Delta) => this.guard.checkHarm(delta) };
     const random = peerRandom(init.config.seed, init.shard.known ?? 0).fork('selection');
     this.replica = new StreamedReplica(
-      { ...components, client, guard, threads: null, createSpool: () => new MemorySpool() },
+      { ...components, client, guard, pool: inlinePool, createSpool: () => new MemorySpool() },
       { ...init, random, measuresResidual: true },
     );
     this.learner = new LearnerLink(components.send);

@@ -1,3 +1,4 @@
+import { inlinePool } from '../../../src/compute/job-pool.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { FinishOptions, FinishReason } from '../../engine/completion.ts';
 import { Engine } from '../../engine/engine.ts';
@@ -48,7 +49,7 @@ export class StreamedRounds implements Rounds {
       { ...components, replica, reader: replica, yieldThread: pause },
       { ...init, config, planning, status },
     );
-    const weights = new LoopWeights(layout, replica.core.replica, null, null);
+    const weights = new LoopWeights({ replica: replica.core.replica, pool: inlinePool, start: null }, layout, null);
     const supervise = (task: Promise<void>) => this.#supervise(task);
     const progress = () => ({
       steps: engine.node.metrics.swarm.samples() / (config.peers * config.batchSize),
@@ -66,7 +67,7 @@ export class StreamedRounds implements Rounds {
     this.#partitions = partitions;
     this.#sync = new LearnerSync({ engine, clock, host, partitions, transfer }, config);
     this.#closing = new ClosingPasses(
-      { engine, clock, replica: replica.core.replica, pause, rule: partitions.rule },
+      { engine, clock, replica: replica.core.replica, pause, rule: partitions.rule, pool: inlinePool },
       config,
     );
   }

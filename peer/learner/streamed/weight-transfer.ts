@@ -1,6 +1,8 @@
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
+import { runAtOnce } from '../../../src/support/sliced-task.ts';
+import type { Collected } from '../../sync/collect-entries.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
-import { CHUNK_VALUES, createChunk, entriesIn } from '../../sync/loop-weights.ts';
+import { createChunk, entriesIn } from '../../sync/loop-weights.ts';
 import type { PartitionSync } from '../../sync/partition-sync.ts';
 import type { EntrySums } from '../../sync/update-queue.ts';
 import type { Upload } from './learner-runner.ts';
@@ -29,7 +31,7 @@ export class WeightTransfer {
     sync.begin(steps, scaling);
     this.#isDownloadDue = true;
     for (const [tensor, rows] of momentum) sync.rule.setGradient(tensor, rows);
-    sync.rule.upload(values, sync.range.low);
+    runAtOnce(sync.rule.upload(values, sync.range.low));
     if (mask === null) return;
     // Earlier steps of the pruned entries are no longer worth their bits.
     const residual = this.#weights.residual(sync.range);
@@ -50,9 +52,9 @@ export class WeightTransfer {
     if (!this.#isDownloadDue) return null;
     this.#isDownloadDue = false;
     const { low, high } = this.#sync.range;
-    for (let offset = low; offset < high; offset += CHUNK_VALUES)
-      this.#sync.rule.handOut(offset, Math.min(CHUNK_VALUES, high - offset));
-    return { offset: low, values: this.#weights.handedOut(low, high - low).slice() };
+    const values = new Float32Array(high - low);
+    runAtOnce(this.#sync.rule.handOut({ low, high }, { values, isCorrection: false }));
+    return { offset: low, values };
   }
 
   /** Returns the received entries that the learner lacks. Call it after `download`. */
@@ -62,7 +64,9 @@ export class WeightTransfer {
     const { positions, values } = entriesIn(chunk);
     const added: EntrySums[] = [];
     for (let low: number | null = 0; low !== null; ) {
-      const { pieces, next } = this.#weights.collect(chunk, [{ low, high: size }]);
+      const { pieces, next }: Collected = runAtOnce(
+        this.#weights.collect({ positions, values }, [{ low, high: size }]),
+      );
       let k = 0;
       for (const { tensor, count } of pieces) {
         const { offset } = tensors[tensor]!;

@@ -1,11 +1,12 @@
 import { sliceContextOf } from '../../../src/codecs/slices.ts';
 import type { EncodedDelta } from '../../../src/codecs/update-codec.ts';
 import { decodeInSlice } from '../../../src/codecs/update-codecs.ts';
-import { type Delta, deltaNorm, partitionRange, type Range } from '../../../src/sum/delta.ts';
+import { deltaNorm, partitionRange, type Range } from '../../../src/sum/delta.ts';
 import { requireFinite } from '../../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
+import type { LeasedDelta } from '../delta-memory.ts';
 import { PartitionSchedule } from './partition-schedule.ts';
-import type { ExchangeSetting, Publication, PublicationMoment, Publisher, PublisherComponents } from './publisher.ts';
+import type { Publication, PublicationMoment, Publisher, PublisherComponents } from './publisher.ts';
 import { ResidualAge } from './residual-age.ts';
 
 /**
@@ -20,7 +21,7 @@ export interface Part {
   readonly density: number;
   /** See `ExchangeSetting`. */
   readonly rate?: number | undefined;
-  readonly stream?: ExchangeSetting['stream'] | undefined;
+  readonly isStreamed?: boolean | undefined;
   /** Contains 0 for each pruned entry, which is never sent. Null if nothing is pruned. */
   readonly mask: Uint8Array | null;
 }
@@ -29,7 +30,7 @@ export interface CodedPart {
   /** The ID of the codec. */
   readonly code: number;
   readonly encoded: EncodedDelta;
-  readonly delta: Delta;
+  readonly delta: LeasedDelta;
 }
 
 /** Selects and encodes values from one partition of the residual. */
@@ -56,10 +57,10 @@ export class PartitionPublisher implements Publisher {
     const { config, replica, entries, guard, measuresResidual = true } = this.#components;
     const { layout, maxUpdateNorm } = config;
     const { round, setting, mask } = moment;
-    const { partitions, density, rate, stream } = setting;
+    const { partitions, density, rate, isStreamed } = setting;
     const partition = moment.partition ?? this.#schedule.next(round, partitions);
     const range = partitionRange(partition, partitions, layout.size);
-    const whole = { partition, partitions, ...(await this.#coder({ range, density, rate, stream, mask })) };
+    const whole = { partition, partitions, ...(await this.#coder({ range, density, rate, isStreamed, mask })) };
     const coded = clipUpdate(maxUpdateNorm, whole, { layout, unit: replica.unit });
     const before = measuresResidual ? await entries.mass(range, mask) : 0;
     const { delta } = coded;

@@ -1,6 +1,6 @@
 import type { EncodedDelta } from '../../../src/codecs/update-codec.ts';
-import type { Delta, Range } from '../../../src/sum/delta.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import type { LeasedDelta } from '../delta-memory.ts';
 import type { UpdateGuard } from '../guards/update-guard.ts';
 import type { Replica } from '../replica.ts';
 import type { RoundTimes } from './residual-age.ts';
@@ -16,11 +16,8 @@ export interface ExchangeSetting {
   readonly density: number;
   /** The size of the update in bits per parameter, or infinity to empty the residual. Omitted in a pinned plan. */
   readonly rate?: number | undefined;
-  /** Set if the update is part of a streamed partition. All of its updates get the same object. */
-  readonly stream?: {
-    /** The ranges of all updates of the partition. */
-    readonly ranges: readonly Range[];
-  };
+  /** Whether the update is part of a streamed partition. */
+  readonly isStreamed?: boolean;
 }
 
 /** Chooses what a peer publishes. */
@@ -64,7 +61,7 @@ export interface Publication {
   /** The ID of the codec. */
   readonly code: number;
   readonly encoded: EncodedDelta;
-  readonly delta: Delta;
+  readonly delta: LeasedDelta;
   /** Whether the update omits most of the partition. Momentum masking applies only to such updates. */
   readonly sparse: boolean;
   /** The mean time that the published values waited in the residual. */

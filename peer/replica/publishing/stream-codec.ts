@@ -1,61 +1,49 @@
-import type { Candidates } from '../../../src/codecs/candidates.ts';
-import { type CandidateEncoder, encodeWithDeadZone } from '../../../src/codecs/dead-zone-encoder.ts';
-import { type CodedUpdate, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
-import { inModel, sliceContextOf } from '../../../src/codecs/slices.ts';
-import type { Range } from '../../../src/sum/delta.ts';
+import { deadZoneCodec } from '../../../src/codecs/dead-zone.ts';
+import { encodeWithDeadZone } from '../../../src/codecs/dead-zone-encoder.ts';
+import { type CodedUpdate, encodeDensely, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+import { inModel, narrowed, sliceContextOf } from '../../../src/codecs/slices.ts';
+import type { CodecContext } from '../../../src/codecs/update-codec.ts';
+import type { Job, JobPool } from '../../../src/compute/job-pool.ts';
+import type { DeltaMemory } from '../delta-memory.ts';
 import type { PartEncoder } from './partition-publisher.ts';
 import type { PublisherComponents } from './publisher.ts';
 import { atPlannedRate } from './rate-codec.ts';
 
-/** Threads that select and encode. */
-export interface EncodingThreads {
-  readonly count: number;
-  /** Like a `CandidateEncoder`, for the slice of this range of the model. */
-  encode(candidates: readonly Candidates[], rate: number, range: Range): ReturnType<CandidateEncoder>;
-}
+export const encodeJob: Job<{ residual: Float32Array; rate: number; context: CodecContext }, CodedUpdate> = {
+  name: 'encode',
+  run: ({ residual, rate, context }) =>
+    (rate < MIN_DENSE_RATE ? encodeWithDeadZone : encodeDensely)(residual, rate, context),
+};
 
 /**
- * Like `atPlannedRate`, with the dead-zone code for streamed partitions. A peer that is alone sends every entry. With
- * threads, the next updates of a partition are encoded while the current one is published.
+ * Like `atPlannedRate`, with the dead-zone code for streamed partitions. A peer that is alone sends every entry. The
+ * caller has to release each `LeasedDelta`.
  */
-export function inStream(components: PublisherComponents, threads: EncodingThreads | null): PartEncoder {
+export function inStream(components: PublisherComponents, pool: JobPool, memory: DeltaMemory | null): PartEncoder {
   const { config, replica } = components;
   const whole = atPlannedRate(components);
-  /** The updates that are being encoded, by partition and then by their first position. */
-  const started = new WeakMap<object, Map<number, Promise<CodedUpdate>>>();
   return async (part) => {
-    const { range, rate = MAX_SPARSE_RATE, stream } = part;
+    const { range, rate = MAX_SPARSE_RATE, isStreamed } = part;
+    const isDense = rate >= MIN_DENSE_RATE;
     // Only the sign code can be scaled down to the norm limit of untrusted peers.
-    if (stream === undefined || config.maxUpdateNorm !== null || rate >= MIN_DENSE_RATE) return whole(part);
-    const encode = (range: Range) => {
-      const context = sliceContextOf(config.layout, range, replica.unit);
-      const residual = replica.residual.subarray(context.base);
-      const onThread: CandidateEncoder = (candidates) => threads!.encode(candidates, rate, range);
-      const coding = encodeWithDeadZone(residual, rate, context, threads ? onThread : undefined);
-      const update = coding.then((coded) => ({ ...coded, delta: inModel(coded.delta, context) }));
-      // It is never awaited if the rest of the partition is skipped.
-      update.catch(() => {});
-      return update;
-    };
-    const updates = started.get(stream) ?? new Map<number, Promise<CodedUpdate>>();
-    started.set(stream, updates);
-    const index = stream.ranges.findIndex(({ low }) => low === range.low);
-    for (const next of stream.ranges.slice(index, index + 1 + (threads?.count ?? 0)))
-      if (!updates.has(next.low)) updates.set(next.low, encode(next));
-    const coded = await updates.get(range.low)!;
-    updates.delete(range.low);
-    return coded;
+    if (config.maxUpdateNorm !== null || !(isDense ? Number.isFinite(rate) : isStreamed)) return whole(part);
+    // An entry of a sparse update takes two words, and at least two bits.
+    const lease = memory?.lease((isDense ? 1 : Math.ceil(rate)) * (range.high - range.low));
+    const context = { ...narrowed(sliceContextOf(config.layout, range, replica.unit)), into: lease?.words };
+    const coded = await pool.call(encodeJob, {
+      residual: replica.residual.subarray(context.base, range.high),
+      rate,
+      context,
+    });
+    return { ...coded, delta: { ...inModel(coded.delta, context), lease } };
   };
 }
 
 /** Encodes updates that change nothing. */
 export function withoutEntries({ config, replica }: PublisherComponents): PartEncoder {
-  // Pages that are only read take no memory.
-  let zeros: Float32Array | undefined;
   return async ({ range }) => {
-    zeros ??= new Float32Array(config.layout.size);
     const context = sliceContextOf(config.layout, range, replica.unit);
-    const coded = await encodeWithDeadZone(zeros, MAX_SPARSE_RATE, context);
-    return { ...coded, delta: inModel(coded.delta, context) };
+    const coded = deadZoneCodec.encode(replica.residual, new Uint32Array(0), context);
+    return { ...coded, code: deadZoneCodec.id, delta: inModel(coded.delta, context) };
   };
 }

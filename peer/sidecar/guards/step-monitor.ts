@@ -26,7 +26,7 @@ const GROWTH_FACTOR = 1.5;
 /** Tensors that start at zero count as having this root mean square. */
 const MIN_WEIGHT_SCALE = 0.05;
 
-/** Keeps the steps of an own loop from ruining the swarm's model. It corrects the uploaded weights in place. */
+/** Keeps the steps of an own loop from ruining the swarm's model. */
 export class StepMonitor {
   /** Whether this peer joined a swarm that had trained already, and so defers to the step size of the others. */
   isLate = false;
@@ -72,14 +72,17 @@ export class StepMonitor {
     this.#scale = measured === null || this.#rejection !== null ? 1 : this.#scaleFor(measured);
   }
 
-  /** Takes the rejected part of the steps out of a chunk. `before` is the chunk as it was handed out, `steps` steps ago. */
-  correct(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
+  /** Returns whether a chunk needs no correction. `before` is the chunk as it was handed out, `steps` steps ago. */
+  accepts(before: Float32Array, after: Float32Array, offset: number, steps: number): boolean {
     if (this.#measured === null && steps > 0 && this.#rejection === null)
       this.#checkUnmeasured(before, after, offset, steps);
+    return this.#rejection === null && this.#scale === 1;
+  }
+
+  /** Takes the rejected part of the steps out of a chunk. */
+  correct(before: Float32Array, after: Float32Array): void {
     if (this.#rejection !== null) after.set(before);
-    else if (this.#scale < 1) {
-      for (let i = 0; i < after.length; i++) after[i] = before[i]! + this.#scale * (after[i]! - before[i]!);
-    }
+    else for (let i = 0; i < after.length; i++) after[i] = before[i]! + this.#scale * (after[i]! - before[i]!);
   }
 
   /** Returns whether the steps were discarded, and why unless that is known. Throws TRAINING_DIVERGED if that keeps happening. */

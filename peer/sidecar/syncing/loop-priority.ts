@@ -1,8 +1,12 @@
 import type { Clock } from '../../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../../src/support/notifier.ts';
+import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import { runInSlices } from '../../../src/support/sliced-task.ts';
 
 /** A loop that sends no chunk for this long, for example because a debugger has stopped it, loses its priority. */
 const IDLE_MS = 200;
+/** The loop's own work lets the network run at this interval. */
+const SLICE_MS = 20;
 
 /** Suspends background work during a sync, because the user's loop is blocked until the sync ends. */
 export class LoopPriority {
@@ -24,6 +28,16 @@ export class LoopPriority {
   release(): void {
     this.#untilMs = 0;
     this.#released.notify();
+  }
+
+  /** Runs work for which the loop is waiting. */
+  run<T>(task: SlicedTask<T>): Promise<T> {
+    let dueMs = this.#clock.nowMs() + SLICE_MS;
+    return runInSlices(task, () => {
+      if (this.#clock.nowMs() < dueMs) return undefined;
+      dueMs = this.#clock.nowMs() + SLICE_MS;
+      return this.#yieldToIo();
+    });
   }
 
   /** Lets pending I/O run, and then waits for the sync that is in progress, if any. */

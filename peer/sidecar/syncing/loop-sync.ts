@@ -1,12 +1,19 @@
 import { regrows } from '../../../src/compression/schedule.ts';
+import { Scratch } from '../../../src/compute/job-pool.ts';
 import type { Range } from '../../../src/sum/delta.ts';
+import { chunksOf, intersects } from '../../../src/sum/delta.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../../src/support/clock.ts';
+import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import { timed } from '../../../src/support/sliced-task.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { StepScaling } from '../../replica/step-scaling.ts';
-import { type Collected, isSame, type LoopWeights } from '../../sync/loop-weights.ts';
+import type { Collected } from '../../sync/collect-entries.ts';
+import type { Destination } from '../../sync/hand-out.ts';
+import { CHUNK_VALUES, isSame, type LoopWeights } from '../../sync/loop-weights.ts';
 import type { NextSync, PartitionSync } from '../../sync/partition-sync.ts';
 import type { LearningRule } from '../../sync/rule/learning-rule.ts';
+import type { EntrySums } from '../../sync/update-queue.ts';
 import type { FinalAverage } from '../finishing/final-average.ts';
 import { JumpDetector } from '../guards/jump-detector.ts';
 import type { LoopProbe } from '../guards/loop-probe.ts';
@@ -59,7 +66,7 @@ export interface SyncPlan extends NextSync {
 }
 
 /**
- * Runs a `PartitionSync` for the user's loop, chunk by chunk. It adds what a loop in another process needs: guards against
+ * Runs a `PartitionSync` for the user's loop. It adds what a loop in another process needs: guards against
  * bad steps, detection of edits, and timing.
  */
 export class LoopSync {
@@ -68,6 +75,7 @@ export class LoopSync {
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
   readonly #jumps: JumpDetector;
+  readonly #corrected: Scratch;
   readonly #partitions: PartitionSync;
   /** The kind of optimizer that took the latest steps. */
   #optimizer: StepScaling = 'linear';
@@ -84,6 +92,7 @@ export class LoopSync {
     this.#parameters = layout.size;
     const { counters } = components.engine.node.metrics;
     this.timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
+    this.#corrected = new Scratch(components.weights.pool);
     this.#jumps = new JumpDetector(layout);
     this.#partitions = components.partitions;
     this.rule = components.partitions.rule;
@@ -127,14 +136,13 @@ export class LoopSync {
    * @param isEarly Whether the loop may take the next partition's snapshot before it adds them. They then skip that
    *   partition, which gets them with its correction.
    */
-  collect(chunk: Float32Array, from: number, isEarly: boolean): Collected {
+  *collect(into: EntrySums, from: number, isEarly: boolean): SlicedTask<Collected> {
     const { weights, priority, engine, clock } = this.#components;
     const { localSteps, collectSteps = localSteps } = engine.rounds.plan;
-    const startMs = clock.nowMs();
     const skipped = (isEarly && this.#partitions.next.partition) || { low: from, high: from };
     const after = { low: Math.max(from, skipped.high), high: this.#parameters };
-    const collected = weights.collect(chunk, [{ low: from, high: skipped.low }, after]);
-    engine.rounds.coded(clock.nowMs() - startMs);
+    const collecting = weights.collect(into, [{ low: from, high: skipped.low }, after]);
+    const collected = yield* timed(collecting, clock, (ms) => engine.rounds.coded(ms));
     // No sync may follow that would end the loop's priority.
     if (collected.next === null && (isEarly || collectSteps < localSteps)) priority.release();
     else priority.extend();
@@ -142,32 +150,28 @@ export class LoopSync {
   }
 
   /**
-   * Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED.
+   * Takes the loop's weights of the sync, or a chunk of them, and leaves them unchanged. Throws TRAINING_DIVERGED.
    *
    * @param stepSize See `StepMonitor.beginSync`. It is read with the first chunk.
    * @param steps The steps since the last sync. They exceed those of the plan if the sidecar has fallen behind.
    */
-  upload(values: Float32Array, offset: number, stepSize: number | null, steps = this.plan.steps): void {
-    const { engine, priority, average } = this.#components;
-    priority.extend();
+  upload(values: Float32Array, offset: number, stepSize: number | null, steps = this.plan.steps): SlicedTask {
     if (offset === (this.#partitions.next.partition?.low ?? 0)) this.#beginSync(stepSize, steps);
-    for (const jump of this.#inspect(values, offset, steps)) {
-      this.#newJumps.push(jump);
-      if (this.#lastSteps === null) engine.rounds.addJump(jump);
-      else if (!this.#partitions.schedule.isPrivate) average.add(jump);
-    }
-    this.rule.upload(values, offset);
+    return this.#transferring(this.#upload(values, offset, steps));
   }
 
-  /** Returns a chunk of the weights to train on next. */
-  download(offset: number, count: number): Float32Array {
-    const { weights, priority } = this.#components;
-    priority.extend();
-    const isStart = this.#beginsAtStart && !this.timer.hasBegun;
-    if (isStart) weights.handOutStart(offset, count);
-    else this.rule.handOut(offset, count);
-    this.#endChunk(offset + count);
-    return weights.handedOut(offset, count);
+  /** Writes the weights to train on next, or a chunk of them. */
+  *download(destination: Destination, offset: number): SlicedTask {
+    const range = { low: offset, high: offset + destination.values.length };
+    this.#components.priority.extend();
+    if (this.#beginsAtStart && !this.timer.hasBegun) this.#components.weights.handOutStart(range, destination);
+    else yield* this.#transferring(this.rule.handOut(range, destination));
+    this.#endChunk(range.high);
+  }
+
+  /** Runs a task of this class, for which the loop is waiting. */
+  run<T>(task: SlicedTask<T>): Promise<T> {
+    return this.#components.priority.run(task);
   }
 
   /** Announces that the next upload is the last one, and contains this many counted steps. */
@@ -248,25 +252,55 @@ export class LoopSync {
     this.#newJumps = [];
     this.timer.begin();
     this.#components.monitor.beginSync(stepSize);
-    const hasJumped = (block: Range) => this.#newJumps.some(({ low, high }) => low < block.high && block.low < high);
+    const hasJumped = (block: Range) => this.#newJumps.some((jump) => intersects(jump, block));
     this.#partitions.begin(this.#lastSteps ?? steps, this.#optimizer, hasJumped);
   }
 
-  /** Applies the guard to a chunk, sketches the first step, and returns the jumps in it. */
-  #inspect(values: Float32Array, offset: number, syncedSteps: number): Range[] {
-    const { weights, status, monitor } = this.#components;
-    const before = weights.handedOut(offset, values.length);
+  #transferring(task: SlicedTask): SlicedTask {
+    return timed(task, this.#components.clock, (ms) => {
+      this.timer.copied(ms);
+      this.#components.priority.extend();
+    });
+  }
+
+  *#upload(uploaded: Float32Array, offset: number, syncedSteps: number): SlicedTask {
+    const { weights, monitor } = this.#components;
     const { compressor, phase } = weights;
-    if (compressor !== null && (phase.isMixed || !regrows(compressor.plan.density)))
-      compressor.dropPrunedSteps(before, values, offset);
-    this.#hasChanged ||= !isSame(before, values);
-    const steps =
-      this.#partitions.cursor.stepsSince({ low: offset, high: offset + values.length }) +
-      (this.#lastSteps ?? syncedSteps);
-    // An edit just before the end is no step.
-    monitor.correct(before, values, offset, this.#lastSteps === 0 ? 0 : steps);
-    status.sketch.addStep(before, values);
-    return this.#jumps.jumpsIn(before, values, offset, steps);
+    const freezesPruned = compressor !== null && (phase.isMixed || !regrows(compressor.plan.density));
+    let values = freezesPruned ? this.#copyOf(uploaded) : uploaded;
+    for (const chunk of chunksOf({ low: offset, high: offset + uploaded.length }, CHUNK_VALUES)) {
+      const before = weights.handedOut(chunk.low, chunk.high - chunk.low);
+      const after = () => values.subarray(chunk.low - offset, chunk.high - offset);
+      const steps = this.#partitions.cursor.stepsSince(chunk) + (this.#lastSteps ?? syncedSteps);
+      if (freezesPruned) compressor.dropPrunedSteps(before, after(), chunk.low);
+      this.#hasChanged ||= !isSame(before, after());
+      // An edit just before the end is no step.
+      if (!monitor.accepts(before, after(), chunk.low, this.#lastSteps === 0 ? 0 : steps)) {
+        if (values === uploaded) values = this.#copyOf(uploaded);
+        monitor.correct(before, after());
+      }
+      this.#inspect(before, after(), chunk.low, steps);
+      yield;
+    }
+    yield* this.rule.upload(values, offset);
+  }
+
+  /** The client's stage has to keep its snapshot, because the correction is relative to that. */
+  #copyOf(uploaded: Float32Array): Float32Array {
+    const copy = this.#corrected.take(uploaded.length);
+    copy.set(uploaded);
+    return copy;
+  }
+
+  /** Sketches the first step, and records the jumps in a chunk. */
+  #inspect(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
+    const { engine, status, average } = this.#components;
+    status.sketch.addStep(before, after);
+    for (const jump of this.#jumps.jumpsIn(before, after, offset, steps)) {
+      this.#newJumps.push(jump);
+      if (this.#lastSteps === null) engine.rounds.addJump(jump);
+      else if (!this.#partitions.schedule.isPrivate) average.add(jump);
+    }
   }
 
   #endChunk(end: number): void {

@@ -64,11 +64,9 @@ export class SyncTimer {
     this.#onBlocked(blockedMs);
   }
 
-  /** Runs the transfer of a chunk of the weights, and counts its time. */
-  copying(transfer: () => void): void {
-    const startMs = this.#clock.nowMs();
-    transfer();
-    this.#copyMs += this.#clock.nowMs() - startMs;
+  /** Records time that the sync has spent on its transfers. */
+  copied(ms: number): void {
+    this.#copyMs += ms;
   }
 
   /** Returns the time of the transfers since the last call. */

@@ -1,4 +1,5 @@
 import { MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+import type { JobPool } from '../../../src/compute/job-pool.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { formatBytes, formatSeconds } from '../../../src/support/format.ts';
 import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
@@ -27,6 +28,7 @@ export interface ClosingPassesComponents {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly replica: Replica;
+  readonly pool: JobPool;
   readonly pause: () => Promise<void>;
   readonly rule: Pick<LearningRule, 'finalShareOf'>;
 }
@@ -84,10 +86,10 @@ export class ClosingPasses {
   }
 
   async #survey(): Promise<ResidualSurvey> {
-    const { replica, pause, rule } = this.#components;
+    const { replica, pool, pause, rule } = this.#components;
     const shareOf = (tensor: number) => rule.finalShareOf(tensor);
     const { layout, exchange } = this.#config;
-    const survey = await runInSlices(surveyResidual(replica, { layout, ...exchange, shareOf }), pause);
+    const survey = await runInSlices(surveyResidual(replica, { layout, ...exchange, shareOf, pool }), pause);
     this.unpublished = survey.unpublished;
     return survey;
   }

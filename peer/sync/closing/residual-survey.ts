@@ -1,10 +1,14 @@
+import type { Job, JobPool } from '../../../src/compute/job-pool.ts';
+import { surveyBlocks } from '../../../src/compute/simd/blockwise.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { Replica } from '../../replica/replica.ts';
 
-/** The block size of the dense codec, in which a block of zeros costs next to nothing. */
-const BLOCK = 64;
+export const surveyJob: Job<Parameters<typeof surveyBlocks>[0][], ReturnType<typeof surveyBlocks>[]> = {
+  name: 'survey',
+  run: (slices) => slices.map(surveyBlocks),
+};
 
 /** What a partition of the residual holds. */
 export interface SurveyedPartition {
@@ -28,6 +32,7 @@ export interface ResidualSurvey {
 
 export interface SurveyInit {
   readonly layout: TensorLayout;
+  readonly pool: JobPool;
   readonly partitions: number;
   /** Returns the fraction of the replica's unpublished change to a tensor that the residual holds. */
   readonly shareOf: (tensor: number) => number;
@@ -35,46 +40,37 @@ export interface SurveyInit {
 
 /** Measures what is left in the residual. */
 export function* surveyResidual(replica: Replica, init: SurveyInit): SlicedTask<ResidualSurvey> {
-  const { layout, shareOf } = init;
+  const { layout, pool, shareOf } = init;
+  const { residual, sum, unit } = replica;
   const squares = layout.tensors.map(() => ({ residual: 0, sum: 0 }));
   const partitions: SurveyedPartition[] = [];
-  for (let index = 0; index < init.partitions; index++) {
-    const partition = { index, blockEntries: 0, tensorEntries: 0 };
-    for (const { low, high } of tensorSlices(layout, partitionRange(index, init.partitions, layout.size))) {
-      const slice = surveySlice(replica, low, high);
-      const total = squares[tensorIndexAt(layout, low)]!;
-      total.residual += slice.residual;
-      total.sum += slice.sum;
-      partition.blockEntries += slice.blockEntries;
-      if (slice.blockEntries > 0) partition.tensorEntries += high - low;
-    }
-    if (partition.blockEntries > 0) partitions.push(partition);
-    yield;
-  }
+  const indices = Array.from({ length: init.partitions }, (_, index) => index);
+  const slicesOf = (index: number) => [...tensorSlices(layout, partitionRange(index, init.partitions, layout.size))];
+  yield* pool.forEach(indices, surveyJob, {
+    prepare: (index) =>
+      slicesOf(index).map(({ low, high }) => ({
+        residual: residual.subarray(low, high),
+        sum: sum.values.subarray(low, high),
+        unit,
+      })),
+    conclude: (slices, index) => {
+      const partition = { index, blockEntries: 0, tensorEntries: 0 };
+      for (const [k, { low, high }] of slicesOf(index).entries()) {
+        const slice = slices[k]!;
+        const total = squares[tensorIndexAt(layout, low)]!;
+        total.residual += slice.residual;
+        total.sum += slice.sum;
+        partition.blockEntries += slice.blockEntries;
+        if (slice.blockEntries > 0) partition.tensorEntries += high - low;
+      }
+      if (partition.blockEntries > 0) partitions.push(partition);
+    },
+  });
   const fractions = squares.flatMap(({ residual, sum }, tensor) => {
     const left = Math.sqrt(residual) / shareOf(tensor);
-    return left + sum === 0 ? [] : left / (left + replica.unit * Math.sqrt(sum));
+    return left + sum === 0 ? [] : left / (left + unit * Math.sqrt(sum));
   });
   const meanSquare = fractions.reduce((total, each) => total + each ** 2, 0) / Math.max(1, fractions.length);
   const norm = Math.sqrt(squares.reduce((total, { residual }) => total + residual, 0));
   return { unpublished: Math.sqrt(meanSquare), norm, partitions };
-}
-
-/** Returns the sums of squares, and the entries in blocks that hold more than the shared sum's rounding error. */
-function surveySlice({ residual, sum: { values }, unit }: Replica, low: number, high: number) {
-  const slice = { residual: 0, sum: 0, blockEntries: 0 };
-  for (let start = low; start < high; start += BLOCK) {
-    const end = Math.min(high, start + BLOCK);
-    let block = 0;
-    let sum = 0;
-    for (let at = start; at < end; at++) {
-      block += residual[at]! * residual[at]!;
-      sum += values[at]! * values[at]!;
-    }
-    slice.sum += sum;
-    if (block <= (end - start) * (unit / 2) ** 2) continue;
-    slice.residual += block;
-    slice.blockEntries += end - start;
-  }
-  return slice;
 }

@@ -1,8 +1,8 @@
 import { entriesBefore } from '../../../src/codecs/gaps.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
+import type { Measures, TensorState } from './tensor-state.ts';
+import { SAMPLED_RUNS, sampledRecord } from './tensor-state.ts';
 
-/** Received updates are sampled in this many runs of this many entries per tensor. */
-const RUNS = 64;
 /** Independent steps are aligned up to this much, by their common signal. Twice as much is full agreement. */
 const INDEPENDENT = 0.4;
 /** Residuals share their dominant part, so they are aligned up to this much. Halfway from there to 1 is full consensus. */
@@ -22,16 +22,13 @@ export class Agreement {
   readonly #period: number;
   /** The sampled sum of the updates that have arrived since each entry's last sync. */
   readonly #received: Float32Array;
-  #correlation = 0;
-  #consensus = 0;
-  /** The recent peak of the mean square of a change, and the length that the last one would have in a warm-up. */
-  #peak = 0;
-  #length = 1;
+  readonly #measures: Measures;
 
-  constructor({ low, high }: Range) {
+  constructor({ low, high }: Range, state: TensorState) {
+    this.#measures = state.measures;
     this.#offset = low;
-    this.#period = Math.max(RUNS, Math.ceil((high - low) / RUNS));
-    this.#received = new Float32Array(RUNS * Math.ceil((high - low) / this.#period));
+    this.#period = Math.max(SAMPLED_RUNS, Math.ceil((high - low) / SAMPLED_RUNS));
+    this.#received = sampledRecord(state);
   }
 
   /** @param range The part of the tensor that the update covers. */
@@ -57,19 +54,25 @@ export class Agreement {
     const ofResidual = this.#alignment(range, (at) => residual[at]!);
     for (const { low, high, shift } of this.#runsIn(range)) this.#received.fill(0, shift + low, shift + high);
     if (ofChange !== null)
-      this.#correlation = Math.max(RETENTION * this.#correlation, ramp(Math.abs(ofChange) / INDEPENDENT));
+      this.#measures.correlation = Math.max(
+        RETENTION * this.#measures.correlation,
+        ramp(Math.abs(ofChange) / INDEPENDENT),
+      );
     if (ofResidual !== null)
-      this.#consensus = Math.max(RETENTION * this.#consensus, ramp((1 - CONSENSUS) / (1 - ofResidual)));
-    return { correlation: this.#correlation, consensus: this.#consensus };
+      this.#measures.consensus = Math.max(
+        RETENTION * this.#measures.consensus,
+        ramp((1 - CONSENSUS) / (1 - ofResidual)),
+      );
+    return { correlation: this.#measures.correlation, consensus: this.#measures.consensus };
   }
 
   /** Measures how far the change in the last `steps` of `takenSteps` exceeds the recent ones, beyond a linear warm-up. */
   surge(meanSquare: number, steps: number, takenSteps: number): number {
     if (meanSquare === 0) return 0;
     const length = Math.max(1, steps * (2 * takenSteps - steps));
-    const expected = this.#peak * Math.max(1, length / this.#length) ** 2;
-    this.#peak = Math.max(RETENTION * this.#peak, meanSquare);
-    this.#length = length;
+    const expected = this.#measures.peak * Math.max(1, length / this.#measures.length) ** 2;
+    this.#measures.peak = Math.max(RETENTION * this.#measures.peak, meanSquare);
+    this.#measures.length = length;
     return ramp(meanSquare / (GROWTH * expected));
   }
 
@@ -107,8 +110,8 @@ export class Agreement {
   *#runsIn(range: Range): Generator<Range & { readonly shift: number }> {
     let run = Math.floor((range.low - this.#offset) / this.#period);
     for (let start = this.#offset + run * this.#period; start < range.high; run++, start += this.#period) {
-      const [low, high] = [Math.max(range.low, start), Math.min(range.high, start + RUNS)];
-      if (low < high) yield { low, high, shift: run * RUNS - start };
+      const [low, high] = [Math.max(range.low, start), Math.min(range.high, start + SAMPLED_RUNS)];
+      if (low < high) yield { low, high, shift: run * SAMPLED_RUNS - start };
     }
   }
 }

@@ -49,3 +49,19 @@ export function* blocksOf({ columns, entries }: MatrixView, offset: number, rang
     low = high;
   }
 }
+
+/** Groups a tensor's blocks for one job each. A part of a row stays with the rows next to it. */
+export function groupBlocks(blocks: Iterable<Block>, { columns }: MatrixView): Block[][] {
+  const groups: Block[][] = [[]];
+  let entries = 0;
+  for (const block of blocks) {
+    const size = block.columns === columns ? block.high - block.low : 0;
+    if (entries + size > BLOCK_ENTRIES) {
+      groups.push([]);
+      entries = 0;
+    }
+    groups.at(-1)!.push(block);
+    entries += size;
+  }
+  return groups;
+}

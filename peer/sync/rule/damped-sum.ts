@@ -14,6 +14,8 @@ import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
 import { type BlockState, type Directions, lerp, RowFactors } from './row-factors.ts';
 import { RowSharing, type SwarmCounts } from './row-sharing.ts';
+import type { Measures, TensorState } from './tensor-state.ts';
+import { createTensorState, rowRecord } from './tensor-state.ts';
 
 /** Beyond this many peers, the sum grows only with the root of their number, as the best learning rate does with the batch. */
 export const LINEAR_PEERS = 4;
@@ -62,24 +64,24 @@ export class DampedSum {
   readonly lookahead: Float32Array;
   /** Rows of the gradient for the current sync, if the optimizer orthogonalizes its steps. */
   gradient: Float32Array | null = null;
-  /** Whether most rows of the latest block are trained only now and then, as in an embedding table. */
-  isTable = false;
+  readonly state: TensorState;
   /** The energy in each row of the residual before it was last published. */
   readonly #offered: Float32Array;
   readonly #isLayer: boolean;
   readonly #unitEnergy: number;
-  #syncs = 0;
-  #surge = 0;
+  readonly #measures: Measures;
 
   /** @param unit The value of one fixed-point step. */
-  constructor(tensor: Placed<SyncedTensor>, unit: number) {
+  constructor(tensor: Placed<SyncedTensor>, unit: number, state = createTensorState(tensor)) {
+    this.state = state;
+    this.#measures = state.measures;
     this.#unitEnergy = unit ** 2;
     const range = { low: tensor.offset, high: tensor.offset + tensor.size };
     this.view = matrixViewOf(tensor);
-    this.sharing = new RowSharing(range, this.view.columns);
-    this.agreement = new Agreement(range);
-    this.lookahead = new Float32Array(this.sharing.frequency.length).fill(1);
-    this.#offered = new Float32Array(this.lookahead.length);
+    this.sharing = new RowSharing({ ...range, columns: this.view.columns }, state);
+    this.agreement = new Agreement(range, state);
+    this.lookahead = rowRecord(state, 'lookahead');
+    this.#offered = rowRecord(state, 'offered');
     this.#isLayer = tensor.outputAxis !== undefined;
   }
 
@@ -89,7 +91,7 @@ export class DampedSum {
     const { peers, shares } = this.#measureRows(block, conditions);
     const { dominant, state, renewal } = this.#measureBlock(block, conditions);
     const rule = new RowFactors(state);
-    const hasRareRows = this.isTable && !this.view.isVector && conditions.members > 1;
+    const hasRareRows = this.#measures.isTable && !this.view.isVector && conditions.members > 1;
     const factors = empty(change.rows, 3);
     factors.values.fill(0);
     for (let row = 0; row < change.rows; row++) {
@@ -142,7 +144,7 @@ export class DampedSum {
   }
 
   #directionsOf({ change, isEdit }: SyncedBlock, members: number): Directions {
-    if (this.isTable) return 'rows';
+    if (this.#measures.isTable) return 'rows';
     if (members === 1 || change.rows === 1 || this.view.isVector || isEdit) return 'none';
     return this.gradient === null ? 'change' : 'gradient';
   }
@@ -163,12 +165,12 @@ export class DampedSum {
     // A sparse update is a damping too. A higher knee makes up for it without letting the strongest directions overshoot.
     const dominant =
       gradient || directions === 'change'
-        ? dominantPart(block, { peers: gradient ? summed : summed / backlog, gradient, seed: this.#syncs++ })
+        ? dominantPart(block, { peers: gradient ? summed : summed / backlog, gradient, seed: this.#measures.syncs++ })
         : change;
     const { correlation, consensus } = this.agreement.measure(block, change.values, dominant.values, residual);
     const agreement = isEdit || isStalled || this.view.isVector ? 1 : correlation;
     const added = sumOf(energies) / (1 + (members - 1) * agreement) ** 2;
-    const measured = { directions, crowding, backlog, agreement, consensus, surge: this.#surge };
+    const measured = { directions, crowding, backlog, agreement, consensus, surge: this.#measures.surge };
     const state: BlockState = { ...measured, members, weight: isEdit ? 1 : weight, conflict, swing, isEdit, holdsEdit };
     return { dominant, state, renewal: added / (added + left) || 0 };
   }
@@ -179,11 +181,11 @@ export class DampedSum {
     { members, conflict, swing, inFlight }: SyncConditions,
     { dominant, shares, rule }: { dominant: Matrix; shares: Float32Array; rule: RowFactors },
   ): Matrix | null {
-    if ((swing === 0 && inFlight === 0) || isEdit || this.isTable || members === 1) return null;
+    if ((swing === 0 && inFlight === 0) || isEdit || this.#measures.isTable || members === 1) return null;
     const factors = empty(change.rows, 3);
     for (let row = 0; row < change.rows; row++) {
-      factors.values[3 * row] = SETBACK * swing * (1 - this.#surge) * rule.commonness(shares[row]!);
-      factors.values[3 * row + 1] = -inFlight * (1 - conflict) * (1 - this.#surge) * (1 - shares[row]!);
+      factors.values[3 * row] = SETBACK * swing * (1 - this.#measures.surge) * rule.commonness(shares[row]!);
+      factors.values[3 * row + 1] = -inFlight * (1 - conflict) * (1 - this.#measures.surge) * (1 - shares[row]!);
       factors.values[3 * row + 2] = 0;
     }
     combineRows(change.values, dominant, dominant, factors);
@@ -202,13 +204,16 @@ export class DampedSum {
     const frequency = this.sharing.frequency.subarray(firstRow, firstRow + rows);
     // A part of a row is too small to compare.
     if (columns === this.view.columns)
-      this.#surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps, swarm.takenSteps);
-    this.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
+      this.#measures.surge = this.agreement.surge(sumOf(energies) / (rows * columns), steps, swarm.takenSteps);
+    this.#measures.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
     // In a table, the updates show whether the others have trained a row too, unless it is trained all the time.
-    const followsUpdates = this.isTable && mayBeTable;
-    const calm = 1 - this.#surge;
+    const followsUpdates = this.#measures.isTable && mayBeTable;
+    const calm = 1 - this.#measures.surge;
     // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
-    const [pooling, pooled] = [this.isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, this.sharing.overlap)];
+    const [pooling, pooled] = [
+      this.#measures.isTable ? 0 : swarm.conflict,
+      1 / lerp(1, swarm.members, this.#measures.overlap),
+    ];
     for (let row = 0; row < rows; row++) {
       const isAveraged = isEdit || (cosines[row]! < DECAY_COSINE && !this.view.isVector);
       const often = frequency[row]!;

@@ -1,19 +1,19 @@
 import { extentOf } from '../../../src/codecs/gaps.ts';
+import { Scratch } from '../../../src/compute/job-pool.ts';
 import { sumOf } from '../../../src/compute/simd/matrices.ts';
-import { withWorkspace } from '../../../src/compute/simd/workspace.ts';
-import type { Delta, Range } from '../../../src/sum/delta.ts';
+import type { Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
+import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import type { Destination } from '../hand-out.ts';
 import type { LoopWeights } from '../loop-weights.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
-import { BlockChange } from './block-change.ts';
-import { type Block, blocksOf } from './blocks.ts';
-import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
-
-interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
-  readonly isJump: boolean;
-  /** Whether the block has never been synced. */
-  readonly isFirst: boolean;
-}
+import type { Accumulated, BlockHistory } from './accumulate-job.ts';
+import { accumulateJob } from './accumulate-job.ts';
+import { type Block, blocksOf, groupBlocks } from './blocks.ts';
+import { DampedSum, type SyncConditions } from './damped-sum.ts';
+import type { MeasuredDelta, RowGrid } from './row-magnitudes.ts';
+import type { Measures } from './tensor-state.ts';
+import { createTensorState, mergeMeasures } from './tensor-state.ts';
 
 export interface Sync extends SyncConditions {
   /** A partition, or the whole model. */
@@ -24,35 +24,55 @@ export interface Sync extends SyncConditions {
   readonly historyOf: (block: Range) => BlockHistory;
 }
 
-/** Decides what a loop's steps add to the residual. It assembles uploaded chunks into blocks for each tensor's `DampedSum`. */
+/** The blocks for one job. */
+interface Group extends Range {
+  readonly tensor: number;
+  readonly blocks: readonly Block[];
+  /** Each job begins with the measures from before the sync, so that it does not depend on the others. */
+  readonly measures: Measures;
+}
+
+/** Decides what a loop's steps add to the residual. It cuts a sync into jobs for each tensor's `DampedSum`. */
 export class LearningRule {
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #weights: LoopWeights;
   readonly #tensors: readonly DampedSum[];
-  readonly #change: BlockChange;
+  /** Holds an upload that arrives in chunks, until it completes a job for each thread. */
+  readonly #assembly: Scratch;
+  readonly #setbacks: Scratch;
+  /** The tensors for which a job of the sync has measured anything. */
+  readonly #measured = new Set<number>();
   /** For each tensor, the largest share in the last sync. */
   readonly #finalShares = new Map<number, number>();
   /** The setbacks in the range of the sync, or null if there are none. See `DampedSum.accumulate`. */
   #setback: Float32Array | null = null;
   #energy = { tables: 0, total: 0 };
   #sync: Sync | null = null;
-  /** The blocks of the sync that have not arrived in full, with the next one last. */
-  #blocks: Block[] = [];
+  /** The jobs of the sync that have not run. */
+  #groups: Group[] = [];
 
   constructor(layout: TensorLayout<SyncedTensor>, weights: LoopWeights) {
     this.#layout = layout;
     this.#weights = weights;
-    this.#tensors = layout.tensors.map((tensor) => new DampedSum(tensor, weights.unit));
-    this.#change = new BlockChange(weights, layout.size);
+    this.#tensors = layout.tensors.map(
+      (tensor) => new DampedSum(tensor, weights.unit, createTensorState(tensor, weights.pool)),
+    );
+    this.#assembly = new Scratch(weights.pool);
+    this.#setbacks = new Scratch(weights.pool);
   }
 
-  published(delta: Delta): void {
-    for (const { rule } of this.#slices(extentOf(delta))) rule.sharing.recordUpdate('published', delta);
+  gridsIn(range: Range): RowGrid[] {
+    return this.#slices(range).map(({ rule }) => rule.sharing.grid);
   }
 
-  received(delta: Delta): void {
-    for (const slice of this.#slices(extentOf(delta))) {
-      slice.rule.sharing.recordUpdate('received', delta);
+  published(delta: MeasuredDelta): void {
+    for (const [k, { rule }] of this.#slices(extentOf(delta)).entries())
+      rule.sharing.recordUpdate('published', delta, delta.rows?.[k]);
+  }
+
+  received(delta: MeasuredDelta): void {
+    for (const [k, slice] of this.#slices(extentOf(delta)).entries()) {
+      slice.rule.sharing.recordUpdate('received', delta, delta.rows?.[k]);
       slice.rule.agreement.received(delta, slice);
     }
   }
@@ -64,38 +84,47 @@ export class LearningRule {
   }
 
   beginSync(sync: Sync): void {
-    const slices = [...this.#slices(sync.range)];
     this.#sync = sync;
     const hasSetback = (sync.swing > 0 || sync.inFlight > 0) && sync.finalOthers === null;
-    this.#setback = hasSetback ? new Float32Array(sync.range.high - sync.range.low) : null;
-    this.#blocks = slices.flatMap((slice) => [...blocksOf(slice.rule.view, slice.offset, slice)]).reverse();
+    this.#setback = hasSetback ? this.#setbacks.take(sync.range.high - sync.range.low) : null;
+    this.#measured.clear();
+    this.#groups = this.#slices(sync.range).flatMap(({ rule: { view, state }, tensor, ...range }) =>
+      groupBlocks(blocksOf(view, this.#layout.tensors[tensor]!.offset, range), view).map((blocks, index) => ({
+        tensor,
+        blocks,
+        low: blocks[0]!.low,
+        high: blocks.at(-1)!.high,
+        measures: { ...state.measures, syncs: state.measures.syncs + index },
+      })),
+    );
   }
 
-  /** Takes the next chunk of the loop's weights. Throws TRAINING_DIVERGED if one is not finite. */
-  upload(values: Float32Array, offset: number): void {
+  /** Takes the loop's weights of the sync, all at once or in consecutive chunks. Throws TRAINING_DIVERGED if one is not finite. */
+  *upload(values: Float32Array, offset: number): SlicedTask {
+    const groups = this.#groups;
     const end = offset + values.length;
-    while ((this.#blocks.at(-1)?.low ?? end) < end) {
-      const block = this.#blocks.at(-1)!;
-      const { low, high } = block;
-      const part = values.subarray(Math.max(0, low - offset), high - offset);
-      this.#change.add(block, part, Math.max(0, offset - low), this.#sync!.finalOthers !== null);
+    if (offset === groups[0]?.low && end === groups.at(-1)!.high) yield* this.#accumulate(groups.splice(0), values);
+    while ((groups[0]?.low ?? end) < end) {
+      const count = Math.min(groups.length, Math.max(1, this.#weights.pool.threads));
+      const [low, high] = [groups[0]!.low, groups[count - 1]!.high];
+      const assembly = this.#assembly.take(high - low);
+      assembly.set(values.subarray(Math.max(0, low - offset), high - offset), Math.max(0, offset - low));
       if (high > end) return;
-      this.#blocks.pop();
-      if (!this.#change.isZero || this.#weights.hasResidual(block)) withWorkspace(() => this.#updateResidual(block));
+      yield* this.#accumulate(groups.splice(0, count), assembly);
     }
-    if (this.#blocks.length === 0) for (const { rule } of this.#slices(this.#sync!.range)) rule.gradient = null;
+    if (groups.length === 0) for (const { rule } of this.#slices(this.#sync!.range)) rule.gradient = null;
   }
 
-  /** Computes a chunk of the weights to train on next. */
-  handOut(first: number, count: number): void {
-    const at = first - (this.#sync?.range.low ?? 0);
-    const range = { low: first, high: first + count };
-    const slices = Array.from(this.#slices(range), ({ rule, offset, low, high }) => ({
-      low,
-      high,
-      lookahead: { factors: rule.lookahead, columns: rule.view.columns, first: low - offset },
-    }));
-    this.#weights.handOut(range, slices, this.#setback?.subarray(at, at + count) ?? null);
+  /** Computes a range of the weights to train on next. */
+  handOut(range: Range, destination: Destination | null): SlicedTask {
+    const lookaheadAt = (position: number) => {
+      const {
+        lookahead,
+        sharing: { grid },
+      } = this.#tensors[tensorIndexAt(this.#layout, position)]!;
+      return { factors: lookahead, columns: grid.columns, first: position - grid.low };
+    };
+    return this.#weights.handOut(range, { lookaheadAt, setbackOf: (part) => this.#setbackOf(part) }, destination);
   }
 
   /** Returns the multiple of the residual that a weight gets. */
@@ -105,15 +134,15 @@ export class LearningRule {
     return lookahead[Math.floor((position - this.#layout.tensors[tensor]!.offset) / view.columns)]!;
   }
 
-  /** See `RowSharing.overlap`. */
+  /** See `Measures.overlap`. */
   overlapOf(tensor: number): number {
-    return this.#tensors[tensor]!.sharing.overlap;
+    return this.#tensors[tensor]!.state.measures.overlap;
   }
 
   /** Whether all peers train the tensor at a position, and it is no sparse table. */
   isCommon(position: number): boolean {
-    const { isTable, sharing } = this.#tensors[tensorIndexAt(this.#layout, position)]!;
-    return !isTable && sharing.overlap === 1;
+    const { isTable, overlap } = this.#tensors[tensorIndexAt(this.#layout, position)]!.state.measures;
+    return !isTable && overlap === 1;
   }
 
   /** Whether most of the energy since the last call of `takeEnergy` was in sparse tables. */
@@ -133,34 +162,53 @@ export class LearningRule {
     return this.#finalShares.get(tensor) ?? 1;
   }
 
-  #updateResidual(block: Block): void {
-    const { low, columns } = block;
-    const sync = this.#sync!;
-    const tensor = tensorIndexAt(this.#layout, low);
-    const change = this.#change.result(block);
-    const { isJump, isFirst, ...history } = sync.historyOf(block);
-    // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
-    const isEdit = isJump || (isFirst && this.overlapOf(tensor) > 0);
-    const synced = { ...block, ...history, ...change, isEdit, residual: this.#weights.residual(block) };
-    if (sync.finalOthers === null || sync.trainsAlone) {
-      const rule = this.#tensors[tensor]!;
-      if (sync.trainsAlone) rule.keepAll(synced);
-      const setback = sync.trainsAlone ? null : rule.accumulate(synced, sync);
-      const energy = sumOf(change.energies);
-      this.#energy.total += energy;
-      if (rule.isTable && !rule.view.isVector) this.#energy.tables += energy;
-      if (setback !== null) this.#setback!.set(setback.values, low - sync.range.low);
-      return;
-    }
-    // The shares of an edit must add up to 1, even if the other peers have long stopped taking steps.
-    const ending = isJump ? { ...sync, finalOthers: sync.members - 1 } : sync;
-    const shares = this.#tensors[tensor]!.conclude(synced, ending);
-    this.#finalShares.set(tensor, Math.max(this.#finalShares.get(tensor) ?? 0, sumOf(shares) / shares.length));
-    if (!synced.holdsEdit) this.#weights.limitByQueued(block, (at) => shares[Math.floor((at - low) / columns)]!);
+  /** @param values The weights of these consecutive groups. */
+  #accumulate(groups: readonly Group[], values: Float32Array): SlicedTask {
+    const weights = this.#weights;
+    const { historyOf, ...conditions } = this.#sync!;
+    const valuesOf = ({ low, high }: Range) => values.subarray(low - groups[0]!.low, high - groups[0]!.low);
+    return weights.pool.forEach(groups, accumulateJob, {
+      prepare: (group) => ({
+        tensor: this.#layout.tensors[group.tensor]!,
+        unit: weights.unit,
+        state: { ...this.#tensors[group.tensor]!.state, measures: group.measures },
+        gradient: this.#tensors[group.tensor]!.gradient,
+        conditions,
+        blocks: group.blocks.map((block) => ({ ...block, ...historyOf(block) })),
+        weights: valuesOf(group),
+        handedOut: weights.handedOut(group.low, group.high - group.low),
+        residual: weights.residual(group),
+        setback: this.#setbackOf(group),
+      }),
+      conclude: (result, group) => {
+        if (!result.isFinite) weights.reject(valuesOf(group), group.low);
+        this.#record(group.tensor, result);
+      },
+    });
   }
 
-  *#slices(range: Range): Generator<Range & { readonly rule: DampedSum; readonly offset: number }> {
-    for (const { low, high, tensor } of tensorSlices(this.#layout, range))
-      yield { low, high, offset: tensor.offset, rule: this.#tensors[tensorIndexAt(this.#layout, low)]! };
+  #record(tensor: number, { measures, energy, concluded }: Accumulated): void {
+    if (measures === null) return;
+    const kept = this.#tensors[tensor]!.state.measures;
+    Object.assign(kept, this.#measured.has(tensor) ? mergeMeasures(kept, measures) : measures);
+    this.#measured.add(tensor);
+    this.#energy.total += energy.total;
+    this.#energy.tables += energy.tables;
+    for (const { block, shares } of concluded) {
+      this.#finalShares.set(tensor, Math.max(this.#finalShares.get(tensor) ?? 0, sumOf(shares) / shares.length));
+      if (!block.holdsEdit)
+        this.#weights.limitByQueued(block, (at) => shares[Math.floor((at - block.low) / block.columns)]!);
+    }
+  }
+
+  #setbackOf({ low, high }: Range): Float32Array | null {
+    return this.#setback?.subarray(low - this.#sync!.range.low, high - this.#sync!.range.low) ?? null;
+  }
+
+  #slices(range: Range): (Range & { readonly rule: DampedSum; readonly tensor: number })[] {
+    return Array.from(tensorSlices(this.#layout, range), ({ low, high }) => {
+      const tensor = tensorIndexAt(this.#layout, low);
+      return { low, high, tensor, rule: this.#tensors[tensor]! };
+    });
   }
 }

@@ -1,7 +1,10 @@
-import { entriesBefore } from '../../../src/codecs/gaps.ts';
 import { sumOf } from '../../../src/compute/simd/matrices.ts';
-import { addDenseRowMagnitudes, addRowMagnitudes } from '../../../src/compute/simd/vectors.ts';
-import type { Delta, Range } from '../../../src/sum/delta.ts';
+import { addScaled } from '../../../src/compute/vectors.ts';
+import type { Delta } from '../../../src/sum/delta.ts';
+import type { RowGrid, RowMagnitudes } from './row-magnitudes.ts';
+import { addMagnitudes } from './row-magnitudes.ts';
+import type { Measures, TensorState } from './tensor-state.ts';
+import { rowRecord } from './tensor-state.ts';
 
 /** The fraction of its past that a row's record keeps with each sync. */
 const RETENTION = 0.9;
@@ -9,6 +12,8 @@ const RETENTION = 0.9;
 const IDLE_ENERGY = 0.01;
 /** The updates of other peers count this many times, because too large a share does more harm than too small a one. */
 const CAUTION = 4;
+
+export type UpdateKind = 'published' | 'received';
 
 export interface SwarmCounts {
   /** The number of contributing peers, including this one. */
@@ -21,42 +26,33 @@ export interface SwarmCounts {
 export class RowSharing {
   /** The fraction of recent syncs in which this peer has trained each row. NaN before the first. */
   readonly frequency: Float32Array;
-  /** How far the updates of the others fall on rows that this peer trains, from 0 to 1, in the latest block that had any. */
-  overlap = 1;
+  readonly grid: RowGrid;
   /** Decaying sums of the magnitudes in each row, in this peer's updates and in those of the others. */
-  readonly #mass: Record<'published' | 'received', Float32Array>;
+  readonly #mass: Record<UpdateKind, Float32Array>;
   /** What the received sums were after each row's last sync. */
   readonly #receivedBefore: Float32Array;
-  /** The mean magnitude of an entry in the latest update. */
-  #entryMass = 1;
-  readonly #range: Range;
-  readonly #columns: number;
+  readonly #measures: Measures;
 
-  constructor(range: Range, columns: number) {
-    const perRow = () => new Float32Array(Math.ceil((range.high - range.low) / columns));
-    this.frequency = perRow().fill(Number.NaN);
-    this.#mass = { published: perRow(), received: perRow() };
-    this.#receivedBefore = perRow();
-    this.#range = range;
-    this.#columns = columns;
+  constructor(grid: RowGrid, state: TensorState) {
+    this.grid = grid;
+    this.frequency = rowRecord(state, 'frequency');
+    this.#mass = { published: rowRecord(state, 'published'), received: rowRecord(state, 'received') };
+    this.#receivedBefore = rowRecord(state, 'receivedBefore');
+    this.#measures = state.measures;
   }
 
-  recordUpdate(kind: 'published' | 'received', delta: Delta): void {
-    const { positions, offset, values } = delta;
-    const [mass, columns, shift] = [this.#mass[kind], this.#columns, offset - this.#range.low];
-    const [first, end] = [entriesBefore(delta, this.#range.low), entriesBefore(delta, this.#range.high)];
-    const part = values.subarray(first, end);
-    const total =
-      positions === null
-        ? addDenseRowMagnitudes(mass, columns, part, shift + first)
-        : addRowMagnitudes(mass, columns, { positions: positions.subarray(first, end), values: part }, shift);
-    if (kind === 'published' && total > 0) this.#entryMass = total / (end - first);
+  recordUpdate(kind: UpdateKind, delta: Delta, measured?: RowMagnitudes): void {
+    const mass = this.#mass[kind];
+    if (measured !== undefined)
+      addScaled(mass.subarray(measured.firstRow, measured.firstRow + measured.sums.length), measured.sums, 1);
+    const mean = measured?.mean ?? addMagnitudes(mass, delta, this.grid);
+    if (kind === 'published' && mean > 0) this.#measures.entryMass = mean;
   }
 
   /** Estimates how many other peers have changed a row since its last sync, from the energy of this peer's change in fixed-point units. */
   recentOthers(row: number, energy: number): number {
     const received = this.#mass.received[row]! - this.#receivedBefore[row]!;
-    return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.#columns) : 0;
+    return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.grid.columns) : 0;
   }
 
   /** Returns the fraction of recent syncs in which this peer has not trained a row, or 0 if no other peer has updated it. */
@@ -85,12 +81,12 @@ export class RowSharing {
     }
     // A rare row has no history, but it is private if the others update none of this peer's rows.
     const total = sumOf(received);
-    if (total > 0) this.overlap = Math.min(1, (CAUTION * common) / total);
-    const most = (members - 1) * (total > 0 || this.overlap === 0 ? this.overlap : 1);
+    if (total > 0) this.#measures.overlap = Math.min(1, (CAUTION * common) / total);
+    const most = (members - 1) * (total > 0 || this.#measures.overlap === 0 ? this.#measures.overlap : 1);
     // A lack of updates means nothing until the others have synced these rows. Their first pass may skip some.
     const isCovered = receivedPasses >= 2 * (members - 1);
     // A sparse update may miss a row by chance, so each peer is assumed to have sent one more entry.
-    const prior = this.#entryMass;
+    const prior = this.#measures.entryMass;
     // A sync without a change, such as a discarded one, is no evidence that rows are rare.
     const [initial, renewal] = trained === 0 ? [1, 0] : [Math.min(1, (2 * trained) / energies.length), 1 - RETENTION];
     for (let row = 0; row < energies.length; row++) {

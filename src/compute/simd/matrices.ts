@@ -72,14 +72,14 @@ export function addRows(into: Matrix, { values, rows, columns }: Matrix, routes:
   run('addRows', [into.values], [values, routes.values], rows, columns);
 }
 
-/** Writes `after - before` to the rows of a difference from `firstRow` on. */
-export function subtractRows(into: Difference, firstRow: number, before: Float32Array, after: Float32Array): void {
-  const { columns } = into.change;
-  const change = into.change.values.subarray(firstRow * columns);
-  const [energies, cosines] = [into.energies.subarray(firstRow), into.cosines.subarray(firstRow)];
-  forEachStrip(after.length / columns, columns, (rows, of) => {
-    run('subtractRows', [of(change), of(energies, 1), of(cosines, 1)], [of(before), of(after)], rows, columns);
+/** Returns `after - before`. */
+export function subtractRows(before: Float32Array, after: Float32Array, columns: number): Difference {
+  const change = empty(after.length / columns, columns);
+  const [energies, cosines] = [allocate(change.rows), allocate(change.rows)];
+  forEachStrip(change.rows, columns, (rows, of) => {
+    run('subtractRows', [of(change.values), of(energies, 1), of(cosines, 1)], [of(before), of(after)], rows, columns);
   });
+  return { change, energies, cosines };
 }
 
 /** Returns the sum of the squares in each row. The result lives as long as a matrix. */

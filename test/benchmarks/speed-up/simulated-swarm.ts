@@ -63,14 +63,12 @@ function step({ weights, sidecar, orders }: SimulatedLoop, shard: number): void 
   }
 }
 
-/** Times the client's copies of one of eight partitions: to its stage, to the shared memory, and the same way back. */
+/** Times the client's copies of one of eight partitions: to its stage and back. */
 function measurePauseMs(): number {
   const [weights, stage] = [start.slice(), start.slice()];
   const startMs = performance.now();
-  for (let copy = 0; copy < 2; copy++) {
-    stage.set(weights);
-    addScaled(weights, stage, -1);
-  }
+  stage.set(weights);
+  addScaled(weights, stage, -1);
   return (performance.now() - startMs) / 8;
 }
 

@@ -7,6 +7,7 @@ import { modelLayoutOf } from '../../../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../../peer/sidecar/sidecar-config.ts';
 import { UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { decodeUpdate } from '../../../protocols/updates/frame.ts';
+import { inlinePool } from '../../../src/compute/job-pool.ts';
 import { addInUnits, partitionRange } from '../../../src/sum/delta.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -39,10 +40,9 @@ async function published(rate: number, isStreamed: boolean) {
   residual[position] = 0.5;
   const entries = new HostEntries(replica, seededRandom(1), config.exchange);
   const parts = { config, replica, entries, phase: 0, sinceMs: null, measuresResidual: false };
-  const stream = isStreamed ? { stream: { ranges: [range] } } : {};
-  const setting = { localSteps: 1, partitions, density: 1, rate, ...stream };
+  const setting = { localSteps: 1, partitions, density: 1, rate, isStreamed };
   const moment = { round: 0, partition: partitions - 1, setting, mask: null, beganMs: 0, nowMs: 0 };
-  const publisher = new PartitionPublisher(parts, inStream(parts, null));
+  const publisher = new PartitionPublisher(parts, inStream(parts, inlinePool, null));
   return publisher.publication(moment);
 }
 

@@ -3,6 +3,7 @@ import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.
 import { bytesOf } from '../../../peer/sync/region.ts';
 import { PARTITION_PARAMETERS } from '../../../peer/sync/stream-settings.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { failureOf } from '../../support/failures.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import { SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -48,9 +49,9 @@ describe('at the start', () => {
     const loops = await world.joinAll(2, (shard) => (shard === 0 ? { precision: 'bfloat16' } : { initial }));
     expect(loops.map(({ weights }) => weights[0])).toEqual([0.10009765625, initial]);
     const { sidecar, weights } = loops[0]!;
-    sidecar.sync.upload(weights, 0, null);
+    runAtOnce(sidecar.sync.upload(weights, 0, null));
     sidecar.sync.commit({ steps: 1, optimizer: 'linear', gradient: [] }, 0);
-    sidecar.sync.download(0, weights.length);
+    runAtOnce(sidecar.sync.download({ values: weights.slice(), isCorrection: false }, 0));
     await finishAll(loops);
     expect(weights[0]).toBe(initial);
   });

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
-import { createChunk } from '../../../peer/sync/loop-weights.ts';
+import { createChunk, entriesIn } from '../../../peer/sync/loop-weights.ts';
 import { BLOCK_POSITIONS, UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import { type LoopInit, type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
 
@@ -197,7 +198,7 @@ test('the queue drops a synced range, and adds up the entries of different updat
 scenario('the updates of seven senders reach the loop as one piece per tensor', 8, TWO_TENSORS, async (loops) => {
   const [idle, ...busy] = loops;
   await trainAll(busy, 20);
-  const { pieces, next } = idle!.sidecar.sync.collect(createChunk(), 0, false);
+  const { pieces, next } = runAtOnce(idle!.sidecar.sync.collect(entriesIn(createChunk()), 0, false));
   expect([pieces.map(({ tensor }) => tensor), next]).toEqual([[0, 1], null]);
 });
 
@@ -221,7 +222,7 @@ scenario('updates that are on their way to an accelerator do not count as steps'
   sync.rule.upload = (values, offset) => {
     const before = weights.handedOut(offset, values.length);
     largestStep = Math.max(largestStep, ...values.map((value, k) => Math.abs(value - before[k]!)));
-    upload(values, offset);
+    return upload(values, offset);
   };
   await Promise.all([idle!.train(30, () => {}), busy!.train(30)]);
   expect(idle!.error).toBeLessThan(0.2);

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from .._core.concatenation import Concatenation
 from .backend import Floats
@@ -42,28 +40,3 @@ class ModelRegion:
             if high == tensor.size:
                 tensor.from_host(self._written)
                 self._on_written(tensor)
-
-
-class VectorRegion:
-    """A vector of float32 or int32."""
-
-    def __init__(self, vector: NDArray[Any]) -> None:
-        self.vector = vector
-        self.size = len(vector)
-
-    def read(self, offset: int, into: memoryview) -> None:
-        words = np.frombuffer(into, self.vector.dtype)
-        words[:] = self.vector[offset : offset + len(words)]
-
-    def write(self, offset: int, words: memoryview) -> None:
-        values = np.frombuffer(words, self.vector.dtype)
-        self.vector[offset : offset + len(values)] = values
-
-
-class CorrectionRegion(VectorRegion):
-    """A snapshot that is replaced with the difference between the written values and its own."""
-
-    def write(self, offset: int, words: memoryview) -> None:
-        values = np.frombuffer(words, np.float32)
-        part = self.vector[offset : offset + len(values)]
-        np.subtract(values, part, out=part)

@@ -4,11 +4,17 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
+from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
+from .._core.shared_memory import SharedBuffer
 from .backend import Pending
-from .regions import CorrectionRegion, VectorRegion
+
+
+def vector_of(buffer: SharedBuffer, dtype: type[Any] = np.float32) -> NDArray[Any]:
+    return np.frombuffer(buffer.memory.words(buffer.size), dtype) if buffer.size else np.empty(0, dtype)
 
 
 class Stage:
@@ -17,19 +23,16 @@ class Stage:
     has_arrived = True
 
     def __init__(self) -> None:
-        self.indices, self.values = VectorRegion(np.empty(0, np.int32)), VectorRegion(np.empty(0, np.float32))
-        self._dense = np.empty(0, np.float32)
+        self.dense, self.indices, self.values = SharedBuffer(), SharedBuffer(), SharedBuffer()
         self._parts: Sequence[Pending] = ()
         self._step_size: Callable[[], float] = float
         self._lock = threading.Lock()
 
     def reserve(self, weights: int, entries: int) -> None:
-        if weights > len(self._dense):
-            # Partitions differ in size by one value.
-            self._dense = np.empty(weights + 1, np.float32)
-        if entries > self.values.size:
-            self.indices = VectorRegion(np.empty(entries, np.int32))
-            self.values = VectorRegion(np.empty(entries, np.float32))
+        # Partitions differ in size by one value.
+        self.dense.reserve(weights + 1 if weights > self.dense.size else 0)
+        self.indices.reserve(entries)
+        self.values.reserve(entries)
 
     def snapshot(self, parts: Sequence[Pending], step_size: Callable[[], float]) -> None:
         self._parts, self._step_size = parts, step_size
@@ -38,9 +41,6 @@ class Stage:
         with self._lock:
             parts, self._parts, at = self._parts, (), 0
             for values in (part() for part in parts):
-                self._dense[at : at + len(values)] = values
+                vector_of(self.dense)[at : at + len(values)] = values
                 at += len(values)
             return self._step_size()
-
-    def dense(self, size: int) -> CorrectionRegion:
-        return CorrectionRegion(self._dense[:size])

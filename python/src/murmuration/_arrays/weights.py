@@ -15,7 +15,7 @@ from .backend import Backend, Model, Role
 from .control_variates import ControlVariates
 from .layout import Layout
 from .regions import ModelRegion
-from .staging import Stage
+from .staging import Stage, vector_of
 from .step_monitor import StepMonitor
 from .stopwatch import Stopwatch
 from .tensor import LARGE_VALUES, SharedTensor, format_of, share_array
@@ -120,14 +120,14 @@ class ArrayWeights:
 
     def apply(self, stage: int, change: Change) -> None:
         staged, slices = self.stages[stage], self._slices_of(change["partition"])
-        correction = staged.dense(sum(each.high - each.low for each in slices)).vector
+        correction = vector_of(staged.dense)
         for name, low, high in slices:
             # MLX makes several copies of what it adds at once.
             for first in range(low, high, LARGE_VALUES):
                 part, correction = np.split(correction, [min(LARGE_VALUES, high - first)])
                 self._by_name[name].add(first, part)
                 self._release(self._by_name[name])
-        indices, values = staged.indices.vector, staged.values.vector
+        indices, values = vector_of(staged.indices, np.int32), vector_of(staged.values)
         for index, count in change["pieces"]:
             tensor = self._by_name[self._trainable.names[index]]
             tensor.add_entries(indices[:count], values[:count])

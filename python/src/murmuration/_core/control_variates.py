@@ -46,7 +46,7 @@ def split_factors(factors: bytearray, ranks: Sequence[int], sides: Sequence[Side
 class BytesRegion:
     """Implements `Region`."""
 
-    def __init__(self, content: bytearray) -> None:
+    def __init__(self, content: bytearray | memoryview) -> None:
         self._content = memoryview(content)
         self.size = len(content) // 4
 

@@ -14,7 +14,7 @@ from .loss_probe import LossProbe
 from .sidecar import PROTOCOL_VERSION, Sidecar
 from .stream import Stream
 from .transfer import Transfer
-from .weights import Partition, Region, Weights
+from .weights import Region, Weights
 
 # Time for a sync that is running in the background to end, when the peer leaves.
 SYNC_TIMEOUT_SECONDS = 3
@@ -59,7 +59,7 @@ class Peer:
         )
         self._order = opening["regions"]["weights"]
         constants = self._weights.region(opening["regions"]["constants"])
-        self._transfer = Transfer(self.sidecar, opening)
+        self._transfer = Transfer(self.sidecar, opening, self._weights.stages)
         self._stream = Stream(self.sidecar, self._transfer, self._weights.stages, self._weights.prefetch)
         self._transfer.upload("start", self._trainable())
         self._transfer.upload("constants", constants)
@@ -89,16 +89,6 @@ class Peer:
         """See `Weights.first_gradient`. Later syncs get nothing."""
         has_synced, self._has_synced = self._has_synced, True
         return list if has_synced else self._weights.first_gradient()
-
-    def start_sync(
-        self, stage: int, partition: Partition, is_measured: bool, gradient: Callable[[], list[float]], **fields: Any
-    ) -> None:
-        """Like `sync` for the partition of a snapshot, but a later turn of the stream has the response."""
-
-        def commit() -> dict[str, Any]:
-            return self.sidecar.request("sync", **fields, gradient=gradient())
-
-        self.stream.start_sync(stage, partition, fields["steps"], is_measured, commit)
 
     def announce(self, ranks: Sequence[int], factors: bytearray) -> None:
         """Uploads the factors of the mean gradient."""

@@ -9,9 +9,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TypedDict, TypeVar
 
+from .control_variates import BytesRegion
 from .errors import MurmurationError
 from .sidecar import Sidecar
-from .transfer import Transfer
+from .transfer import Collected, Transfer
 from .weights import Change, GradientRows, Partition, Prefetch, Stage
 from .worker import Worker
 
@@ -77,8 +78,9 @@ class Stream:
     def reserve(self, partition: Partition) -> None:
         size = _size_of(partition)
         self._entries = max(self._entries, size // 8)
-        for stage in self._stages:
+        for index, stage in enumerate(self._stages):
             stage.reserve(size, self._entries)
+            self._transfer.map(index)
 
     @property
     def is_full(self) -> bool:
@@ -134,23 +136,25 @@ class Stream:
         self._stages[stage].reserve(0 if partition is None else _size_of(partition), self._entries)
 
     def start_sync(
-        self, stage: int, partition: Partition, steps: int, is_measured: bool, commit: Callable[[], dict[str, Any]]
+        self, stage: int, partition: Partition, is_measured: bool, gradient: Callable[[], list[float]], **fields: Any
     ) -> None:
-        """Uploads a stage's snapshot, calls `commit`, and downloads the next weights, all in the background."""
+        """Exchanges a stage's snapshot in the background. A later turn has the response."""
 
         def sync() -> tuple[dict[str, Any], Change]:
             step_size = self._await_snapshot(stage)
-            values = self._stages[stage].dense(_size_of(partition))
-            fields = {"stepSize": step_size if is_measured else None, "steps": steps}
             self._transfer.upload_gradients(self._gradients[stage])
-            self._transfer.upload("weights", values, partition["low"], **fields)
-            response = commit()
-            self._transfer.download("weights", values, partition["low"])
+            response, collected = self._transfer.exchange(
+                stage,
+                partition,
+                **fields,
+                stepSize=step_size if is_measured else None,
+                gradient=gradient(),
+                collects=self._is_early or self._is_late,
+            )
             self._transfer.download_correction(response["variates"])
-            pieces = self._collect(stage, is_early=True) if self._is_early or self._is_late else []
-            return response, {"partition": partition, "pieces": pieces}
+            return response, {"partition": partition, "pieces": self._pieces_of(stage, collected)}
 
-        self._jobs.append(_Job(stage, steps, self._worker.submit(sync)))
+        self._jobs.append(_Job(stage, fields["steps"], self._worker.submit(sync)))
 
     def start_collecting(self, stage: int) -> None:
         def collect() -> tuple[None, Change]:
@@ -189,7 +193,8 @@ class Stream:
         for index, _, change in outcomes:
             stage = self._stages[index]
             if (partition := change["partition"]) is not None:
-                self._transfer.upload("declined", stage.dense(_size_of(partition)), partition["low"])
+                correction = BytesRegion(stage.dense.memory.words(_size_of(partition)))
+                self._transfer.upload("declined", correction, partition["low"])
             self._transfer.decline(stage, change["pieces"])
         return [response for _, response, _ in outcomes if response is not None]
 
@@ -221,10 +226,12 @@ class Stream:
         return self._stages[stage].wait()
 
     def _collect(self, index: int, is_early: bool) -> list[tuple[int, int]]:
-        stage = self._stages[index]
-        pieces, is_complete = self._transfer.collect(stage, is_early)
+        return self._pieces_of(index, self._transfer.collect(index, is_early))
+
+    def _pieces_of(self, index: int, collected: Collected) -> list[tuple[int, int]]:
+        pieces, is_complete = collected
         if not is_complete:
-            self._entries = max(self._entries, 2 * stage.values.size)
+            self._entries = max(self._entries, 2 * self._stages[index].values.size)
         return pieces
 
 

@@ -110,7 +110,7 @@ class Syncs:
         times = {"blockedMs": 1000 * weights.stopwatch.take(), "waitedMs": 1000 * self._waited_seconds}
         kind, self._waited_seconds = weights.take_optimizer_kind(), 0.0
         if peer is not None:
-            peer.start_sync(stage, partition, is_measured, gradient, steps=steps, optimizer=kind, **times)
+            peer.stream.start_sync(stage, partition, is_measured, gradient, steps=steps, optimizer=kind, **times)
 
     def _take_turn(self, peer: Peer, steps: int) -> Turn:
         # A host that runs far ahead of its device would skip most syncs. The device still has a step queued afterward.

@@ -1,4 +1,4 @@
-"""Copies regions to and from the peer process, through a small buffer in shared memory."""
+"""Copies regions to and from the peer process, through a small buffer, and lets it work on the stages."""
 
 from __future__ import annotations
 
@@ -9,16 +9,20 @@ from collections.abc import Sequence
 from typing import Any
 
 from .control_variates import BytesRegion
+from .shared_memory import WORD_BYTES, SharedBuffer
 from .sidecar import Sidecar
-from .weights import GradientRows, Region, Stage
+from .weights import GradientRows, Partition, Region, Stage
 
-WORD_BYTES = 4
+Collected = tuple[list[tuple[int, int]], bool]
+"""For each tensor that has received entries, its index and their number; and whether all have fit in the stage."""
 
 
 class Transfer:
     """Moves regions in chunks. Several chunks are in flight, so that both processes work at once."""
 
-    def __init__(self, sidecar: Sidecar, opening: dict[str, Any]) -> None:
+    def __init__(self, sidecar: Sidecar, opening: dict[str, Any], stages: Sequence[Stage]) -> None:
+        self._stages = stages
+        self._mapped_sizes: dict[SharedBuffer, int] = {}
         self._sidecar = sidecar
         self._slots: int = opening["slots"]
         self._chunk: int = opening["chunkValues"]
@@ -48,34 +52,45 @@ class Transfer:
             orders["factors"] = bytearray(WORD_BYTES * orders["size"])
             self.download("variates", BytesRegion(orders["factors"]))
 
-    def collect(self, stage: Stage, is_early: bool) -> tuple[list[tuple[int, int]], bool]:
-        """Fills a stage with received entries.
+    def exchange(self, index: int, partition: Partition, **fields: Any) -> tuple[dict[str, Any], Collected]:
+        """Syncs the snapshot in a stage, and leaves the correction there."""
+        dense, count = self._stages[index].dense, partition["high"] - partition["low"]
+        self.map(index)
+        dense.before_request(count)
+        response = self._sidecar.request("exchange", stage=index, offset=partition["low"], count=count, **fields)
+        dense.after_response(count)
+        return response, self._receive_entries(index, response.pop("collected"))
 
-        Returns:
-            For each tensor that has entries, its index and their number; and whether all entries have fit.
-        """
-        counts: collections.Counter[int] = collections.Counter()
-        position, at = 0, 0
-        while position is not None and at + self.chunk_entries <= stage.values.size:
-            response = self._sidecar.request("collect", slot=0, isEarly=is_early, **{"from": position})
-            position, count = response["next"], sum(piece["count"] for piece in response["pieces"])
-            for piece in response["pieces"]:
-                counts[piece["tensor"]] += piece["count"]
-            if count > 0:
-                stage.indices.write(at, self._words(0, count))
-                stage.values.write(at, self._words(self.chunk_entries, count))
-            at += count
-        return list(counts.items()), position is None
+    def collect(self, index: int, is_early: bool) -> Collected:
+        """Fills a stage with received entries."""
+        self.map(index)
+        response = self._sidecar.request("collect", stage=index, isEarly=is_early, **{"from": 0})
+        return self._receive_entries(index, response)
+
+    def map(self, index: int) -> None:
+        """Has the peer map the buffers of a stage that are new."""
+        stage = self._stages[index]
+        for part, buffer in {"weights": stage.dense, "indices": stage.indices, "values": stage.values}.items():
+            if buffer.size != self._mapped_sizes.get(buffer, 0):
+                self._sidecar.request("map", stage=index, part=part, path=buffer.memory.path)
+                self._mapped_sizes[buffer] = buffer.size
+                buffer.memory.unlink()
 
     def decline(self, stage: Stage, pieces: Sequence[tuple[int, int]]) -> None:
         """Returns the entries of `collect` unused."""
         at = 0
         for tensor, total in pieces:
             for count in (min(self.chunk_entries, total - done) for done in range(0, total, self.chunk_entries)):
-                stage.indices.read(at, self._words(0, count))
-                stage.values.read(at, self._words(self.chunk_entries, count))
+                self._words(0, count)[:] = stage.indices.memory.words(count, at)
+                self._words(self.chunk_entries, count)[:] = stage.values.memory.words(count, at)
                 self._sidecar.request("decline", slot=0, pieces=[{"tensor": tensor, "count": count}])
                 at += count
+
+    def _receive_entries(self, index: int, collected: dict[str, Any]) -> Collected:
+        pieces = [(each["tensor"], each["count"]) for each in collected["pieces"]]
+        for buffer in (self._stages[index].indices, self._stages[index].values):
+            buffer.after_response(sum(count for _, count in pieces))
+        return pieces, collected["next"] is None
 
     def _move(self, op: str, name: str, region: Region, first: int, fields: dict[str, Any]) -> None:
         pending: collections.deque[tuple[int, memoryview]] = collections.deque()

@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager
 from typing import Any, Protocol, TypedDict, TypeVar
 
 from .control_variates import Variates
+from .shared_memory import SharedBuffer
 
 T = TypeVar("T")
 
@@ -43,14 +44,18 @@ GradientRows = Sequence[tuple[int, Region]]
 
 
 class Stage(Protocol):
-    """Host memory for one job of the stream. Once its snapshot has arrived, the stream's thread may use it."""
+    """Shared memory for one job of the stream. Once its snapshot has arrived, the stream's thread may use it."""
 
     @property
-    def indices(self) -> Region:
+    def dense(self) -> SharedBuffer:
+        """The snapshot. The peer replaces it with the difference of the next weights from it: the correction."""
+
+    @property
+    def indices(self) -> SharedBuffer:
         """The indices of received entries within their tensors, as int32."""
 
     @property
-    def values(self) -> Region: ...
+    def values(self) -> SharedBuffer: ...
 
     @property
     def has_arrived(self) -> bool: ...
@@ -59,9 +64,6 @@ class Stage(Protocol):
 
     def wait(self) -> float:
         """Waits for the snapshot, and returns the step size that came with it."""
-
-    def dense(self, size: int) -> Region:
-        """Returns the snapshot. Writing the next weights to it leaves their difference from it: the correction."""
 
 
 class Stopwatch(Protocol):

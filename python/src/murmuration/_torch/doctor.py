@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import array
 import concurrent.futures
 import json
 import logging
@@ -110,12 +109,12 @@ def copies_are_exact(device: str) -> bool:
             each.data.mul_(2)
         weights.snapshot(0, partition)
         stage.wait()
-        stage.dense(count).read(0, memoryview(snapshot := bytearray(4 * count)))
-        stage.dense(count).write(0, memoryview(bytearray(4 * count)))
-        stage.indices.write(0, memoryview(array.array("i", [*range(0, 257_000, 257)] * len(tensors))))
-        stage.values.write(0, memoryview(array.array("f", [0.25] * 1000 * len(tensors))))
+        snapshot = stage.dense.host[:count].clone()
+        stage.dense.host.neg_()
+        stage.indices.host.copy_(torch.arange(0, 257_000, 257, device="cpu").repeat(len(tensors)))
+        stage.values.host.fill_(0.25)
         weights.apply(0, {"partition": partition, "pieces": [(index, 1000) for index in range(len(tensors))]})
-        return [torch.frombuffer(snapshot, dtype=torch.float32), model.on_host()]
+        return [snapshot, model.on_host()]
 
     return all(map(torch.equal, round_trip(Model(device)), round_trip(Model("cpu"))))
 

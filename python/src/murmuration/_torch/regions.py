@@ -84,12 +84,3 @@ class VectorRegion:
     def write(self, offset: int, words: memoryview) -> None:
         values = _tensor_of(words, self._vector.dtype)
         self._vector[offset : offset + len(values)].copy_(values)
-
-
-class CorrectionRegion(VectorRegion):
-    """A snapshot that is replaced with the difference between the written values and its own."""
-
-    def write(self, offset: int, words: memoryview) -> None:
-        values = _tensor_of(words)
-        part = self._vector[offset : offset + len(values)]
-        torch.sub(values, part, out=part)

@@ -48,7 +48,7 @@ class TorchWeights:
         self.is_accelerated = model.device != CPU
         # An accelerator works behind the host, so the next sync begins before the last has ended.
         is_pinned = stream_module(model.device) is not None
-        self.stages = [Stage(self.layout, is_pinned) for _ in range(1 + self.is_accelerated)]
+        self.stages = [Stage(self.layout, model.device) for _ in range(1 + self.is_accelerated)]
         self.prefetch = self._prefetch if self.is_accelerated and not is_pinned else None
         self._gradient_stages = [GradientStage(is_pinned) for _ in self.stages]
         self._overwrites = OverwriteCheck(model, copies_block=self.prefetch is not None)

@@ -1,0 +1,37 @@
+/** Structured cloning copies mapped memory, and truncates the offsets of views to 32 bits, so views cross threads as plain data. */
+import { type Mapping, mappingOf, openMapping } from '../../src/compute/simd/mapped-memory.ts';
+
+const VIEW_TYPES = [Float32Array, Int32Array, Uint32Array, Uint8Array] as const;
+
+type View = InstanceType<(typeof VIEW_TYPES)[number]>;
+type ViewType = new (buffer: ArrayBufferLike, byteOffset: number, length: number) => unknown;
+
+interface PackedView {
+  readonly view: readonly [type: number, memory: ArrayBufferLike | Mapping, byteOffset: number, length: number];
+}
+
+/** Replaces the typed arrays in a value. Of one that is neither shared nor mapped, only its own bytes are copied. */
+export function packViews(value: unknown): unknown {
+  if (!ArrayBuffer.isView(value)) return mapValues(value, packViews);
+  const type = VIEW_TYPES.findIndex((each) => value instanceof each);
+  const { buffer, byteOffset, byteLength, length } = value as View;
+  const memory =
+    mappingOf(buffer) ?? (buffer instanceof SharedArrayBuffer || byteLength === buffer.byteLength ? buffer : null);
+  if (memory !== null) return { view: [type, memory, byteOffset, length] } satisfies PackedView;
+  return { view: [type, buffer.slice(byteOffset, byteOffset + byteLength), 0, length] } satisfies PackedView;
+}
+
+export function unpackViews(value: unknown): unknown {
+  const view = (value as Partial<PackedView> | null)?.view;
+  if (!Array.isArray(view)) return mapValues(value, unpackViews);
+  const [type, memory, byteOffset, length] = view as PackedView['view'];
+  return new (VIEW_TYPES[type] as ViewType)('address' in memory ? openMapping(memory) : memory, byteOffset, length);
+}
+
+function mapValues(value: unknown, convert: (value: unknown) => unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(convert);
+  const result: Record<string, unknown> = { ...value };
+  for (const key in result) result[key] = convert(result[key]);
+  return result;
+}

@@ -1,0 +1,44 @@
+import type { Job } from '../../src/compute/job-pool.ts';
+import { roundTo, toCorrection } from '../../src/compute/simd/elementwise.ts';
+import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
+import type { WeightParts } from '../../src/compute/simd/vectors.ts';
+import { nextWeights } from '../../src/compute/simd/vectors.ts';
+import { addScaled } from '../../src/compute/vectors.ts';
+import type { SyncedTensor } from './synced-tensor.ts';
+
+/** The client's memory for the next weights. */
+export interface Destination {
+  readonly values: Float32Array;
+  /** Whether it holds the loop's snapshot, and gets the difference from that. */
+  readonly isCorrection: boolean;
+}
+
+/** What happens to computed weights before the loop gets them. */
+export interface Finishing {
+  readonly weights: Float32Array;
+  readonly precision: SyncedTensor['precision'];
+  readonly destination: Destination | null;
+}
+
+interface HandOutInput extends WeightParts, Finishing {
+  readonly unit: number;
+  readonly setback: Float32Array | null;
+}
+
+/** Computes the next weights of a part of one tensor. */
+export const handOutJob: Job<HandOutInput, void> = {
+  name: 'handOut',
+  run(input) {
+    nextWeights(input.weights, input, input.unit);
+    releasePages(input.start);
+    if (input.setback !== null) addScaled(input.weights, input.setback, -1);
+    deliver(input);
+  },
+};
+
+/** Rounds weights to the loop's precision, and writes them for the client. */
+export function deliver({ weights, precision, destination }: Finishing): void {
+  if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, weights);
+  if (destination?.isCorrection) toCorrection(destination.values, weights);
+  else destination?.values.set(weights);
+}

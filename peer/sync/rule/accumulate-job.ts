@@ -1,0 +1,94 @@
+import type { Job } from '../../../src/compute/job-pool.ts';
+import { subtractRows, sumOf } from '../../../src/compute/simd/matrices.ts';
+import { withWorkspace } from '../../../src/compute/simd/workspace.ts';
+import type { Placed } from '../../../src/sum/tensor-layout.ts';
+import { isSame, isZero } from '../loop-weights.ts';
+import type { SyncedTensor } from '../synced-tensor.ts';
+import type { Block } from './blocks.ts';
+import type { SyncConditions, SyncedBlock } from './damped-sum.ts';
+import { DampedSum } from './damped-sum.ts';
+import type { Measures, TensorState } from './tensor-state.ts';
+
+/** What has happened to a block since its last sync. */
+export interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
+  readonly isJump: boolean;
+  /** Whether the block has never been synced. */
+  readonly isFirst: boolean;
+}
+
+export interface AccumulateInput {
+  readonly tensor: Placed<SyncedTensor>;
+  readonly unit: number;
+  readonly state: TensorState;
+  readonly gradient: Float32Array | null;
+  readonly conditions: SyncConditions & {
+    /** See `ReplicaSchedule.trainsAlone`. */
+    readonly trainsAlone: boolean;
+  };
+  /** Consecutive blocks, which the following arrays cover. */
+  readonly blocks: readonly (Block & BlockHistory)[];
+  readonly weights: Float32Array;
+  /** The last sync of a run replaces these with the loop's weights. */
+  readonly handedOut: Float32Array;
+  readonly residual: Float32Array;
+  readonly setback: Float32Array | null;
+}
+
+export interface Accumulated {
+  /** Null if no block had a change or a residual. */
+  measures: Measures | null;
+  isFinite: boolean;
+  readonly energy: { tables: number; total: number };
+  /** In the last sync, the share of each row. See `DampedSum.conclude`. */
+  readonly concluded: { readonly block: Block & BlockHistory; readonly shares: Float32Array }[];
+}
+
+/** Measures what the loop has done to some blocks of a tensor, and adds it to the residual. */
+export const accumulateJob: Job<AccumulateInput, Accumulated> = {
+  name: 'accumulate',
+  run(input) {
+    const rule = new DampedSum(input.tensor, input.unit, input.state);
+    const result: Accumulated = { measures: null, isFinite: true, energy: { tables: 0, total: 0 }, concluded: [] };
+    rule.gradient = input.gradient;
+    input.setback?.fill(0);
+    for (const block of input.blocks)
+      if (result.isFinite) withWorkspace(() => accumulateBlock(rule, block, input, result));
+    return result;
+  },
+};
+
+function accumulateBlock(
+  rule: DampedSum,
+  block: Block & BlockHistory,
+  input: AccumulateInput,
+  result: Accumulated,
+): void {
+  const {
+    conditions,
+    state: { measures },
+  } = input;
+  const first = input.blocks[0]!.low;
+  const partOf = (values: Float32Array) => values.subarray(block.low - first, block.high - first);
+  const [before, after, residual] = [partOf(input.handedOut), partOf(input.weights), partOf(input.residual)];
+  if (isSame(before, after) && isZero(residual)) return;
+  const difference = subtractRows(before, after, block.columns);
+  const energy = sumOf(difference.energies);
+  result.measures = measures;
+  result.isFinite = Number.isFinite(energy);
+  if (!result.isFinite) return;
+  if (conditions.finalOthers !== null) before.set(after);
+  // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
+  const synced = { ...block, ...difference, residual, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
+  if (conditions.trainsAlone) rule.keepAll(synced);
+  else if (conditions.finalOthers === null) {
+    const setback = rule.accumulate(synced, conditions);
+    if (setback !== null) partOf(input.setback!).set(setback.values);
+  } else {
+    // The shares of an edit must add up to 1, even if the other peers have long stopped taking steps.
+    const ending = block.isJump ? { ...conditions, finalOthers: conditions.members - 1 } : conditions;
+    result.concluded.push({ block, shares: rule.conclude(synced, ending).slice() });
+    return;
+  }
+  result.energy.total += energy;
+  if (measures.isTable && !rule.view.isVector) result.energy.tables += energy;
+}

@@ -1,0 +1,26 @@
+/** A thread of the sidecar's pool. */
+
+import { serveJobs } from '../../peer/machine/thread-pool.ts';
+import { encodeJob } from '../../peer/replica/publishing/stream-codec.ts';
+import { hashJob } from '../../peer/replica/replica-core.ts';
+import { surveyJob } from '../../peer/sync/closing/residual-survey.ts';
+import { collectJob } from '../../peer/sync/collect-entries.ts';
+import { decodeJob } from '../../peer/sync/decoded-updates.ts';
+import { handOutJob } from '../../peer/sync/hand-out.ts';
+import { digestJob } from '../../peer/sync/region.ts';
+import { accumulateJob } from '../../peer/sync/rule/accumulate-job.ts';
+import { addJob } from '../../peer/sync/update-adder.ts';
+import '../../src/support/polyfill.ts';
+import { parentPort } from 'node:worker_threads';
+
+serveJobs(parentPort!, [
+  accumulateJob,
+  handOutJob,
+  collectJob,
+  encodeJob,
+  decodeJob,
+  addJob,
+  surveyJob,
+  hashJob,
+  digestJob,
+]);

@@ -1,0 +1,33 @@
+import { extname } from 'node:path';
+import { startThreadPool } from '../../peer/machine/thread-pool.ts';
+import { usableCores } from '../../peer/machine/usable-cores.ts';
+import type { JobPool } from '../../src/compute/job-pool.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { type Environment, variableIn } from './environment.ts';
+
+/** The loop needs a core, and the sidecar's main thread a part of one. */
+export const RESERVED_CORES = 2;
+/** The main thread cannot keep more than this many busy. */
+const MAX_THREADS = 8;
+const MAX_FORCED_THREADS = 64;
+/** Each thread then has a block of the largest partition. */
+const PARAMETERS_PER_THREAD = 2 ** 23;
+
+/** The Python package has this file as `.mjs`. */
+const WORKER = new URL(`./pool-worker${extname(import.meta.url)}`, import.meta.url);
+
+/** Returns the size of the pool for a job with this many cores. A single thread would only add messages. */
+export function poolThreadsFor(parameters: number, cores: number): number {
+  const threads = Math.min(MAX_THREADS, cores - RESERVED_CORES, Math.floor(parameters / PARAMETERS_PER_THREAD));
+  return threads > 1 ? threads : 0;
+}
+
+/** Throws CONFIG_INVALID. */
+export function startSidecarPool(parameters: number, env: Environment): Promise<JobPool> {
+  const field = 'MURMUR_THREADS';
+  const threads = Number(variableIn(env, field) ?? poolThreadsFor(parameters, usableCores()));
+  if (Number.isInteger(threads) && threads >= 0 && threads <= MAX_FORCED_THREADS)
+    return startThreadPool(WORKER, threads);
+  const problem = `must be a whole number from 0 to ${MAX_FORCED_THREADS}`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'unset it to follow the number of cores' });
+}

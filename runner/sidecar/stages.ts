@@ -1,0 +1,50 @@
+import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
+import type { Collected } from '../../peer/sync/collect-entries.ts';
+import { entryCountOf } from '../../peer/sync/collect-entries.ts';
+import { sliceOf } from '../../src/compute/simd/workspace.ts';
+import type { RequestOf, Responses } from './messages.ts';
+import { SharedFile } from './shared-file.ts';
+
+/** Serves the requests that work in place on a client's stages. */
+export class Stages {
+  readonly #sidecar: Sidecar;
+  readonly #files: Partial<Record<RequestOf<'map'>['part'], SharedFile>>[] = [{}, {}];
+
+  constructor(sidecar: Sidecar) {
+    this.#sidecar = sidecar;
+  }
+
+  map({ stage, part, path }: RequestOf<'map'>): void {
+    const files = this.#files[stage]!;
+    files[part]?.close();
+    files[part] = new SharedFile(path, this.#sidecar.weights.pool);
+  }
+
+  /** Syncs the snapshot in a stage, and replaces it with the correction. `commit` concludes the upload. */
+  async exchange(
+    { stage, offset, count, stepSize = null, steps, collects }: RequestOf<'exchange'>,
+    commit: () => Promise<Responses['sync']>,
+  ): Promise<Responses['exchange']> {
+    const { sync } = this.#sidecar;
+    const file = this.#files[stage]!.weights!;
+    const values = file.load(sliceOf(file.words, 0, count));
+    await sync.run(sync.upload(values, offset, stepSize, steps));
+    const response = await commit();
+    await sync.run(sync.download({ values, isCorrection: true }, offset));
+    file.store(values);
+    return { ...response, collected: collects ? await this.collect(stage, 0, true) : { pieces: [], next: null } };
+  }
+
+  async collect(stage: number, from: number, isEarly: boolean): Promise<Collected> {
+    const { sync } = this.#sidecar;
+    const { indices, values } = this.#files[stage]!;
+    const into = { positions: new Uint32Array(indices!.words.buffer), values: values!.words };
+    const collected = await sync.run(sync.collect(into, from, isEarly));
+    for (const file of [indices!, values!]) file.store(file.words.subarray(0, entryCountOf(collected)));
+    return collected;
+  }
+
+  close(): void {
+    for (const files of this.#files.splice(0, 2, {}, {})) for (const file of Object.values(files)) file.close();
+  }
+}

@@ -1,0 +1,79 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { startThreadPool } from '../../../peer/machine/thread-pool.ts';
+import { usableCores } from '../../../peer/machine/usable-cores.ts';
+import { digestJob } from '../../../peer/sync/region.ts';
+import { poolThreadsFor, startSidecarPool } from '../../../runner/sidecar/sidecar-pool.ts';
+import { inlinePool } from '../../../src/compute/job-pool.ts';
+import { ReplayedSidecar } from '../../benchmarks/sidecar-replay.ts';
+
+const WORKER = new URL('../../../dist/runner/sidecar/pool-worker.js', import.meta.url);
+
+test('the bits do not depend on the size of the pool', { tags: 'integration' }, async () => {
+  // Each partition has two blocks of one tensor, and two updates that share a row.
+  const sidecarOf = (name: string, pool = inlinePool) => new ReplayedSidecar(name, 14e6, pool, 7e6);
+  const arriving = [await sidecarOf('first').pass(0.3), await sidecarOf('second').pass(0.2)];
+  const checks = [];
+  for (const threads of [0, 1, 3]) {
+    const sidecar = sidecarOf('p', await startThreadPool(WORKER, threads));
+    await sidecar.pass(0.2, arriving);
+    await sidecar.pass(4.125);
+    checks.push(await sidecar.replica.check());
+  }
+  expect(checks[0]!.vector.map(([, updates]) => updates).sort()).toEqual([24, 24, 48]);
+  expect(checks).toEqual(Array(3).fill({ ...checks[0], fingerprintHolds: true }));
+});
+
+test('a steady stream reuses the memory of its updates', async () => {
+  let allocations = 0;
+  const allocate = (bytes: number) => {
+    allocations++;
+    return new ArrayBuffer(bytes);
+  };
+  const [sender, sidecar] = [
+    new ReplayedSidecar('sender', 2e6),
+    new ReplayedSidecar('p', 2e6, { ...inlinePool, allocate }),
+  ];
+  const counts = [allocations];
+  for (let pass = 0; pass < 3; pass++) {
+    await sidecar.pass(0.8, [await sender.pass(0.8)]);
+    counts.push(allocations);
+  }
+  expect(counts[1]).toBeGreaterThan(counts[0]!);
+  expect(counts[3]).toBe(counts[1]);
+});
+
+test('an invalid update that a thread has seen is still refused', async () => {
+  const { origin, bytes } = (await new ReplayedSidecar('sender', 2e6).pass(0.2))[0]![0]!;
+  const { replica } = new ReplayedSidecar('p', 2e6, await startThreadPool(WORKER, 1));
+  bytes.fill(0, -8);
+  await replica.prepareFrame!(bytes);
+  expect(() => replica.read(origin, bytes, Date.now())).toThrow(/payload/);
+});
+
+test('a thread sees a view that begins beyond 4 GiB', async () => {
+  const pool = await startThreadPool(WORKER, 1);
+  const view = new Uint8Array(pool.allocate(2 ** 32 + 8), 2 ** 32, 8).fill(7);
+  expect(await pool.call(digestJob, [view])).toBe(digestJob.run([view]));
+});
+
+test('the pool follows the cores and the size of the model', () => {
+  expect([2, 3, 4, 7, 64].map((cores) => poolThreadsFor(1e9, cores))).toEqual([0, 0, 2, 5, 8]);
+  expect([1e7, 26e6].map((parameters) => poolThreadsFor(parameters, 64))).toEqual([0, 3]);
+  expect(() => startSidecarPool(1e9, { MURMUR_THREADS: 'all' })).toThrow(/MURMUR_THREADS/);
+});
+
+test.each([
+  [{ 'cpu.max': '50000 100000' }, 1],
+  [{ 'cpu.max': 'max 100000' }, availableParallelism()],
+  [{ 'cpu/cpu.cfs_quota_us': '100000', 'cpu/cpu.cfs_period_us': '100000' }, 1],
+  [{ 'cpu/cpu.cfs_quota_us': '-1', 'cpu/cpu.cfs_period_us': '100000' }, availableParallelism()],
+])('the usable cores follow the quota %j', (files, cores) => {
+  const folder = mkdtempSync(join(tmpdir(), 'cgroup-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, 'cpu'));
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), `${text}\n`);
+  expect(usableCores(folder)).toBe(cores);
+});
