@@ -22,6 +22,8 @@ export interface Finishing {
 
 interface HandOutInput extends WeightParts, Finishing {
   readonly unit: number;
+  /** Mapping the pages of `start` again would cost more than reading a few rows. */
+  readonly keepsPages: boolean;
   readonly setback: Float32Array | null;
 }
 
@@ -29,10 +31,12 @@ interface HandOutInput extends WeightParts, Finishing {
 export const handOutJob: Job<HandOutInput, void> = {
   name: 'handOut',
   run(input) {
-    nextWeights(input.weights, input, input.unit);
-    releasePages(input.start);
-    if (input.setback !== null) addScaled(input.weights, input.setback, -1);
-    deliver(input);
+    const { weights, precision, destination, setback } = input;
+    const isFused = destination?.isCorrection && precision === 'float32' && setback === null;
+    nextWeights(weights, input, input.unit, isFused ? destination.values : null);
+    if (!input.keepsPages) releasePages(input.start);
+    if (setback !== null) addScaled(weights, setback, -1);
+    if (!isFused) deliver(input);
   },
 };
 

@@ -50,6 +50,8 @@ export interface LoopWeightsComponents {
 /** The rule's terms in the next weights. */
 export interface HandOutTerms {
   readonly lookaheadAt: (position: number) => RowScaling;
+  /** Whether the tensor at a position has skipped rows. */
+  readonly isSparseAt: (position: number) => boolean;
   readonly setbackOf: (range: Range) => Float32Array | null;
 }
 
@@ -194,7 +196,11 @@ export class LoopWeights {
   }
 
   /** Computes the weights to train on next, which `handedOut` then returns. */
-  handOut(range: Range, { lookaheadAt, setbackOf }: HandOutTerms, destination: Destination | null): SlicedTask {
+  handOut(
+    range: Range,
+    { lookaheadAt, isSparseAt, setbackOf }: HandOutTerms,
+    destination: Destination | null,
+  ): SlicedTask {
     const { sum, unit } = this.#replica;
     return this.pool.forEach(this.#partsOf(range, destination), handOutJob, {
       prepare: ({ part, finishing }) => ({
@@ -202,7 +208,10 @@ export class LoopWeights {
         ...(this.compressor === null
           ? finishing
           : { weights: finishing.weights, precision: 'float32' as const, destination: null }),
-        start: this.#mappedBase(part) ?? this.#readBase(part.low, finishing.weights),
+        start:
+          this.#mappedBase(part) ??
+          this.#readBase(part.low, isSparseAt(part.low) ? new Float32Array(part.high - part.low) : finishing.weights),
+        keepsPages: isSparseAt(part.low),
         sum: sum.values.subarray(part.low, part.high),
         residual: this.residual(part),
         lookahead: lookaheadAt(part.low),
@@ -210,7 +219,10 @@ export class LoopWeights {
         unit,
       }),
       conclude: (_, { part, finishing }) => {
-        this.queue.drop(part);
+        if (isSparseAt(part.low)) {
+          const { skipped, columns, first } = lookaheadAt(part.low);
+          this.queue.zero(part, (position) => skipped[Math.floor((first + position - part.low) / columns)] === 0);
+        } else this.queue.drop(part);
         if (this.compressor !== null) this.#compressAndDeliver(part, finishing);
       },
     });

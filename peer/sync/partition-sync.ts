@@ -189,7 +189,7 @@ export class PartitionSync {
     this.rule.beginSync({
       range: this.range,
       members: this.schedule.publishers,
-      trainsAlone: this.schedule.trainsAlone,
+      soloFactor: this.schedule.soloFactor,
       weight: this.fairness.weight(scaling),
       rate: rounds.plan.rate! * rounds.plan.passRounds,
       takenSteps: engine.steps + steps,

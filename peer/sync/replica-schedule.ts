@@ -75,9 +75,12 @@ export class ReplicaSchedule implements ReplicaPhase {
     );
   }
 
-  /** Whether the private phase leaves nobody to sum this peer's steps with. */
-  get trainsAlone(): boolean {
-    return this.isPrivate || (this.publishers === 1 && this.#node.split.contributing() > 1);
+  /** If the private phase leaves nobody to sum this peer's steps with, the factor on them. Otherwise null. */
+  get soloFactor(): number | null {
+    if (this.isPrivate) return 1;
+    const peers = this.#node.split.contributing();
+    // At their full length, the steps of one peer would bring back the noise that the swarm has averaged out.
+    return this.publishers === 1 && peers > 1 ? 1 / peers : null;
   }
 
   /** The number of peers whose replicas are as large as this one's, including it. */
@@ -106,7 +109,9 @@ export class ReplicaSchedule implements ReplicaPhase {
     const rank = partners.filter(
       (member) => bitsOf(member) < largest && member.status!.shard! < this.#node.shard.number,
     ).length;
-    this.isDense = own < largest && hasCycle && stepsLeft > 0 && (Math.floor(stepsLeft / phaseSteps) + rank) % 2 === 0;
+    // The last phase is dense on all peers, because the shared weights hardly change after it.
+    const phase = Math.floor(stepsLeft / phaseSteps);
+    this.isDense = own < largest && hasCycle && stepsLeft > 0 && (phase === 0 || (phase + rank) % 2 === 0);
   }
 
   /** Returns the peers that may still want the model. A lost connection is no reason to change the schedule. */

@@ -1,3 +1,4 @@
+import { entriesBefore } from '../../src/codecs/gaps.ts';
 import { findNonzero, shiftEntries } from '../../src/compute/simd/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
@@ -69,6 +70,16 @@ export class UpdateQueue {
   /** Drops the entries of a range whose weights have been computed from the shared sum. */
   drop(range: Range): void {
     for (const part of this.filledParts(range)) releaseAll(this.remove(part));
+  }
+
+  /** Like `drop`, for some positions of a range. It changes the deltas in place. */
+  zero(range: Range, isDropped: (position: number) => boolean): void {
+    for (const { low, high } of this.filledParts(range)) {
+      for (const update of this.#blocks[blockOf(low)]!) {
+        for (let k = entriesBefore(update, low), end = entriesBefore(update, high); k < end; k++)
+          if (isDropped(update.offset + update.positions[k]!)) update.values[k] = 0;
+      }
+    }
   }
 
   /**

@@ -68,6 +68,8 @@ def train(gpu, options, devices, folder):
         for _ in range(count):
             optimizer.step()
 
+    if len(devices) > 1:
+        gpu.cudaHostRegister = lambda *_: 1
     with murmuration.join(model, optimizer, **options) as swarm:
         gpu.counts.clear()
         take_steps(100)
@@ -86,7 +88,10 @@ def train(gpu, options, devices, folder):
 
 @pytest.fixture(scope="module")
 def peers(tmp_path_factory):
-    """One peer has its model on the second GPU, and the other on both. Neither reads a value in its counted steps."""
+    """One peer has its model on the second GPU. The other has it on both, and cannot pin its stages in place.
+
+    Neither reads a value in its counted steps.
+    """
     first, second = places(2)
     folder = tmp_path_factory.mktemp("arrived")
     with (

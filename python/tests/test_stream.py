@@ -185,7 +185,7 @@ def test_after_a_late_sync_the_loop_gets_its_updates_without_the_sidecar(monkeyp
 
 
 @pytest.mark.integration
-def test_a_sidecar_with_worker_threads_agrees_with_one_without(monkeypatch):
+def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
     *program, script = node.command_of("sidecar.mjs")
     cores = "import os from 'os'; import m from 'module'; os.availableParallelism = () => %d; m.syncBuiltinESMExports()"
     commands = [[*program, "--import", f"data:text/javascript,{cores % count}", script] for count in (8, 1)]

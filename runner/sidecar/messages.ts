@@ -111,6 +111,8 @@ export const requestSchema = z.discriminatedUnion('op', [
     ...synced,
     blockedMs: z.number().min(0),
     waitedMs: z.number().min(0),
+    /** See `ChangedRows`. The indices are 32-bit words in base64. */
+    rows: z.array(z.tuple([count, z.string()])).max(MAX_TENSORS),
     /** Whether to `collect` early afterward. */
     collects: z.boolean(),
   }),

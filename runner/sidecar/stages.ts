@@ -22,13 +22,16 @@ export class Stages {
 
   /** Syncs the snapshot in a stage, and replaces it with the correction. `commit` concludes the upload. */
   async exchange(
-    { stage, offset, count, stepSize = null, steps, collects }: RequestOf<'exchange'>,
+    { stage, offset, count, stepSize = null, steps, rows, collects }: RequestOf<'exchange'>,
     commit: () => Promise<Responses['sync']>,
   ): Promise<Responses['exchange']> {
     const { sync } = this.#sidecar;
     const file = this.#files[stage]!.weights!;
     const values = file.load(sliceOf(file.words, 0, count));
-    await sync.run(sync.upload(values, offset, stepSize, steps));
+    const changed = new Map(
+      rows.map(([tensor, text]) => [tensor, new Int32Array(new Uint8Array(Buffer.from(text, 'base64')).buffer)]),
+    );
+    await sync.run(sync.upload(values, offset, stepSize, steps, changed));
     const response = await commit();
     await sync.run(sync.download({ values, isCorrection: true }, offset));
     file.store(values);

@@ -98,7 +98,7 @@ export class ReplayedSidecar {
         swing: 0,
         receivedPasses: 0,
         isStalled: false,
-        trainsAlone: false,
+        soloFactor: null,
         finalOthers: null,
         historyOf,
       });

@@ -3,6 +3,7 @@ import { Scratch } from '../../../src/compute/job-pool.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import { chunksOf, intersects } from '../../../src/sum/delta.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
+import { tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import { timed } from '../../../src/support/sliced-task.ts';
@@ -25,6 +26,11 @@ import { SyncTimer } from './sync-timer.ts';
 
 /** An accelerator works behind its host, so the next sync has to begin before the host has the result of the last. */
 const ACCELERATED_DEPTH = 2;
+/** The first passes cover all rows of sparse tables, and so does one in `every`, to find the edits that a client cannot see. */
+const DENSE_PASSES = { first: 2, every: 16 };
+
+/** For tensors with sparse gradients, by index, the only rows that have changed. */
+export type ChangedRows = ReadonlyMap<number, Int32Array>;
 
 /** Returns the number of syncs that a loop may have in flight. */
 export function syncDepthOf(isAccelerated: boolean): number {
@@ -63,6 +69,8 @@ export interface SyncedSteps {
 export interface SyncPlan extends NextSync {
   /** A loop that trains on during a sync waits for it after this many steps. */
   readonly patience: number;
+  /** Whether the partition may be limited to its `ChangedRows`. */
+  readonly allowsRows: boolean;
 }
 
 /**
@@ -74,6 +82,7 @@ export class LoopSync {
   readonly timer: SyncTimer;
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
+  readonly #layout: TensorLayout;
   readonly #jumps: JumpDetector;
   readonly #corrected: Scratch;
   readonly #partitions: PartitionSync;
@@ -85,11 +94,13 @@ export class LoopSync {
   #newJumps: Range[] = [];
   #beginsAtStart = false;
   #isFirstSync = true;
+  #passes = 0;
   #hasChanged = false;
 
   constructor(components: LoopSyncComponents, layout: TensorLayout<ModelTensor>) {
     this.#components = components;
     this.#parameters = layout.size;
+    this.#layout = layout;
     const { counters } = components.engine.node.metrics;
     this.timer = new SyncTimer(components.clock, (ms) => counters.blocked(ms));
     this.#corrected = new Scratch(components.weights.pool);
@@ -101,13 +112,15 @@ export class LoopSync {
   get plan(): SyncPlan {
     const { rounds, planner } = this.#components.engine;
     const { localSteps, passRounds } = rounds.plan;
-    const { isAccelerated, status } = this.#components;
+    const { isAccelerated, status, weights } = this.#components;
     // Non-IID shards need the planned passes. On the CPU, so do tables and a run of known length. Any other loop waits
     // only once a partition is due again.
     const isPunctual =
       planner.needsPlannedPasses || (!isAccelerated && (planner.trainsTables || status.schedule !== null));
     return {
       ...this.#partitions.next,
+      allowsRows:
+        weights.compressor === null && this.#passes >= DENSE_PASSES.first && this.#passes % DENSE_PASSES.every !== 0,
       patience: localSteps * (isPunctual ? syncDepthOf(isAccelerated) : passRounds),
     };
   }
@@ -155,9 +168,20 @@ export class LoopSync {
    * @param stepSize See `StepMonitor.beginSync`. It is read with the first chunk.
    * @param steps The steps since the last sync. They exceed those of the plan if the sidecar has fallen behind.
    */
-  upload(values: Float32Array, offset: number, stepSize: number | null, steps = this.plan.steps): SlicedTask {
+  upload(
+    values: Float32Array,
+    offset: number,
+    stepSize: number | null,
+    steps = this.plan.steps,
+    rows: ChangedRows = new Map(),
+  ): SlicedTask {
     if (offset === (this.#partitions.next.partition?.low ?? 0)) this.#beginSync(stepSize, steps);
-    return this.#transferring(this.#upload(values, offset, steps));
+    for (const [tensor, indices] of rows) this.rule.selectRows(tensor, indices);
+    const range = { low: offset, high: offset + values.length };
+    const chunks = (rows.size === 0 ? [range] : [...tensorSlices(this.#layout, range)]).flatMap((each) =>
+      chunksOf(each, CHUNK_VALUES),
+    );
+    return this.#transferring(this.#upload(values, chunks, steps));
   }
 
   /** Writes the weights to train on next, or a chunk of them. */
@@ -242,6 +266,7 @@ export class LoopSync {
 
   #endPass(energy: number): void {
     const { engine, status } = this.#components;
+    this.#passes++;
     // The steps of SGD shrink with its gradient, which is no fault.
     const ratio = this.#optimizer === 'adaptive' ? this.#partitions.fairness.detector.energyRatio : Number.NaN;
     status.schedule?.endPass({ energy, ratio });
@@ -263,12 +288,13 @@ export class LoopSync {
     });
   }
 
-  *#upload(uploaded: Float32Array, offset: number, syncedSteps: number): SlicedTask {
+  *#upload(uploaded: Float32Array, chunks: readonly Range[], syncedSteps: number): SlicedTask {
+    const offset = chunks[0]!.low;
     const { weights, monitor } = this.#components;
     const { compressor, phase } = weights;
     const freezesPruned = compressor !== null && (phase.isMixed || !regrows(compressor.plan.density));
     let values = freezesPruned ? this.#copyOf(uploaded) : uploaded;
-    for (const chunk of chunksOf({ low: offset, high: offset + uploaded.length }, CHUNK_VALUES)) {
+    for (const chunk of chunks) {
       const before = weights.handedOut(chunk.low, chunk.high - chunk.low);
       const after = () => values.subarray(chunk.low - offset, chunk.high - offset);
       const steps = this.#partitions.cursor.stepsSince(chunk) + (this.#lastSteps ?? syncedSteps);
@@ -279,7 +305,7 @@ export class LoopSync {
         if (values === uploaded) values = this.#copyOf(uploaded);
         monitor.correct(before, after());
       }
-      this.#inspect(before, after(), chunk.low, steps);
+      if (!this.rule.isSparseAt(chunk.low)) this.#inspect(before, after(), chunk.low, steps);
       yield;
     }
     yield* this.rule.upload(values, offset);

@@ -8,6 +8,7 @@ import type { Block } from './blocks.ts';
 import type { SyncConditions, SyncedBlock } from './damped-sum.ts';
 import { DampedSum } from './damped-sum.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
+import { rowRecord } from './tensor-state.ts';
 
 /** What has happened to a block since its last sync. */
 export interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
@@ -22,8 +23,8 @@ export interface AccumulateInput {
   readonly state: TensorState;
   readonly gradient: Float32Array | null;
   readonly conditions: SyncConditions & {
-    /** See `ReplicaSchedule.trainsAlone`. */
-    readonly trainsAlone: boolean;
+    /** See `ReplicaSchedule.soloFactor`. */
+    readonly soloFactor: number | null;
   };
   /** Consecutive blocks, which the following arrays cover. */
   readonly blocks: readonly (Block & BlockHistory)[];
@@ -71,7 +72,12 @@ function accumulateBlock(
   const partOf = (values: Float32Array) => values.subarray(block.low - first, block.high - first);
   const [before, after, residual] = [partOf(input.handedOut), partOf(input.weights), partOf(input.residual)];
   if (isSame(before, after) && isZero(residual)) return;
-  const difference = subtractRows(before, after, block.columns);
+  const difference = subtractRows(
+    before,
+    after,
+    block.columns,
+    rowRecord(input.state, 'skipped').subarray(block.firstRow),
+  );
   const energy = sumOf(difference.energies);
   result.measures = measures;
   result.isFinite = Number.isFinite(energy);
@@ -79,7 +85,7 @@ function accumulateBlock(
   if (conditions.finalOthers !== null) before.set(after);
   // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
   const synced = { ...block, ...difference, residual, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
-  if (conditions.trainsAlone) rule.keepAll(synced);
+  if (conditions.soloFactor !== null) rule.keepAll(synced, conditions.soloFactor);
   else if (conditions.finalOthers === null) {
     const setback = rule.accumulate(synced, conditions);
     if (setback !== null) partOf(input.setback!).set(setback.values);

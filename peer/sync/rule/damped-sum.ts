@@ -134,11 +134,11 @@ export class DampedSum {
     return shares;
   }
 
-  /** Sets the residual to all that the replica is ahead of the shared weights. */
-  keepAll({ change, residual, firstRow }: SyncedBlock): void {
+  /** Sets the residual to all that the replica is ahead of the shared weights, with a factor on its latest steps. */
+  keepAll({ change, residual, firstRow, isEdit }: SyncedBlock, ofSteps: number): void {
     const lookahead = this.lookahead.subarray(firstRow, firstRow + change.rows);
     const factors = empty(change.rows, 3);
-    for (const [row, factor] of lookahead.entries()) factors.values.set([factor, 1, 0], 3 * row);
+    for (const [row, factor] of lookahead.entries()) factors.values.set([factor, isEdit ? 1 : ofSteps, 0], 3 * row);
     combineRows(residual, change, change, factors);
     lookahead.fill(1);
   }

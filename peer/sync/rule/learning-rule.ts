@@ -13,13 +13,13 @@ import { type Block, blocksOf, groupBlocks } from './blocks.ts';
 import { DampedSum, type SyncConditions } from './damped-sum.ts';
 import type { MeasuredDelta, RowGrid } from './row-magnitudes.ts';
 import type { Measures } from './tensor-state.ts';
-import { createTensorState, mergeMeasures } from './tensor-state.ts';
+import { createTensorState, mergeMeasures, rowRecord } from './tensor-state.ts';
 
 export interface Sync extends SyncConditions {
   /** A partition, or the whole model. */
   readonly range: Range;
-  /** See `ReplicaSchedule.trainsAlone`. */
-  readonly trainsAlone: boolean;
+  /** See `ReplicaSchedule.soloFactor`. */
+  readonly soloFactor: number | null;
   /** Returns what has happened to a block since its last sync. */
   readonly historyOf: (block: Range) => BlockHistory;
 }
@@ -40,6 +40,8 @@ export class LearningRule {
   /** Holds an upload that arrives in chunks, until it completes a job for each thread. */
   readonly #assembly: Scratch;
   readonly #setbacks: Scratch;
+  /** The tensors of which the sync has only some rows. */
+  readonly #sparse = new Map<number, Float32Array>();
   /** The tensors for which a job of the sync has measured anything. */
   readonly #measured = new Set<number>();
   /** For each tensor, the largest share in the last sync. */
@@ -83,7 +85,25 @@ export class LearningRule {
     rule.gradient = rows.length % rule.view.columns === 0 ? rows.slice() : null;
   }
 
+  /** Call after `beginSync`. Of the rows of a tensor that lie wholly in the sync, the upload then holds only these. */
+  selectRows(tensor: number, rows: Int32Array): void {
+    const {
+      state,
+      sharing: { grid },
+    } = this.#tensors[tensor]!;
+    const { low, high } = this.#sync!.range;
+    const skipped = rowRecord(state, 'skipped');
+    const first = Math.ceil(Math.max(0, low - grid.low) / grid.columns);
+    this.#sparse.set(tensor, skipped.subarray(first, Math.floor((high - grid.low) / grid.columns)).fill(1));
+    for (const row of rows) skipped[row] = 0;
+  }
+
+  /** Whether the sync has only some rows of the tensor at a position. */
+  readonly isSparseAt = (position: number): boolean => this.#sparse.has(tensorIndexAt(this.#layout, position));
+
   beginSync(sync: Sync): void {
+    for (const skipped of this.#sparse.values()) skipped.fill(0);
+    this.#sparse.clear();
     this.#sync = sync;
     const hasSetback = (sync.swing > 0 || sync.inFlight > 0) && sync.finalOthers === null;
     this.#setback = hasSetback ? this.#setbacks.take(sync.range.high - sync.range.low) : null;
@@ -121,10 +141,20 @@ export class LearningRule {
       const {
         lookahead,
         sharing: { grid },
+        state,
       } = this.#tensors[tensorIndexAt(this.#layout, position)]!;
-      return { factors: lookahead, columns: grid.columns, first: position - grid.low };
+      return {
+        factors: lookahead,
+        skipped: rowRecord(state, 'skipped'),
+        columns: grid.columns,
+        first: position - grid.low,
+      };
     };
-    return this.#weights.handOut(range, { lookaheadAt, setbackOf: (part) => this.#setbackOf(part) }, destination);
+    return this.#weights.handOut(
+      range,
+      { lookaheadAt, isSparseAt: this.isSparseAt, setbackOf: (part) => this.#setbackOf(part) },
+      destination,
+    );
   }
 
   /** Returns the multiple of the residual that a weight gets. */

@@ -7,7 +7,15 @@ import { matrixViewOf } from './blocks.ts';
 /** Received updates are sampled in this many runs of this many entries per tensor. */
 export const SAMPLED_RUNS = 64;
 
-const ROW_RECORDS = ['frequency', 'published', 'received', 'receivedBefore', 'lookahead', 'offered'] as const;
+const ROW_RECORDS = [
+  'frequency',
+  'published',
+  'received',
+  'receivedBefore',
+  'lookahead',
+  'offered',
+  'skipped',
+] as const;
 
 /** What the rule has measured about a tensor as a whole. */
 export interface Measures {

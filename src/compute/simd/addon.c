@@ -42,10 +42,10 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(int16Matmul, A(0), A(1), A(2), A(3), A(4), A(5), I(6), I(7), I(8), I(9)) \
   PROCEDURE(addRows, A(0), A(1), A(2), I(3), I(4)) \
   PROCEDURE(rowEnergies, A(0), A(1), I(2), I(3)) \
-  PROCEDURE(subtractRows, A(0), A(1), A(2), A(3), A(4), I(5), I(6)) \
+  PROCEDURE(subtractRows, A(0), A(1), A(2), A(3), A(4), A(5), I(6), I(7)) \
   PROCEDURE(maskRows, A(0), A(1), I(2), I(3)) \
   PROCEDURE(combineRows, A(0), A(1), A(2), A(3), A(4), I(5), I(6)) \
-  PROCEDURE(nextWeights, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), F(8)) \
+  PROCEDURE(nextWeights, A(0), A(1), A(2), A(3), A(4), A(5), A(6), I(7), I(8), I(9), F(10), I(11)) \
   PROCEDURE(countBins, A(0), A(1), I(2), I(3), I(4), I(5)) \
   PROCEDURE(adviseHugePages, A(0), I(1)) \
   PROCEDURE(unmap, I(0), I(1)) \

@@ -87,9 +87,10 @@ static inline int isSameRow(const float* before, const float* after, int columns
 }
 
 void KERNEL(subtractRows)(
-  float* change, float* energies, float* cosines, const float* before, const float* after, int rows, int columns) {
+  float* change, float* energies, float* cosines, const float* before, const float* after, const float* skipped, int rows,
+  int columns) {
   for (int row = 0; row < rows; row++, change += columns, before += columns, after += columns) {
-    if (isSameRow(before, after, columns)) {
+    if (skipped[row] != 0 || isSameRow(before, after, columns)) {
       for (int i = 0; i < columns; i += LANES) PREFETCH_AHEAD(change + i), storeFirst(change + i, 0, columns - i);
       energies[row] = cosines[row] = 0;
       continue;
@@ -97,7 +98,7 @@ void KERNEL(subtractRows)(
     Quad squares = 0, dots = 0, sizes = 0;
     int i = 0;
     for (; i + 4 <= columns; i += 4) {
-      PREFETCH_AHEAD(before + i), PREFETCH_AHEAD(change + i);
+      PREFETCH_AHEAD(before + i), PREFETCH_AHEAD(after + i), PREFETCH_AHEAD(change + i);
       const Quad weight = QUAD(before + i), step = QUAD(change + i) = QUAD(after + i) - weight;
       squares += step * step, dots += step * weight, sizes += weight * weight;
     }

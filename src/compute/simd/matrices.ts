@@ -72,12 +72,23 @@ export function addRows(into: Matrix, { values, rows, columns }: Matrix, routes:
   run('addRows', [into.values], [values, routes.values], rows, columns);
 }
 
-/** Returns `after - before`. */
-export function subtractRows(before: Float32Array, after: Float32Array, columns: number): Difference {
+/** Returns `after - before`. A row for which `skipped` is not zero counts as unchanged, and is not read. */
+export function subtractRows(
+  before: Float32Array,
+  after: Float32Array,
+  columns: number,
+  skipped: Float32Array,
+): Difference {
   const change = empty(after.length / columns, columns);
   const [energies, cosines] = [allocate(change.rows), allocate(change.rows)];
   forEachStrip(change.rows, columns, (rows, of) => {
-    run('subtractRows', [of(change.values), of(energies, 1), of(cosines, 1)], [of(before), of(after)], rows, columns);
+    run(
+      'subtractRows',
+      [of(change.values), of(energies, 1), of(cosines, 1)],
+      [of(before), of(after), of(skipped, 1)],
+      rows,
+      columns,
+    );
   });
   return { change, energies, cosines };
 }

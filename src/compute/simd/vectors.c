@@ -1,18 +1,23 @@
 // Kernels for the flat vectors of a stream. vectors.ts documents them.
 
-// The first entry is `skipped` entries into its row.
+// The first entry is `begun` entries into its row. `snapshot` is accessed only if it `corrects`.
 void KERNEL(nextWeights)(
-  float* weights, const float* start, const int* sum, const float* residual, const float* lookahead, int count,
-  int columns, int skipped, float unit) {
-  for (int i = 0, rowEnd = columns - skipped; i < count; rowEnd += columns) {
+  float* weights, float* snapshot, const float* start, const int* sum, const float* residual, const float* lookahead,
+  const float* skipped, int count, int columns, int begun, float unit, int corrects) {
+  for (int i = 0, rowEnd = columns - begun; i < count; rowEnd += columns) {
     const float factor = *lookahead++;
     const int end = smaller(count, rowEnd);
+    if (*skipped++ != 0) i = end;
     for (; i + LANES <= end; i += LANES) {
-      PREFETCH_AHEAD(sum + i), PREFETCH_AHEAD(residual + i), PREFETCH_AHEAD(weights + i);
+      PREFETCH_AHEAD(start + i), PREFETCH_AHEAD(sum + i), PREFETCH_AHEAD(residual + i), PREFETCH_AHEAD(weights + i);
       const Floats shared = __builtin_convertvector(INTS(sum + i), Floats) * unit;
-      FLOATS(weights + i) = FLOATS(start + i) + (shared + FLOATS(residual + i) * factor);
+      const Floats next = FLOATS(weights + i) = FLOATS(start + i) + (shared + FLOATS(residual + i) * factor);
+      if (corrects) PREFETCH_AHEAD(snapshot + i), FLOATS(snapshot + i) = next - FLOATS(snapshot + i);
     }
-    for (; i < end; i++) weights[i] = start[i] + (sum[i] * unit + residual[i] * factor);
+    for (; i < end; i++) {
+      weights[i] = start[i] + (sum[i] * unit + residual[i] * factor);
+      if (corrects) snapshot[i] = weights[i] - snapshot[i];
+    }
   }
 }
 

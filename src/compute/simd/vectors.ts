@@ -11,6 +11,8 @@ export interface Entries {
 /** A factor for each row of a matrix, of which a vector is the part from the entry `first` on. */
 export interface RowScaling {
   readonly factors: Float32Array;
+  /** Not zero for each row to leave as it is. */
+  readonly skipped: Float32Array;
   readonly columns: number;
   readonly first: number;
 }
@@ -22,14 +24,33 @@ export interface WeightParts {
   readonly lookahead: RowScaling;
 }
 
-/** Writes `start + sum * unit + lookahead * residual` to `weights`. */
-export function nextWeights(weights: Float32Array, parts: WeightParts, unit: number): void {
-  const { factors, columns, first } = parts.lookahead;
+/** Writes `start + sum * unit + lookahead * residual` to `weights`. A `snapshot` gets their `toCorrection`. */
+export function nextWeights(
+  weights: Float32Array,
+  parts: WeightParts,
+  unit: number,
+  snapshot: Float32Array | null = null,
+): void {
+  const { factors, skipped, columns, first } = parts.lookahead;
   forEachStrip(weights.length, (low, high) => {
     const vectors = [parts.start, parts.sum, parts.residual].map((each) => sliceOf(each, low, high));
-    const rows = sliceOf(factors, Math.floor((first + low) / columns), Math.ceil((first + high) / columns));
-    const skipped = (first + low) % columns;
-    run('nextWeights', [weights.subarray(low, high)], [...vectors, rows], high - low, columns, skipped, unit);
+    const rows = [factors, skipped].map((each) =>
+      sliceOf(each, Math.floor((first + low) / columns), Math.ceil((first + high) / columns)),
+    );
+    const outputs = [
+      weights.subarray(low, high),
+      snapshot === null ? weights.subarray(0, 0) : sliceOf(snapshot, low, high),
+    ];
+    run(
+      'nextWeights',
+      outputs,
+      [...vectors, ...rows],
+      high - low,
+      columns,
+      (first + low) % columns,
+      unit,
+      Number(snapshot !== null),
+    );
   });
 }
 

@@ -85,7 +85,11 @@ const integers = (length: number) => new Int32Array(length).map(() => random.bel
 test.each(LENGTHS)('computes %i next weights', (length) => {
   const [weights, start, factors, residual] = [normals(length), normals(length), normals(length), normals(length)];
   const sum = integers(length);
-  nextWeights(weights, { start, sum, residual, lookahead: { factors, columns: 37, first: 5 } }, 2 ** -24);
+  nextWeights(
+    weights,
+    { start, sum, residual, lookahead: { skipped: new Float32Array(length + 9), factors, columns: 37, first: 5 } },
+    2 ** -24,
+  );
   const expected = (i: number) => start[i]! + sum[i]! * 2 ** -24 + factors[Math.floor((5 + i) / 37)]! * residual[i]!;
   expect(weights.every((value, i) => Math.abs(value - expected(i)) < 1e-5)).toBe(true);
 });

@@ -44,3 +44,9 @@ class Stage:
                 vector_of(self.dense)[at : at + len(values)] = values
                 at += len(values)
             return self._step_size()
+
+    def changed_rows(self) -> list[tuple[int, bytearray]]:
+        return []
+
+    def clear_other_rows(self) -> None:
+        """A snapshot of arrays has all rows."""

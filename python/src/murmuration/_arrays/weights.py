@@ -112,7 +112,7 @@ class ArrayWeights:
     def spread(self, names: Sequence[str]) -> None:
         self.store()
 
-    def snapshot(self, stage: int, partition: Partition | None) -> bool:
+    def snapshot(self, stage: int, partition: Partition | None, allows_rows: bool = False) -> bool:
         parts = [part for name, low, high in self._slices_of(partition) for part in self._by_name[name].read(low, high)]
         step_size = None if partition is None else self._monitor.take()
         self.stages[stage].snapshot(parts, step_size or float)

@@ -193,6 +193,7 @@ class Stream:
         for index, _, change in outcomes:
             stage = self._stages[index]
             if (partition := change["partition"]) is not None:
+                stage.clear_other_rows()
                 correction = BytesRegion(stage.dense.memory.words(_size_of(partition)))
                 self._transfer.upload("declined", correction, partition["low"])
             self._transfer.decline(stage, change["pieces"])

@@ -99,7 +99,7 @@ class Syncs:
                 peer.stream.prepare(
                     stage, partition, [] if partition is None else weights.gradient_rows(stage, partition)
                 )
-            is_measured = weights.snapshot(stage, partition)
+            is_measured = weights.snapshot(stage, partition, self.plan["allowsRows"])
             self._prefetch()
         if partition is None:
             if peer is not None:

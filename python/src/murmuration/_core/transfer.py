@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import collections
 import mmap
 import os
@@ -57,7 +58,10 @@ class Transfer:
         dense, count = self._stages[index].dense, partition["high"] - partition["low"]
         self.map(index)
         dense.before_request(count)
-        response = self._sidecar.request("exchange", stage=index, offset=partition["low"], count=count, **fields)
+        rows = [(tensor, base64.b64encode(words).decode()) for tensor, words in self._stages[index].changed_rows()]
+        response = self._sidecar.request(
+            "exchange", stage=index, offset=partition["low"], count=count, rows=rows, **fields
+        )
         dense.after_response(count)
         return response, self._receive_entries(index, response.pop("collected"))
 

@@ -65,6 +65,12 @@ class Stage(Protocol):
     def wait(self) -> float:
         """Waits for the snapshot, and returns the step size that came with it."""
 
+    def changed_rows(self) -> list[tuple[int, bytearray]]:
+        """For each table of which the snapshot holds only some rows, returns its index, and those rows as int32."""
+
+    def clear_other_rows(self) -> None:
+        """Zeroes the rows that the snapshot has skipped, so that the correction is dense."""
+
 
 class Stopwatch(Protocol):
     """Measures for how long the loop is held up."""
@@ -144,7 +150,7 @@ class Weights(Protocol):
     def spread(self, names: Sequence[str]) -> None:
         """Gives each rank's model the trainable tensors and these, after the leader has written their regions."""
 
-    def snapshot(self, stage: int, partition: Partition | None) -> bool:
+    def snapshot(self, stage: int, partition: Partition | None, allows_rows: bool = False) -> bool:
         """Begins to copy a partition to a stage, with the step size. Returns whether that has been measured."""
 
     def apply(self, stage: int, change: Change) -> None: ...

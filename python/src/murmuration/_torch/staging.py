@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+import itertools
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import torch
 from torch import Tensor
@@ -11,6 +12,7 @@ from .._core.concatenation import Slice
 from .device import CPU, Readback, link_to
 from .layout import Layout, size_of
 from .stage_buffer import StageBuffer
+from .touched_rows import RowSelection
 
 
 class Stage:
@@ -22,6 +24,9 @@ class Stage:
         self.indices, self.values = StageBuffer(torch.int32, device), StageBuffer(torch.float32, device)
         # Each arrives after the snapshot of its device. The first carries the size of the largest step.
         self._arrivals: dict[torch.device, Readback] = {}
+        self.selections: Mapping[str, RowSelection] = {}
+        """By name, the tables of which the snapshot holds only some rows."""
+        self._tables: list[tuple[RowSelection, Tensor]] = []
 
     @property
     def has_arrived(self) -> bool:
@@ -36,9 +41,23 @@ class Stage:
     def wait(self) -> float:
         return max(each.result()[0] for each in self._arrivals.values())
 
+    def changed_rows(self) -> list[tuple[int, bytearray]]:
+        return [(each.tensor, each.packed()) for each, _ in self._tables]
+
+    def clear_other_rows(self) -> None:
+        for selection, staged in self._tables:
+            kept = staged.index_select(0, selection.touched)
+            staged.zero_().index_copy_(0, selection.touched, kept)
+
     def snapshot(self, slices: Sequence[Slice], step_size: Tensor | None, devices: Iterable[torch.device]) -> None:
         """Begins to copy slices to the host. It arrives once all these devices are done with the stage."""
         self._set_prefetched(False)
+        self._tables = []
+        for each, at in zip(slices, itertools.accumulate((each.high - each.low for each in slices), initial=0)):
+            if (selection := self.selections.get(each.name)) is not None:
+                weights, touched = selection.weights, selection.touched
+                staged = self.dense.host[at + selection.entries.start - each.low :][: weights.numel()].view_as(weights)
+                self._tables.append((selection, staged.index_copy_(0, touched, weights.index_select(0, touched))))
         for device, run, part in self._runs(slices):
             # Another device may not have read its last correction from this part of the host's memory yet.
             for other in self._arrivals.keys() - {device}:
@@ -63,6 +82,9 @@ class Stage:
         """Adds the correction to the weights, which keep the steps that they have taken since the snapshot."""
         for device, run, part in self._runs(slices):
             self._layout.add(run, self.dense.uploaded(device, part))
+        for selection, staged in self._tables if slices else ():
+            weights, touched = selection.weights, selection.touched
+            weights.index_copy_(0, touched, weights.index_select(0, touched).add_(staged.index_select(0, touched)))
 
     def entries_on(self, device: torch.device, count: int) -> tuple[Tensor, Tensor]:
         """Returns the indices and the values of the received entries."""
@@ -73,7 +95,17 @@ class Stage:
             buffer.is_prefetched = is_prefetched
 
     def _runs(self, slices: Sequence[Slice]) -> Iterator[tuple[torch.device, list[Slice], slice]]:
+        """Yields what is copied densely, with its place in the stage."""
         at = 0
-        for device, run in self._layout.runs(slices):
-            yield device, run, slice(at, at + size_of(run))
-            at += size_of(run)
+        for is_table, group in itertools.groupby(slices, lambda each: each.name in self.selections):
+            if is_table:
+                for name, low, high in group:
+                    rows = self.selections[name].entries
+                    for first, end in [(low, rows.start), (rows.stop, high)]:
+                        if first < end:
+                            yield CPU, [Slice(name, first, end)], slice(at + first - low, at + end - low)
+                    at += high - low
+                continue
+            for device, run in self._layout.runs(list(group)):
+                yield device, run, slice(at, at + size_of(run))
+                at += size_of(run)

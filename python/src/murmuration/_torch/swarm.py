@@ -113,6 +113,7 @@ class Swarm(Membership):
             with self._requesting():
                 self._require_scorable(optimizer)
         self._weights.copies.watch(optimizer)
+        self._weights.rows.after_step(optimizer)
         if self._gradients is not None:
             self._gradients.after_step()
         if self.peers > 1 and self._noise.is_shared(optimizer):

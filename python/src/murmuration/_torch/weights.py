@@ -26,6 +26,7 @@ from .samples import checksum, sample
 from .shards import ShardedLayout
 from .staging import Stage
 from .step_size import StepSize
+from .touched_rows import RowSelection, TouchedRows
 from .tracked_model import TrackedModel
 from .weight_copies import WeightCopies
 
@@ -45,6 +46,7 @@ class TorchWeights:
         self.copies = WeightCopies(model, optimizers)
         self.stopwatch = Stopwatch(model.device)
         self.step_size = StepSize(model, is_enabled=group.is_leader)
+        self.rows = TouchedRows()
         self.is_accelerated = model.device != CPU
         # An accelerator works behind the host, so the next sync begins before the last has ended.
         is_pinned = stream_module(model.device) is not None
@@ -117,10 +119,12 @@ class TorchWeights:
     def spread(self, names: Sequence[str]) -> None:
         self.layout.spread([*dict.fromkeys([*self._trainable.names, *names])])
 
-    def snapshot(self, stage: int, partition: Partition | None) -> bool:
+    def snapshot(self, stage: int, partition: Partition | None, allows_rows: bool = False) -> bool:
         slices, step_size = self._slices_of(partition), None if partition is None else self.step_size.take()
         if self._group.is_leader:
             devices = dict.fromkeys(each.tensor.device for each in self._model.trainable)
+            selections = self._take_rows(slices)
+            self.stages[stage].selections = selections if allows_rows and step_size is not None else {}
             self.stages[stage].snapshot(slices, step_size, devices)
         else:
             for _, run in self.layout.runs(slices):
@@ -151,6 +155,15 @@ class TorchWeights:
         pieces = change["pieces"]
         devices = {self._model.tensors[self._trainable.names[index]].tensor.device for index, _ in pieces}
         self.stages[stage].prefetch(self._slices_of(change["partition"]), devices, sum(count for _, count in pieces))
+
+    def _take_rows(self, slices: Sequence[Slice]) -> dict[str, RowSelection]:
+        if self._group.is_distributed or self.is_accelerated:
+            return {}
+        tensors = self._model.tensors
+        taken = {
+            name: self.rows.take(self._indices[name], tensors[name].tensor, low, high) for name, low, high in slices
+        }
+        return {name: each for name, each in taken.items() if each is not None}
 
     def _slices_of(self, partition: Partition | None) -> list[Slice]:
         return [] if partition is None else list(self._trainable.slices(partition["low"], partition["high"]))
