@@ -208,9 +208,9 @@ export class RoundDriver {
 
   /** Waits until the budget allows another update, and at most this many are still in flight. */
   async awaitRoom(inFlight: number, signal: AbortSignal): Promise<void> {
-    const { node, clock } = this.#components;
+    const { node, clock, allowance } = this.#components;
     while (!signal.aborted && !this.isStopped && !this.#publisher.hasRoom(inFlight)) {
-      const recheck = new Timeout(clock, RECHECK_MS);
+      const recheck = new Timeout(clock, Math.min(RECHECK_MS, allowance.refillMs ?? RECHECK_MS));
       await firstNotified([node.exchange.source.progress, recheck], signal);
       recheck.cancel();
     }

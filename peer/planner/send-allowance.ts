@@ -20,6 +20,8 @@ export class SendAllowance {
   readonly #clock: Clock;
   readonly #init: SendAllowanceInit;
   #bytes = 0;
+  #bytesPerSecond = Number.POSITIVE_INFINITY;
+
   #updatedMs: number;
   #catchUp: { readonly sinceMs: number; lastMs: number } | null = null;
 
@@ -44,7 +46,14 @@ export class SendAllowance {
       ? wanted
       : Math.min(wanted, this.#bytes + (bytesPerSecond * (nowMs - this.#updatedMs)) / 1000);
     this.#updatedMs = nowMs;
+    this.#bytesPerSecond = bytesPerSecond;
     return this.#bytes;
+  }
+
+  /** The time until bytes are available again, or null if they already are. */
+  get refillMs(): number | null {
+    const ms = this.#updatedMs - this.#clock.nowMs() + (1000 * (1 - this.#bytes)) / this.#bytesPerSecond;
+    return ms > 0 ? Math.ceil(ms) : null;
   }
 
   spend(bytes: number): void {

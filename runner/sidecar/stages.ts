@@ -1,6 +1,7 @@
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { entryCountOf } from '../../peer/sync/collect-entries.ts';
+import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
 import { sliceOf } from '../../src/compute/simd/workspace.ts';
 import type { RequestOf, Responses } from './messages.ts';
 import { SharedFile } from './shared-file.ts';
@@ -35,6 +36,9 @@ export class Stages {
     const response = await commit();
     await sync.run(sync.download({ values, isCorrection: true }, offset));
     file.store(values);
+    // A stage has room for the largest partition so far.
+    releasePages(file.words.subarray(count));
+
     return { ...response, collected: collects ? await this.collect(stage, 0, true) : { pieces: [], next: null } };
   }
 

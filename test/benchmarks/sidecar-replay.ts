@@ -66,7 +66,11 @@ export class ReplayedSidecar {
     this.#weights = new LoopWeights({ replica: this.replica.core.replica, pool, start: () => start }, layout, null);
     this.#rule = new LearningRule(layout, this.#weights);
     this.replica.core.onPublished = (delta) => this.#rule.published(delta);
-    this.#size = layout.size;
+        this.replica.core.onReceived = (delta) => {
+      this.#rule.received(delta);
+      this.#weights.queue.add(delta);
+    };
+this.#size = layout.size;
     this.#updates = Math.ceil(config.exchange.partitions / PARTITIONS);
     this.replica.adder.gridsIn = (range) => this.#rule.gridsIn(range);
     this.#stage = allocateFloats(pool, Math.ceil(layout.size / PARTITIONS));
@@ -85,6 +89,7 @@ export class ReplayedSidecar {
     const rounds: ArrivedFrame[][] = [];
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const range = partitionRange(partition, PARTITIONS, this.#size);
+            const arrived = Promise.all(arriving.map((sender) => this.#validate(sender[partition]!)));
       const historyOf = () => ({ steps: PARTITIONS, isJump: false, isFirst: false, holdsEdit: false });
       const members = Math.max(2, 1 + arriving.length);
       this.#rule.beginSync({
@@ -105,7 +110,7 @@ export class ReplayedSidecar {
       const [shift, count] = [Math.floor(this.#random.uniform() * CHUNK_VALUES), range.high - range.low];
       await run(this.#rule.upload(this.#noise.subarray(shift, shift + count), range.low));
       rounds.push(await this.#publish(partition, rate));
-      await this.#receive(arriving.map((sender) => sender[partition]!));
+      await this.replica.absorb((await arrived).flat());
       for (let from: number | null = 0; from !== null; ) {
         const { next }: Collected = await run(this.#weights.collect(this.#entries, [{ low: from, high: this.#size }]));
         from = next;
@@ -129,21 +134,14 @@ export class ReplayedSidecar {
     return frames;
   }
 
-  async #receive(senders: readonly (readonly ArrivedFrame[])[]): Promise<void> {
-    this.replica.core.onReceived = (delta) => {
-      this.#rule.received(delta);
-      this.#weights.queue.add(delta);
-    };
-    // Like a feed, each sender has one frame decoded at a time.
-    const validate = async (frames: readonly ArrivedFrame[]) => {
-      const entries: ArrivedFrame[] = [];
-      for (const { origin, bytes } of frames) {
-        await this.replica.prepareFrame?.(bytes);
-        entries.push(this.replica.read(origin, bytes, Date.now()).entry);
-      }
-      return entries;
-    };
-    await this.replica.absorb((await Promise.all(senders.map(validate))).flat());
+    /** Like a feed, decodes one frame at a time while the sync goes on. */
+  async #validate(frames: readonly ArrivedFrame[]): Promise<ArrivedFrame[]> {
+    const entries: ArrivedFrame[] = [];
+    for (const { origin, bytes } of frames) {
+      await this.replica.prepareFrame?.(bytes);
+      entries.push(this.replica.read(origin, bytes, Date.now()).entry);
+    }
+    return entries;
   }
 }
 

@@ -9,8 +9,9 @@ import { readCachedOutput } from './commands.ts';
 import { ReplayedSidecar } from './sidecar-replay.ts';
 
 const PARAMETERS = 48e6;
-/** The first pass is not timed. */
-const PASSES = 3;
+/** Each thread compiles its code in these passes, which are not timed. */
+const WARM_UP_PASSES = 4;
+const TIMED_PASSES = 4;
 /** The lowest rate to which slow coding reduces a pass of twelve steps, and the highest of all. */
 const CASES = [
   { rate: 0.17, senders: 1, threads: 0 },
@@ -49,15 +50,15 @@ export const sidecarSpeed: Benchmark = {
 
 export async function replay(setup: (typeof CASES)[number]): Promise<Result> {
   const { rate, senders, threads } = setup;
-  const recorded: ArrivedFrame[][][][] = Array.from({ length: PASSES }, () => []);
+  const recorded: ArrivedFrame[][][][] = Array.from({ length: WARM_UP_PASSES + TIMED_PASSES }, () => []);
   for (let index = 0; index < senders; index++) {
     const sender = new ReplayedSidecar(`sender${index}`, PARAMETERS);
     for (const pass of recorded) pass.push(await sender.pass(rate));
   }
   const pool = await startSidecarPool(PARAMETERS, { MURMUR_THREADS: String(threads) });
   const sidecar = new ReplayedSidecar('receiver', PARAMETERS, pool);
-  await sidecar.pass(rate, recorded[0]);
+  for (const pass of recorded.splice(0, WARM_UP_PASSES)) await sidecar.pass(rate, pass);
   const startMs = performance.now();
-  for (const pass of recorded.slice(1)) await sidecar.pass(rate, pass);
-  return { ...setup, perSecond: (1000 * (PASSES - 1) * PARAMETERS) / (performance.now() - startMs) };
+  for (const pass of recorded) await sidecar.pass(rate, pass);
+  return { ...setup, perSecond: (1000 * TIMED_PASSES * PARAMETERS) / (performance.now() - startMs) };
 }

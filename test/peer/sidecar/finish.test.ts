@@ -259,3 +259,14 @@ test('a joiner and its donor report the download, and the donor says what it is 
     expect(warnings).toContainEqual(expect.stringMatching(/shard 1 .* is still joining and downloading/));
   });
 });
+
+test('closing passes use the whole budget', () => {
+  const [world, budget] = [new LoopWorld({ latencyMs: 1 }), 10e6];
+  return world.run(async () => {
+    const loops = await world.joinAll(2, () => ({ ...STREAMED, size: 2 ** 22, budget }));
+    await Promise.all(loops.map((loop) => loop.train(4, () => nudge(loop))));
+    const startMs = world.clock.nowMs();
+    const [first] = await Promise.all(loops.map((loop) => loop.finish()));
+    expect(first!.report.bytesSent / ((world.clock.nowMs() - startMs) / 1000)).toBeGreaterThan(budget / 2);
+  });
+});
