@@ -1,6 +1,6 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { totalmem } from 'node:os';
+import { hostMemory } from '../peer/machine/host-memory.ts';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { exitStatus } from './exit-status.ts';
 import { stopOnSignals } from './stop-on-signals.ts';
@@ -22,9 +22,7 @@ export function hasExplicitHeapSize(): boolean {
  */
 export async function runInLargeHeap(): Promise<number> {
   const { module, execArgv } = ownPeerCommand();
-  // Without a container limit, `constrainedMemory` returns 0 or a huge number.
-  const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
-  const flags = [`${HEAP_FLAG}=${Math.floor((HEAP_SHARE * memoryBytes) / 2 ** 20)}`, NURSERY_FLAG];
+  const flags = [`${HEAP_FLAG}=${Math.floor((HEAP_SHARE * hostMemory()) / 2 ** 20)}`, NURSERY_FLAG];
   const child = fork(module, process.argv.slice(2), { execArgv: [...execArgv, ...flags] });
   const { signal, release } = stopOnSignals();
   signal.addEventListener('abort', () => child.kill('SIGTERM'));

@@ -32,8 +32,8 @@ interface LaunchFlags {
   json?: boolean;
 }
 
-/** The largest model takes 128 MiB. */
-const MAX_START_BYTES = 2 ** 29;
+/** The largest model takes 1.5 GiB. */
+const MAX_START_BYTES = 2 ** 31 - 1;
 const MAX_HOSTS_BYTES = 2 ** 20;
 /** Hosts send a heartbeat every second. */
 const MIN_TIMEOUT_SECONDS = 3;

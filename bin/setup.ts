@@ -9,6 +9,7 @@ import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { NativeBackend } from '../trainer/compute/native-builds.ts';
+import { unsupportedGpuError } from '../trainer/machine/nvidia-gpus.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 import { exitStatus } from './exit-status.ts';
 import { installTensorFlow } from './setup/install-tensorflow.ts';
@@ -30,6 +31,8 @@ export const setupCommand = new Command('setup')
   .action(async (what: string, flags: SetupFlags) => {
     if (what === 'kernels') return setUpKernels(flags);
     const backend = what === 'webgpu' ? what : flags.gpu ? 'tensorflow-gpu' : 'tensorflow';
+    const unsupported = backend === 'tensorflow-gpu' ? unsupportedGpuError() : null;
+    if (unsupported !== null) throw unsupported;
     if (flags.check) await check(backend);
     else if (await install(backend)) await checkInNewProcess(backend);
     else process.exitCode = exitStatus.failed;

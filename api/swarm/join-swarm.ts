@@ -7,7 +7,7 @@ import { TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
-import { type LayersModelLike, listTensors, type VariableLike } from './loop-tensors.ts';
+import { type LayersModelLike, listTensors } from './loop-tensors.ts';
 import type { LossProbeOptions } from './loss-probe.ts';
 import { ClientProbe } from './loss-probe.ts';
 import { OverwriteCheck } from './overwrite-check.ts';
@@ -15,6 +15,7 @@ import type { SidecarLink } from './sidecar-client.ts';
 import { SidecarClient } from './sidecar-client.ts';
 import { Swarm } from './swarm-handle.ts';
 import { TensorTransfer } from './tensor-transfer.ts';
+import type { VariableLike } from './variable-values.ts';
 
 /**
  * The options of `joinSwarm`. Pass either `model` or `tensors`. An omitted option comes from the variable

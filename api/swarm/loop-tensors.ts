@@ -1,19 +1,7 @@
 import type { ModelTensor } from '../../peer/sidecar/model-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-
-/** The parts of a `tf.Tensor` that the swarm uses. */
-interface TensorLike {
-  readonly shape: readonly number[];
-  readonly dtype: string;
-  data(): Promise<ArrayLike<number>>;
-  dispose(): void;
-}
-
-/** A `tf.Variable`. */
-export interface VariableLike extends TensorLike {
-  readonly trainable: boolean;
-  assign(value: never): void;
-}
+import type { TensorLike, TensorValues, Values, VariableLike } from './variable-values.ts';
+import { variableValues } from './variable-values.ts';
 
 /** A `tf.LayersModel`. */
 export interface LayersModelLike {
@@ -31,14 +19,9 @@ interface LayerWeight {
 }
 
 /** A tensor of the user's loop. */
-export interface LoopTensor extends Pick<ModelTensor, 'name' | 'role' | 'outputAxis'> {
-  readonly shape: readonly number[];
+export interface LoopTensor extends Pick<ModelTensor, 'name' | 'role' | 'outputAxis'>, TensorValues {
   /** The array or variable that holds the values. */
   readonly storage: object;
-  /** Returns the current values. The caller must not modify them. */
-  read(): Promise<Float32Array>;
-  /** Replaces the values with those that `fill` writes into the array that it is given. */
-  write(fill: (values: Float32Array) => Promise<void>): Promise<void>;
 }
 
 export function sizeOf({ shape }: Pick<LoopTensor, 'shape'>): number {
@@ -72,12 +55,19 @@ function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | Variabl
     return {
       name,
       role: 'trainable',
-      shape: [tensor.length],
       storage: tensor,
-      read: async () => tensor,
-      write: (fill) => fill(tensor),
+      ...arrayValues(tensor),
+      part: ({ low, high }) => arrayValues(tensor.subarray(low, high)),
+      gather: async (indices) => Array.from(indices, (index) => tensor[index]!),
+      addEntries(indices, values) {
+        for (let k = 0; k < indices.length; k++) tensor[indices[k]!]! += values[k]!;
+      },
     };
   });
+}
+
+function arrayValues(array: Float32Array): Values {
+  return { shape: [array.length], read: async () => array, write: (fill) => fill(array) };
 }
 
 /** Wraps the weights of a model. They are named by position, because TensorFlow.js numbers layers across all models. */
@@ -114,35 +104,9 @@ function variableTensor(name: string, variable: VariableLike, role: ModelTensor[
   return {
     name,
     role,
-    shape,
     // TensorFlow.js keeps the outputs in the last axis.
     ...(shape.length > 1 && !/embedding|depthwise/i.test(name) && { outputAxis: 'last' }),
     storage: variable,
-    read: async () => (await variable.data()) as Float32Array,
-    async write(fill) {
-      const values = new Float32Array(sizeOf({ shape }));
-      await fill(values);
-      const tensor = engine().makeTensor(values, shape, 'float32');
-      variable.assign(tensor as never);
-      tensor.dispose();
-    },
+    ...variableValues(variable),
   };
-}
-
-interface Engine {
-  makeTensor(values: Float32Array, shape: readonly number[], dtype: 'float32'): TensorLike;
-}
-
-/** Returns the engine of the user's TensorFlow.js. Importing the package here could load a second copy of it. */
-function engine(): Engine {
-  return (globalThis as unknown as { _tfengine: Engine })._tfengine;
-}
-
-/** Returns a tensor's values for editing, in place if possible. Pass them to `store` afterward. */
-export async function editable(tensor: LoopTensor): Promise<Float32Array> {
-  return tensor.storage instanceof Float32Array ? tensor.storage : (await tensor.read()).slice();
-}
-
-export async function store(tensor: LoopTensor, values: Float32Array): Promise<void> {
-  if (values !== tensor.storage) await tensor.write(async (into) => into.set(values));
 }

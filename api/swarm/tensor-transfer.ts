@@ -2,12 +2,11 @@ import type { Request, Responses } from '../../runner/sidecar/messages.ts';
 import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
 import { slotOf } from '../../runner/sidecar/transfer-buffer.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import { editable, type LoopTensor, sizeOf, store } from './loop-tensors.ts';
+import { type LoopTensor, sizeOf } from './loop-tensors.ts';
 import type { SidecarLink } from './sidecar-client.ts';
+import type { Values } from './variable-values.ts';
 
 type RegionOf<Op> = Extract<Request, { op: Op; region: string }>['region'];
-
-type Values = Pick<LoopTensor, 'shape' | 'read' | 'write'>;
 
 /** Copies lists of tensors to and from a sidecar, in chunks. Several chunks are in flight, so both processes work. */
 export class TensorTransfer {
@@ -74,26 +73,20 @@ export class TensorTransfer {
   /** Collects the received updates, and syncs one partition. `commit` ends the upload. */
   async stream(tensors: readonly LoopTensor[], partition: Range, commit: () => Promise<unknown>): Promise<void> {
     await this.collect(tensors);
-    const edited = new Map<LoopTensor, Float32Array>();
     const views: Values[] = [];
     let offset = 0;
     for (const tensor of tensors) {
       const [low, high] = [Math.max(0, partition.low - offset), Math.min(sizeOf(tensor), partition.high - offset)];
       offset += sizeOf(tensor);
-      if (low >= high) continue;
-      edited.set(tensor, await editable(tensor));
-      const view = edited.get(tensor)!.subarray(low, high);
-      views.push({ shape: [view.length], read: async () => view, write: (fill) => fill(view) });
+      if (low < high) views.push(tensor.part({ low, high }));
     }
     await this.upload('weights', views, partition.low);
     await commit();
     await this.download('weights', views, partition.low);
-    for (const [tensor, values] of edited) await store(tensor, values);
   }
 
   /** Adds the received updates to the trainable tensors. */
   async collect(tensors: readonly LoopTensor[]): Promise<void> {
-    const changed = new Map<LoopTensor, Float32Array>();
     for (let from: number | null = 0; from !== null; ) {
       const response: Responses['collect'] = await this.#client.request({
         op: 'collect',
@@ -103,17 +96,12 @@ export class TensorTransfer {
       });
       let at = 0;
       for (const { tensor: index, count } of response.pieces) {
-        const tensor = tensors[index]!;
-        const values = changed.get(tensor) ?? (await editable(tensor));
         const [words, changes] = [this.#read(0, count, at), this.#read(0, count, this.#chunkEntries + at)];
-        const indices = new Uint32Array(words.buffer, words.byteOffset, count);
-        for (let k = 0; k < count; k++) values[indices[k]!]! += changes[k]!;
-        changed.set(tensor, values);
+        tensors[index]!.addEntries(new Int32Array(words.buffer, words.byteOffset, count), changes);
         at += count;
       }
       from = response.next;
     }
-    for (const [tensor, values] of changed) await store(tensor, values);
   }
 
   close(): void {

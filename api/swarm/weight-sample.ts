@@ -3,9 +3,11 @@ import { type LoopTensor, sizeOf } from './loop-tensors.ts';
 
 const SAMPLES = 256;
 
-/** Samples the smallest tensor that is large enough, because reading one may copy all of it from a GPU. */
+/** Samples the smallest tensor that is large enough. */
 export async function sampleOf(weights: readonly LoopTensor[]): Promise<number[]> {
   const bySize = weights.toSorted((a, b) => sizeOf(a) - sizeOf(b));
-  const values = await (bySize.find((tensor) => sizeOf(tensor) >= SAMPLES) ?? bySize.at(-1)!).read();
-  return Array.from({ length: Math.min(SAMPLES, values.length) }, (_, k) => values[sampleIndex(k, values.length)]!);
+  const tensor = bySize.find((each) => sizeOf(each) >= SAMPLES) ?? bySize.at(-1)!;
+  return tensor.gather(
+    Int32Array.from({ length: Math.min(SAMPLES, sizeOf(tensor)) }, (_, k) => sampleIndex(k, sizeOf(tensor))),
+  );
 }

@@ -2,12 +2,16 @@ import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { type BackendName, backendNames, isGpu } from '../../trainer/compute/compute.ts';
+import { failedTrial } from '../../trainer/compute/backend-selection.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
+import { type BackendName, backendNames, hasDeviceMemory, isGpu } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { unsupportedGpuError } from '../../trainer/machine/nvidia-gpus.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
+import { TrialTraining } from './trial-training.ts';
 
 const MODEL = 'lenet-300-100';
 const BATCH = 64;
@@ -21,11 +25,20 @@ const LEAST_OF_GPU = 1_000;
 /** A speed below this fraction of the typical one is reported as a problem. */
 const SLOW = 1 / 3;
 
+/** The error allows for TF32, which keeps about three digits. AdamW magnifies that where a gradient is nearly zero. */
+const TRIAL = { model: 'gpt-char', steps: 4, maxError: 0.1 };
+const DEVICE_HINT = 'update the driver, or use another backend';
+
 /** Measures the training speed of each backend in turn. */
 export async function* backendFindings(clock: Clock): AsyncIterable<Finding> {
   setTensorFlowEnvironment();
   for (const backend of backendNames) {
     const check = `backend ${backend}`;
+    const unsupported = backend === 'tensorflow-gpu' ? unsupportedGpuError() : null;
+    if (unsupported !== null) {
+      yield unknown(check, withoutPrefix(unsupported));
+      continue;
+    }
     try {
       const speed = await samplesPerSecond(backend, clock);
       const known = usual[backend];
@@ -39,11 +52,39 @@ export async function* backendFindings(clock: Clock): AsyncIterable<Finding> {
       yield isSlow
         ? bad(check, found, "check for other busy processes, and check this container's CPU limit")
         : good(check, found);
+      if (hasDeviceMemory(backend)) yield await trainingFinding(backend);
     } catch (error) {
-      if (!isFailure(error, 'BACKEND_UNAVAILABLE')) throw error;
-      yield unknown(check, error.message.replace(/^backend \S+: /, ''));
+      if (isFailure(error, 'BACKEND_UNAVAILABLE')) yield unknown(check, withoutPrefix(error));
+      else yield bad(check, failedTrial(error).problem, DEVICE_HINT);
     }
   }
+}
+
+function withoutPrefix({ message }: Error): string {
+  return message.replace(/^backend \S+: /, '');
+}
+
+/** Compares steps and syncs on a backend's device with those on the CPU. */
+async function trainingFinding(backend: BackendName): Promise<Finding> {
+  const { topology } = topologyOf(TRIAL.model, { sampleShape: [64], outputShape: [64, 65] });
+  const train = async (on: BackendName) => {
+    const trial = await TrialTraining.create({
+      backend: on,
+      topology,
+      training: { optimizer: 'adamw', batchSize: 4, learningRate: 1e-3 },
+    });
+    const times: number[] = [];
+    while (times.length < TRIAL.steps) times.push((await trial.step()).tookMs);
+    return { trial, speed: `${Math.round(Math.min(...times))} ms on ${on}` };
+  };
+  const [device, host] = [
+    await train(backend),
+    await train(await chooseBackend('native').catch(() => 'wasm' as const)),
+  ];
+  const error = await device.trial.errorAgainst(host.trial);
+  const speeds = `a step of ${TRIAL.model} with its sync takes ${device.speed} and ${host.speed}`;
+  const found = `${speeds}; their results after ${TRIAL.steps} differ by ${error.toExponential(0)}`;
+  return error <= TRIAL.maxError ? good(`train ${backend}`, found) : bad(`train ${backend}`, found, DEVICE_HINT);
 }
 
 async function samplesPerSecond(backend: BackendName, clock: Clock): Promise<number> {

@@ -24,7 +24,7 @@ const cpuArm64: Wheel = {
 };
 
 /**
- * TensorFlow with code for compute capability 6.0 to 9.0 and PTX for newer GPUs, plus the CUDA libraries it requires.
+ * TensorFlow with code for compute capability 6.0 to 9.0, plus the CUDA libraries it requires.
  */
 const gpuX64: readonly Wheel[] = [
   {

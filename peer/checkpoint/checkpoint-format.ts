@@ -129,8 +129,11 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
   yield Buffer.concat([Buffer.from(MAGIC, 'latin1'), length, packed]);
   const floats = PIECE_BYTES / Float32Array.BYTES_PER_ELEMENT;
   for (const vector of [residual, ...optimizer]) {
-    // Copy each piece, because an own loop may change the residual while the piece is being written.
-    for (let at = 0; at < vector.length; at += floats) yield new Uint8Array(vector.slice(at, at + floats).buffer);
+    for (let at = 0; at < vector.length; at += floats) {
+      // An own loop may change the residual while a piece is being written.
+      const piece = vector === residual ? vector.slice(at, at + floats) : vector.subarray(at, at + floats);
+      yield new Uint8Array(piece.buffer, piece.byteOffset, piece.byteLength);
+    }
   }
   yield* content.snapshot;
 }

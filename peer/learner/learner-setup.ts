@@ -9,4 +9,6 @@ export interface LearnerSetup {
   /** The initial weights in fixed point. Not modified. */
   readonly start: Int32Array;
   readonly createLearner: CreateLearner;
+  /** Whether the learner of a shard will have a `weightStore`. Its weights then take no host memory. */
+  readonly hasWeightStore?: (shard: number) => boolean;
 }

@@ -7,6 +7,7 @@ import type { LearnerInfo } from '../replica/replica-host.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { ReplicaPhase, ReplicaSize } from '../sync/replica-schedule.ts';
 import type { LocalWeights } from './local-weights.ts';
+import type { WeightStore } from './weight-store.ts';
 
 /**
  * The training side of a peer: its model, data and optimizer. Implement this interface to train a model of your own.
@@ -63,6 +64,8 @@ export interface Learner {
   onPublished?(delta: Delta, isSparse: boolean): Promise<void>;
   /** Measures losses so that the peer can detect harmful updates. Required if `exchange.untrusted` is set. */
   readonly lossProbe?: LossProbe;
+  /** Set this if the learner keeps its weights on a device under the default exchange, instead of in `LocalWeights`. */
+  readonly weightStore?: WeightStore | undefined;
   /** Set this if the learner keeps the residual in GPU memory during training. */
   readonly deviceResidual?: DeviceResidual | undefined;
 }

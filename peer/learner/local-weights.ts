@@ -26,6 +26,11 @@ export class LocalWeights {
     this.lookahead = lookahead;
   }
 
+  /** Whether control variates need the mean gradient at the moment. */
+  get tracksGradients(): boolean {
+    return this.#variates?.isTracking ?? false;
+  }
+
   /** Writes this peer's own weights to `into`. Compute gradients at these weights. */
   readLocal(into: Float32Array): void {
     writeLocalWeights(this.replica, this.lookahead, into, null);

@@ -78,12 +78,15 @@ export class ThreadCalls {
   }
 
   /** Calls a method in the worker. Rejects if the method throws or the worker exits. */
-  call<T>(method: string, argument?: unknown): Promise<T> {
+  call<T>(method: string, argument?: unknown, transferred: readonly ArrayBufferView[] = []): Promise<T> {
     if (this.#ended !== null) return Promise.reject(this.#ended);
     const id = this.#nextId++;
     return new Promise<T>((resolve, reject) => {
       this.#waiting.set(id, { resolve: resolve as (value: unknown) => void, reject });
-      this.#worker.postMessage({ id, method, argument } satisfies Call);
+      this.#worker.postMessage(
+        { id, method, argument } satisfies Call,
+        transferred.map(({ buffer }) => buffer as ArrayBuffer),
+      );
     });
   }
 

@@ -200,7 +200,11 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     if (client.state === undefined) return this.#streamCheckpoint(head, { optimizer: [], progress: NO_PROGRESS });
     const pieces: Uint8Array[] = [];
     for await (const piece of this.#streamCheckpoint(head, await client.state())) pieces.push(piece);
-    return joinPieces(pieces);
+    // Joining the pieces of a large model would double their memory.
+    if (this.#init.config.layout.size <= PARTITION_PARAMETERS) return joinPieces(pieces);
+    return (async function* () {
+      yield* pieces;
+    })();
   }
 
   check(): Promise<SumCheck> {

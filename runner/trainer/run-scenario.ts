@@ -12,6 +12,7 @@ import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
+import { requireHostMemory } from '../../trainer/machine/memory-needs.ts';
 import { type Manifest, resolveManifestPaths } from '../../trainer/manifest.ts';
 import { showDownloads } from '../local/download-bar.ts';
 import type { PeerCommand } from '../local/prepared-process.ts';
@@ -84,6 +85,7 @@ export async function runScenario(
   const nowMs = components.clock.nowMs();
   const state = await prepareRun(components, scenario, paths);
   const { manifest, metrics, startedAtMs } = state;
+  requireHostMemory(manifest, manifest.peers);
   // Download the data once, so that the peers do not each download it.
   const { progress, interrupt } = components;
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));

@@ -55,3 +55,10 @@ export function joinPieces(pieces: Iterable<Uint8Array>): Uint8Array {
   }
   return bytes;
 }
+
+/** Reads a store into an array of its own. A single read is limited to 2 GiB. */
+export function copyOfBytes(store: ReadableBytes): Uint8Array {
+  const bytes = new Uint8Array(store.length);
+  for (let at = 0; at < store.length; at += PIECE_BYTES) bytes.set(store.subarray(at, at + PIECE_BYTES), at);
+  return bytes;
+}

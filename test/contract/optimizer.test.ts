@@ -61,7 +61,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
       for (let step = 0; step < 4; step++) {
         const gradient = noise.next().value;
         const input = { gradient: core.tensor1d(gradient), clip: core.scalar(clip), weights: core.tensor1d(weights) };
-        const [latest, ...next] = core.tidy(() => device.step(core, { ...input, rate: RATE, state }));
+        const [latest, ...next] = core.tidy(() => device.step(core, { ...input, rate: core.scalar(RATE), state }));
         host.step({ gradient: gradient.slice(), clip, weights, rate: RATE }, new Float32Array(SIZE), null);
         expectClose(latest.dataSync<'float32'>(), host.latest);
         next.forEach((vector, i) => expectClose(vector.dataSync<'float32'>(), host.state[i]!));

@@ -1,10 +1,11 @@
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Topology } from '../models/model-spec.ts';
 import type { BackendName } from './compute.ts';
+import { isGpu } from './compute.ts';
 
-/** The result of testing a backend. An `absent` backend is not installed or has no device, and is skipped silently. */
+/** The result of testing a backend. An `absent` backend is not installed, and is skipped silently. */
 export type Trial =
-  | { readonly outcome: 'passed' | 'absent' }
+  | { readonly outcome: 'passed' | 'absent' | 'no device' }
   | { readonly outcome: 'failed'; readonly problem: string };
 
 export interface ProbeRequest {
@@ -15,7 +16,7 @@ export interface ProbeRequest {
 
 export interface Selection {
   readonly backend: BackendName;
-  /** One message for each preferred backend that is installed but failed its trial. */
+  /** One message for each preferred backend that is installed but cannot be used. */
   readonly fallbacks: readonly string[];
 }
 
@@ -25,10 +26,13 @@ export async function selectBackend(
   tryBackend: (name: BackendName) => Promise<Trial>,
 ): Promise<Selection> {
   const failures: string[] = [];
+  const idle: string[] = [];
   for (const backend of candidates) {
     const trial = await tryBackend(backend).catch(failedTrial);
     if (trial.outcome === 'failed') failures.push(`${backend} failed a trial step (${trial.problem})`);
+    if (trial.outcome === 'no device') idle.push(`${backend} is installed, but finds no GPU`);
     if (trial.outcome === 'passed') {
+      if (!isGpu(backend)) failures.push(...idle);
       return { backend, fallbacks: failures.map((failure) => `backend ${failure}; using ${backend} instead`) };
     }
   }
@@ -41,7 +45,7 @@ export async function selectBackend(
 }
 
 /** Converts a thrown error into a failed trial with a one-line description. */
-export function failedTrial(error: unknown): Trial {
+export function failedTrial(error: unknown): Extract<Trial, { outcome: 'failed' }> {
   const message = error instanceof Error ? error.message : String(error);
   const problem = error instanceof MurmurError && 'problem' in error.failure ? error.failure.problem : message;
   // TensorFlow's binding puts a status code on the first line and the cause on the second.

@@ -68,7 +68,21 @@ export async function onBackend<T>(name: BackendName, work: () => T | Promise<T>
   // `setBackend` takes effect synchronously for a backend that has already started.
   if (getBackend() !== engineName(name)) void setBackend(engineName(name));
   useKernels(runsOnWasm(name) ? kernelSets[name] : 'portable');
-  return work();
+  try {
+    return work();
+  } catch (error) {
+    const allocation = /OOM when allocating tensor with shape ?(\[[\d,]*\])|failed to allocate memory/.exec(
+      String(error),
+    );
+    if (allocation === null) throw error;
+    const problem = `the device is out of memory for a tensor ${allocation[1] ?? ''}`.trim();
+    throw new MurmurError({
+      code: 'DEVICE_FAILED',
+      backend: name,
+      problem,
+      hint: 'lower training.batchSize, or use a smaller model',
+    });
+  }
 }
 
 /** Returns the name under which TensorFlow.js registers a backend. */

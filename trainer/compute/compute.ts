@@ -60,3 +60,8 @@ export function isGpu(name: BackendName): boolean {
 export function computesInThreads(name: BackendName): boolean {
   return name === 'native' || name === 'wasm' || name === 'cpu';
 }
+
+/** Returns whether a backend has tensor memory of its own, so that reading and writing values takes a transfer. */
+export function hasDeviceMemory(name: BackendName): boolean {
+  return isGpu(name) || name === 'tensorflow';
+}

@@ -6,6 +6,7 @@ import type { Range } from '../../src/sum/delta.ts';
 import { isTrainable, type Layout } from '../../src/variable-layout.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { DeviceOptimizer } from '../optimizers/device-optimizers.ts';
+import { constantOf } from '../optimizers/device-optimizers.ts';
 import { onBackend } from './backends.ts';
 import type { BackendName, Compute, Differentiate } from './compute.ts';
 import { readSigns, signsOnDevice } from './webgpu/nearest-signs.ts';
@@ -58,11 +59,12 @@ export class DeviceLearner {
   #held: Tensors = {};
   #loaded: LearnerVectors | null = null;
   readonly #frozen: Tensors = {};
-  #weightMask: Tensor | null = null;
+  readonly #weightMask: ReturnType<typeof constantOf>;
   #hadamard: Tensor | null = null;
 
   constructor(init: DeviceLearnerInit) {
     this.#init = init;
+    this.#weightMask = constantOf(init.layout, ({ role }) => Number(role === 'kernel'));
     this.#backend = init.compute.backend;
   }
 
@@ -113,10 +115,10 @@ export class DeviceLearner {
       const weights = add(shared!, mul(ahead ?? residual!, factor));
       const [lossHere, ...gradients] = this.#init.compute.differentiate(this.#variables(weights), batch);
       const plain = concat(gradients.map((gradient) => reshape(gradient, [-1])));
-      const gradient = l1 === 0 ? plain : add(plain, mul(mul(sign(weights), this.#weightMatrixMask()), l1));
+      const gradient = l1 === 0 ? plain : add(plain, mul(mul(sign(weights), this.#weightMask(core)), l1));
       const clip = clipNorm === null ? scalar(1) : minimum(1, div(clipNorm, maximum(norm(gradient), MIN_DIVISOR)));
       const state = Object.keys(held).filter((name) => name.startsWith('state'));
-      const input = { gradient, clip, weights, rate, state: state.map((name) => held[name]!) };
+      const input = { gradient, clip, weights, rate: scalar(rate), state: state.map((name) => held[name]!) };
       const [step, ...next] = this.#init.optimizer.step(core, input);
       return {
         residual: sub(residual!, step),
@@ -223,16 +225,6 @@ export class DeviceLearner {
       this.#frozen[name] ??= core.keep(core.tensor(parameters.slice(offset, offset + size), [...shape]));
       return this.#frozen[name]!;
     });
-  }
-
-  /** Returns a mask that is 1 for entries of weight matrices and 0 elsewhere. */
-  #weightMatrixMask(): Tensor {
-    if (this.#weightMask !== null) return this.#weightMask;
-    const { size, tensors } = this.#init.layout;
-    const values = new Float32Array(size);
-    for (const { role, offset, size } of tensors) if (role === 'kernel') values.fill(1, offset, offset + size);
-    this.#weightMask = core.keep(core.tensor1d(values));
-    return this.#weightMask;
   }
 
   /** Returns the Hadamard matrix, built by applying `hadamard` to the identity. */

@@ -1,8 +1,11 @@
 import { createRequire } from 'node:module';
 import util from 'node:util';
-import { findBackend } from '@tensorflow/tfjs-core';
+import { findBackend, registerKernel } from '@tensorflow/tfjs-core';
 import { MurmurError } from '../../src/support/errors.ts';
 import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
+import type { NodeBackend } from './tensorflow-binding.ts';
+import { cacheConstants } from './tensorflow-binding.ts';
+import { tensorFlowKernels } from './tensorflow-fused.ts';
 import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
 /** The build that this process has loaded. Two copies of the library cannot coexist in one process. */
@@ -52,6 +55,7 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
     try {
       createRequire(import.meta.url)(path);
       installTensorFlowKernels();
+      useFusedOperators();
       return null;
     } catch (error) {
       const [cause] = String(error instanceof Error ? error.message : error).split('\n');
@@ -59,6 +63,14 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
     }
   }
   return problem;
+}
+
+function useFusedOperators(): void {
+  const backend = findBackend(NATIVE_ENGINE) as unknown as Partial<NodeBackend> | null;
+  if (backend?.binding === undefined) return;
+  cacheConstants(backend as NodeBackend);
+  for (const [kernelName, kernelFunc] of Object.entries(tensorFlowKernels))
+    registerKernel({ kernelName, backendName: NATIVE_ENGINE, kernelFunc });
 }
 
 function unavailable(backend: NativeBackend, problem: string, hint: string): MurmurError {

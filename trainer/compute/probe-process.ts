@@ -25,6 +25,6 @@ async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest)
 /** Runs a trial step and checks the backend's gradients against those of `cpu`. Never rejects. */
 export function runProbe(request: ProbeRequest): Promise<Trial> {
   return tryBackend(request).catch((error) =>
-    error instanceof NoAdapter ? { outcome: 'absent' } : failedTrial(error),
+    error instanceof NoAdapter ? { outcome: 'no device' } : failedTrial(error),
   );
 }

@@ -1,6 +1,8 @@
 import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy, valueAndGrads } from '@tensorflow/tfjs-core';
-import { isGpu } from './compute.ts';
+import { sumOf } from '../../src/compute/simd/matrices.ts';
+import { requireDeviceMemory } from '../machine/memory-needs.ts';
+import { hasDeviceMemory, isGpu } from './compute.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
 import type { MetricName, Scores } from '../../src/metrics.ts';
@@ -92,10 +94,13 @@ export async function tryModel({ backend, topology, tensorflowFolder: folder }: 
     await chooseBackend(backend, folder);
   } catch (error) {
     // The native kernels are optional. They are missing if the package was installed without a compiler.
-    if (error instanceof NoGpu || error instanceof NoAdapter || backend === 'native') return { outcome: 'absent' };
+    if (backend === 'native') return { outcome: 'absent' };
+    if (error instanceof NoGpu || error instanceof NoAdapter) return { outcome: 'no device' };
     throw error;
   }
   const spec = modelSpecOf(topology);
+  // Running out of memory would leave WebAssembly unusable.
+  if (computesInThreads(backend)) requireDeviceMemory(backend, spec.layout.size);
   const compute = new TensorFlowCompute(backend, spec, taskOf({ name: 'regression' }));
   try {
     await runTrialStep(compute, spec);
@@ -130,9 +135,11 @@ class TensorFlowCompute implements Compute {
   async gradient(parameters: Float32Array, batch: Minibatch, into: Float32Array): Promise<number> {
     this.#check(parameters, batch);
     this.#checkLength('gradient', into.length, this.layout.size);
-    if (!readsAsynchronously(this.backend)) {
+    if (!hasDeviceMemory(this.backend)) {
       return onBackend(this.backend, () => this.#host.take(parameters, batch, into));
     }
+    // Tensors that are not trainable have a zero gradient.
+    if (this.#trainable.length < this.layout.tensors.length) into.fill(0);
     const [loss, ...gradients] = await onBackend(this.backend, () =>
       tidy(() => this.differentiate(variablesOf(this.#spec, parameters), batch)),
     );
@@ -143,6 +150,7 @@ class TensorFlowCompute implements Compute {
   }
 
   readonly differentiate: Differentiate = (variables, batch) => {
+    this.#checkTargets(batch);
     const inputs = inputsOf(this.#spec, batch, 0, batch.count);
     const targets = tensor1d(batch.targets);
     const { seed = 0 } = batch;
@@ -175,6 +183,7 @@ class TensorFlowCompute implements Compute {
 
   async evaluate(parameters: Float32Array, samples: Minibatch, losses?: Float32Array): Promise<Scores> {
     this.#check(parameters, samples);
+    if (hasDeviceMemory(this.backend) && this.#task.scoresOn) return this.#scoreOnDevice(parameters, samples, losses);
     const { metrics } = this.#task;
     const sums: Partial<Record<MetricName, number>> = {};
     const size = samples.targets.length / samples.count;
@@ -247,6 +256,28 @@ class TensorFlowCompute implements Compute {
     this.#host.dispose();
   }
 
+  /** Like `evaluate`, but it reads two values per target instead of all logits. */
+  async #scoreOnDevice(parameters: Float32Array, samples: Minibatch, losses?: Float32Array): Promise<Scores> {
+    const { length } = samples.targets;
+    const size = length / samples.count;
+    let [loss, correct] = [0, 0];
+    await this.#inChunks(parameters, samples, (variables, from, to) => {
+      const outputs = forwardPass(this.#spec, inputsOf(this.#spec, samples, from, to), variables, {
+        mode: 'infer',
+        seed: NO_SEED,
+      });
+      const scores = keep(this.#task.scoresOn!(core, outputs, tensor1d(samples.targets.slice(from * size, to * size))));
+      return async () => {
+        const values = await readAndDispose(scores);
+        loss += sumOf(values.subarray(0, values.length / 2));
+        correct += sumOf(values.subarray(values.length / 2));
+        for (let k = 0; losses !== undefined && k < to - from; k++)
+          losses[from + k] = sumOf(values.subarray(k * size, (k + 1) * size)) / size;
+      };
+    });
+    return { loss: loss / length, accuracy: correct / length, error: (length - correct) / length };
+  }
+
   /** Runs inference in chunks and passes each chunk's outputs to `take`. */
   async #forward(
     parameters: Float32Array,
@@ -285,6 +316,10 @@ class TensorFlowCompute implements Compute {
 
   #check(parameters: Float32Array, batch: Minibatch): void {
     this.#checkInputs(parameters, batch);
+    this.#checkTargets(batch);
+  }
+
+  #checkTargets(batch: Minibatch): void {
     const { count, targets } = batch;
     if (targets.length === 0 || targets.length % count !== 0) this.#checkLength('batch.targets', targets.length, count);
     const misfit = this.#task.checkTargets(batch.targets, batch.count * elementCount(this.#spec.outputShape));
@@ -301,11 +336,6 @@ class TensorFlowCompute implements Compute {
     if (actual === expected) return;
     throw invalidArgument(field, `has ${actual} entries`, `this model expects ${expected}`);
   }
-}
-
-/** Returns whether a backend's results can only be read asynchronously. */
-function readsAsynchronously(name: BackendName): boolean {
-  return name === 'webgpu';
 }
 
 /** Reads a tensor's values and disposes it. */

@@ -6,7 +6,7 @@ import { addressOf, scratchOf, type WasmBackend } from './wasm-backend.ts';
 import { PACKED_ENTRIES } from './wasm-matmul.ts';
 
 /** The forward and gradient kernels of each fused operation. */
-export const fusedKernels: Readonly<Record<FusedOperation, { forward: KernelFunc; gradient: KernelFunc }>> = {
+export const fusedKernels: Partial<Record<FusedOperation, { forward: KernelFunc; gradient: KernelFunc }>> = {
   Attend: { forward: attention('attend', 1), gradient: attention('attendGradient', 2) },
   Gate: { forward: gate('gated'), gradient: gate('gatedGradient') },
   Rectify: { forward: rectification, gradient: rectificationGradient },

@@ -20,7 +20,7 @@ export interface LocalStepsComponents {
   readonly optimizer: Optimizer;
   readonly lookahead: LookaheadBuffer;
   readonly limit: PolyakLimit;
-  readonly local: Pick<LocalWeights, 'correctGradient'>;
+  readonly local: Pick<LocalWeights, 'correctGradient' | 'tracksGradients'>;
 }
 
 export interface LocalStepsInit {
@@ -44,7 +44,7 @@ export class LocalSteps {
   readonly #components: LocalStepsComponents;
   readonly #localWeights: Float32Array;
   readonly #gradient: Float32Array;
-  readonly #clip = new MovingAverage(CLIP_SMOOTHING);
+  protected readonly clip = new MovingAverage(CLIP_SMOOTHING);
 
   constructor(components: LocalStepsComponents) {
     this.#components = components;
@@ -54,7 +54,7 @@ export class LocalSteps {
 
   /** Whether recent gradients were so far above `clipNorm` that clipping has in effect normalized them. */
   get isNormalizing(): boolean {
-    return (this.#clip.value ?? 1) < NORMALIZING_CLIP;
+    return (this.clip.value ?? 1) < NORMALIZING_CLIP;
   }
 
   /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
@@ -71,7 +71,7 @@ export class LocalSteps {
       compressor.learn(weights, gradient);
       compressor.penalize(gradient, weights, l1);
       const clip = clipFactor(gradient, learning, clipNorm);
-      this.#clip.add(clip);
+      this.clip.add(clip);
       local.correctGradient(gradient, clip);
       if (minFactor < 1) limit.record(stepLoss, clip * squaredNorm(gradient, learning));
       const factor = minFactor < 1 ? limit.factor(minFactor) : 1;
@@ -103,9 +103,12 @@ export class LocalSteps {
  * training recurrent neural networks", ICML 2013).
  */
 export function clipFactor(gradient: Float32Array, kept: UnprunedIndices, maxNorm: number | null): number {
-  if (maxNorm === null) return 1;
-  const sum = squaredNorm(gradient, kept);
-  return sum > maxNorm ** 2 ? maxNorm / Math.sqrt(sum) : 1;
+  return maxNorm === null ? 1 : clipFactorFor(squaredNorm(gradient, kept), maxNorm);
+}
+
+/** Like `clipFactor`, from the squared norm. */
+export function clipFactorFor(squares: number, maxNorm: number | null): number {
+  return maxNorm !== null && squares > maxNorm ** 2 ? maxNorm / Math.sqrt(squares) : 1;
 }
 
 function squaredNorm(gradient: Float32Array, kept: UnprunedIndices): number {

@@ -25,6 +25,8 @@ export interface ModelExportComponents {
   readonly dataset: Dataset;
   /** Indices of the samples in this peer's shard. */
   readonly shard: Uint32Array;
+  /** Memory of the model's size, which any call may overwrite. */
+  readonly scratch: Float32Array;
 }
 
 /** Turns the current shared weights into this peer's compressed model and its model file. */
@@ -42,7 +44,7 @@ export class ModelExport {
     this.#components = components;
     this.#manifest = manifest;
     this.#shared = new Float32Array(components.replica.size);
-    this.#restored = new Float32Array(components.replica.size);
+    this.#restored = components.scratch;
   }
 
   /**

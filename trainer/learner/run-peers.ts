@@ -25,6 +25,7 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
+import { requireHostMemory } from '../machine/memory-needs.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../machine/tensorflow-home.ts';
 import type { Manifest } from '../manifest.ts';
 import { readRunFile } from './run-files.ts';
@@ -72,6 +73,7 @@ export interface PeersOptions {
  * `Peer.run`.
  */
 export async function runPeers(options: PeersOptions): Promise<void> {
+  requireHostMemory(options.manifest, options.shards.length);
   if (options.replicas !== null) await prepareFolder(options.replicas);
   setTensorFlowEnvironment();
   const folders = { cacheFolder: dataCacheFolder(), tensorflowFolder: tensorflowFolder() };

@@ -1,9 +1,11 @@
 import type { Scores } from '../../src/metrics.ts';
 import { isTrainable, type Layout, type TensorSlot, trainableLayout } from '../../src/variable-layout.ts';
 import type { Compute, LayerInputs } from '../compute/compute.ts';
+import { DeviceModel } from '../compute/device/device-model.ts';
 import { DeviceLearner } from '../compute/device-learner.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
+import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
 import { trainableValues } from './start-values.ts';
 
@@ -90,6 +92,18 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
       parameters: this.#all,
       layout: this.layout,
       optimizer: onDevice(this.layout, training),
+    });
+  }
+
+  /** Like `deviceLearner`, for the default exchange. The backend and the optimizer must support it. */
+  deviceModel({ training }: Pick<Manifest, 'training'>, { state }: Optimizer): DeviceModel {
+    const { backend, layout, differentiate } = this.#compute;
+    return new DeviceModel({
+      compute: { backend, layout, differentiate: differentiate! },
+      parameters: this.#all,
+      layout: this.layout,
+      createOptimizer: (part) => optimizerOf(training).onDevice!(part, training),
+      stateLengths: state.map(({ length }) => length),
     });
   }
 

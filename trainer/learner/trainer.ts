@@ -16,12 +16,15 @@ import { budgetOf, compresses } from '../compression/model/budget.ts';
 import { createCompressor } from '../compression/model/create-compressor.ts';
 import type { ModelCompressor } from '../compression/model/model-compressor.ts';
 import type { Compute } from '../compute/compute.ts';
+import { hasDeviceMemory } from '../compute/compute.ts';
+import type { DeviceModel } from '../compute/device/device-model.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { calibrationSamples, type EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
+import { DeviceModelSteps } from './device-model-steps.ts';
 import { DeviceSteps } from './device-steps.ts';
 import { Evaluator } from './evaluator.ts';
 import { Schedule } from './learning-rate.ts';
@@ -43,7 +46,7 @@ export interface TrainerResources {
    * The result of `startValues`, if precomputed for many peers. Defaults to random weights from the manifest's seed.
    */
   readonly start?: Int32Array;
-  /** Whether to keep the residual and the optimizer state on the compute device if possible. */
+  /** Whether to train on the compute device if possible. The default exchange also does on any backend that has one. */
   readonly isOnDevice?: boolean;
 }
 
@@ -71,7 +74,22 @@ export function trainerSetupOf(components: TrainerResources, manifest: Manifest)
     strategy: strategyOf(manifest.exchange),
     start: model.start,
     createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
+    hasWeightStore: (shard) => keepsWeightsOnDevice(components, manifest, shard),
   };
+}
+
+/** Pruners, quantizers and their regularizers work in host memory. */
+function keepsWeightsOnDevice({ compute, isOnDevice }: TrainerResources, manifest: Manifest, shard: number): boolean {
+  const { exchange, training } = manifest;
+  const budget = budgetOf(manifest, shard);
+  const isPlain = !(budget?.student !== undefined && training.l1 > 0) && !compresses(budget);
+  const isSupported = compute.differentiate !== undefined && optimizerOf(training).onDevice !== undefined;
+  return (
+    (isOnDevice || hasDeviceMemory(compute.backend)) &&
+    isPlanned(strategyOf(exchange), exchange) &&
+    isPlain &&
+    isSupported
+  );
 }
 
 interface TrainerParts extends TrainerResources {
@@ -87,6 +105,7 @@ class Trainer implements Learner {
   readonly sharedRefreshes: number;
   readonly orthogonalizedMomentum: Float32Array | undefined;
   readonly deviceResidual: DeviceSteps | undefined;
+  readonly weightStore: DeviceModel | undefined;
   readonly #manifest: Manifest;
   readonly #model: SharedModel;
   readonly #samples: EvaluationSamples;
@@ -112,7 +131,7 @@ class Trainer implements Learner {
     const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
     const limit = new PolyakLimit(training, hasNorms(parts.compute.layout));
     const stepParts = { limit, model, replica, lookahead, compressor, optimizer, minibatches, local: parts.weights };
-    // Pruning, the poisoning detector and the default exchange work in host memory.
+    // With a pinned plan, pruning and the poisoning detector need the residual in host memory.
     const { untrusted } = manifest.exchange;
     const isOnDevice =
       parts.isOnDevice &&
@@ -127,6 +146,9 @@ class Trainer implements Learner {
     this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
     this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
     this.deviceResidual = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
+    this.weightStore = keepsWeightsOnDevice(parts, manifest, shard)
+      ? model.deviceModel(manifest, optimizer)
+      : undefined;
     this.#manifest = manifest;
     this.#model = model;
     this.#samples = samples;
@@ -135,10 +157,15 @@ class Trainer implements Learner {
     this.#limit = limit;
     this.#schedule = new Schedule(manifest);
     this.#compressor = compressor;
-    this.#export = new ModelExport({ replica, compressor, model, dataset, shard: indices }, manifest);
-    this.#evaluator = new Evaluator(model, samples, manifest.target);
-    this.#steps = this.deviceResidual ?? new LocalSteps(stepParts);
     this.#scratch = new Float32Array(model.layout.size);
+    this.#export = new ModelExport(
+      { replica, compressor, model, dataset, shard: indices, scratch: this.#scratch },
+      manifest,
+    );
+    this.#evaluator = new Evaluator(model, samples, manifest.target);
+    this.#steps = this.weightStore
+      ? new DeviceModelSteps(stepParts, this.weightStore)
+      : (this.deviceResidual ?? new LocalSteps(stepParts));
   }
 
   get stepScaling(): StepScaling {
@@ -188,7 +215,7 @@ class Trainer implements Learner {
   }
 
   resetOptimizer(): void {
-    this.#optimizer.reset();
+    (this.weightStore ?? this.#optimizer).reset();
     this.#limit.reset();
   }
 
@@ -202,7 +229,8 @@ class Trainer implements Learner {
 
   async #localAccuracy(): Promise<number | null> {
     await this.deviceResidual?.syncToHost();
-    this.#steps.writeWeights(this.#scratch);
+    if (this.weightStore === undefined) this.#steps.writeWeights(this.#scratch);
+    else if (this.weightStore.hasWeights) this.#scratch.set(await this.weightStore.readWeights());
     return (await this.#model.evaluate(this.#scratch, this.#samples.whole)).accuracy ?? null;
   }
 

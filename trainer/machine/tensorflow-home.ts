@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { extname, join } from 'node:path';
@@ -6,9 +6,7 @@ import { pathToFileURL } from 'node:url';
 import type { ProbeRequest, Trial } from '../compute/backend-selection.ts';
 import { gpuForRank, parseGpuList } from '../compute/gpu-assignment.ts';
 import { locateBuild, nativeEnvironment } from '../compute/native-builds.ts';
-
-/** `nvidia-smi` can hang if a GPU has fallen off the bus. */
-const LIST_GPUS_TIMEOUT_MS = 20_000;
+import { nvidiaSmi } from './nvidia-gpus.ts';
 
 /** Generous, because a driver may need to compile kernels for a new GPU. A slower probe is treated as hung. */
 const PROBE_TIMEOUT_MS = 120_000;
@@ -47,8 +45,7 @@ export function assignGpu(localRank: number): void {
  */
 function listGpus(): string[] {
   if (locateBuild('tensorflow-gpu', tensorflowFolder()).length === 0) return [];
-  const options = { encoding: 'utf8', timeout: LIST_GPUS_TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
-  return parseGpuList(spawnSync('nvidia-smi', ['-L'], options).stdout ?? '');
+  return parseGpuList(nvidiaSmi('-L'));
 }
 
 /** Tests a backend in a child process, so that a library that crashes or hangs cannot bring down this process. */

@@ -2,20 +2,14 @@ import * as z from 'zod';
 import { MurmurError } from '../../src/support/errors.ts';
 import { isTrainable, type Layout, layoutOf, type VariableSpec } from '../../src/variable-layout.ts';
 import { type GraphLayer, isChain, layerGraph } from './layer-graph.ts';
-import { elementCount, type Layer, type LayerSpec, shapeSchema } from './layers/layer.ts';
+import { elementCount, type Layer, type LayerSpec, outputShapeSchema, shapeSchema } from './layers/layer.ts';
 import { layers } from './layers/layers.ts';
 
-/**
- * Maximum number of parameters in a model. A peer holds about eight 4-byte values per parameter (shared sum, residual,
- * weights, gradient, momentum and TensorFlow's own copies), which is 1 GiB at this limit.
- */
-export const MAX_PARAMETERS = 2 ** 25;
+/** Maximum number of parameters in a model. Its file then stays below 2 GiB, and AdamW's state below 4 GiB. */
+export const MAX_PARAMETERS = 3 * 2 ** 27;
 
-/**
- * Maximum multiply-adds in the forward pass of one sample. At this limit a batch of 64 takes one core about 30 s.
- * Models that are practical on one core are about a hundredth of this size.
- */
-export const MAX_MULTIPLY_ADDS = 2 ** 30;
+/** Maximum multiply-adds in the forward pass of one sample. The largest model takes that for about 2,000 tokens. */
+export const MAX_MULTIPLY_ADDS = 2 ** 40;
 
 /**
  * A model architecture in the Keras JSON format. A chain of layers is `Sequential`. Any other graph is `Functional`,
@@ -108,7 +102,7 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
     }
     const shapes = inputs.map((input) => (input === -1 ? inputShape : nodes[input]!.outputShape));
     const spec: LayerSpec = checked(where, () => layer.specify(config, shapes[0]!, ...shapes.slice(1)), LAYER_HINT);
-    checked(`${where}, output`, () => shapeSchema.parse(spec.outputShape), LAYER_HINT);
+    checked(`${where}, output`, () => outputShapeSchema.parse(spec.outputShape), LAYER_HINT);
     const first = variables.length;
     for (const variable of spec.variables) {
       variables.push({ ...variable, name: `${name}/${variable.name}` });

@@ -12,7 +12,7 @@ export interface DeviceStepInput {
   readonly gradient: Tensor;
   readonly clip: Tensor;
   readonly weights: Tensor;
-  readonly rate: number;
+  readonly rate: Tensor;
   /** The same vectors as `Optimizer.state`, in the same order. */
   readonly state: readonly Tensor[];
 }
@@ -34,9 +34,8 @@ export function deviceSgd(isNesterov: boolean): CreateDeviceOptimizer {
     return {
       masksMomentum: true,
       step({ add, mul, ...core }, { gradient, clip, weights, rate, state: [velocity] }) {
-        const clipped = mul(gradient, clip);
-        const decayed = weightDecay === 0 ? clipped : add(clipped, mul(weights, decaying(core)));
-        const change = mul(decayed, rate);
+        const plain = mul(gradient, mul(clip, rate));
+        const change = weightDecay === 0 ? plain : add(plain, mul(weights, mul(decaying(core), rate)));
         const next = add(mul(velocity!, momentum), change);
         return isNesterov ? [add(mul(next, momentum), change), next] : [core.clone(next), next];
       },
@@ -48,33 +47,49 @@ export function deviceSgd(isNesterov: boolean): CreateDeviceOptimizer {
 export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
   return (layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay = 0 }) => {
     const usesMuon = ({ role }: Pick<TensorSlot, 'role'>) => isMuon && role === 'kernel';
+    const hasMuon = layout.tensors.some(usesMuon);
     const squared = constantOf(layout, (slot) => (usesMuon(slot) ? 0 : 1));
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? weightDecay : 0));
     return {
       masksMomentum: false,
       step(core, { gradient, clip, weights, rate, state }) {
-        const { add, concat, div, mul, pow, sqrt, square, sub } = core;
-        const [mean, squares, steps] = state as [Tensor, Tensor, Tensor];
-        const fresh = mul(mul(gradient, clip), 1 - momentum);
-        const next = {
-          mean: add(mul(mean, momentum), fresh),
-          squares: add(mul(squares, beta2), mul(mul(square(mul(gradient, clip)), squared(core)), 1 - beta2)),
-          steps: add(steps, 1),
-        };
+        const { add, concat, div, mul, pow, reshape, slice, sqrt, sub } = core;
+        const [mean, squares, steps] = [state[0]!, state[1]!, add(state[2]!, 1)];
+        const [clipped, decay] = [mul(gradient, clip), mul(weights, mul(decaying(core), rate))];
         // Bias correction for the two moving averages.
-        const meanCorrection = sub(1, pow(momentum, next.steps));
-        const squaresCorrection = sub(1, pow(beta2, next.steps));
-        const length = add(div(sqrt(next.squares), sqrt(squaresCorrection)), EPSILON);
-        const step = div(next.mean, mul(length, meanCorrection));
-        const ahead = isMuon ? add(mul(next.mean, momentum), fresh) : null;
-        const parts = layout.tensors.map((slot) =>
-          usesMuon(slot) ? muonDirection(core, ahead!, slot) : core.slice(step, slot.offset, slot.size),
+        const count = reshape(steps, []);
+        const root = sqrt(sub(1, pow(beta2, count)));
+        const numbers = { rate: div(mul(rate, root), sub(1, pow(momentum, count))), epsilon: mul(root, EPSILON) };
+        const [step, nextMean, nextSquares] = adamUpdate(
+          core,
+          { decay, mean, squares, gradient: clipped, ...numbers },
+          { beta1: momentum, beta2 },
         );
-        const whole = isMuon ? concat(parts) : step;
-        return [mul(add(whole, mul(weights, decaying(core))), rate), next.mean, next.squares, next.steps];
+        if (!hasMuon) return [step, nextMean, nextSquares, steps];
+        const ahead = add(mul(nextMean, momentum), mul(clipped, 1 - momentum));
+        const parts = layout.tensors.map((slot) =>
+          usesMuon(slot)
+            ? add(mul(muonDirection(core, ahead, slot), rate), slice(decay, slot.offset, slot.size))
+            : slice(step, slot.offset, slot.size),
+        );
+        return [concat(parts), nextMean, mul(nextSquares, squared(core)), steps];
       },
     };
   };
+}
+
+/** Returns `decay + rate * mean / (sqrt(squares) + epsilon)` for the new moments, followed by those. */
+function adamUpdate(
+  core: Core,
+  inputs: Record<'decay' | 'mean' | 'squares' | 'gradient' | 'rate' | 'epsilon', Tensor>,
+  betas: Record<'beta1' | 'beta2', number>,
+): [Tensor, Tensor, Tensor] {
+  if (core.getKernel('AdamUpdate', core.getBackend())) return core.engine().runKernel('AdamUpdate', inputs, betas);
+  const { add, div, mul, sqrt, square } = core;
+  const { decay, gradient, rate, epsilon } = inputs;
+  const mean = add(mul(inputs.mean, betas.beta1), mul(gradient, 1 - betas.beta1));
+  const squares = add(mul(inputs.squares, betas.beta2), mul(square(gradient), 1 - betas.beta2));
+  return [add(decay, div(mul(mean, rate), add(sqrt(squares), epsilon))), mean, squares];
 }
 
 /** Returns the Muon direction for one tensor. Fused matrices, such as QKV, are orthogonalized separately. */
@@ -87,11 +102,13 @@ function muonDirection(core: Core, whole: Tensor, { offset, shape, size, kernels
   return core.reshape(core.mul(core.concat(directions, 1), stepLength(rows, columns)), [size]);
 }
 
-/** Returns a getter for a flat vector filled with one value per tensor. It is uploaded once and kept on the device. */
-function constantOf(
+/** Returns a getter for a vector with one value per tensor, which is uploaded once. If all are equal, it gets that number. */
+export function constantOf(
   layout: Layout,
   numberOf: (slot: TensorSlot) => number,
-): (core: Pick<Core, 'keep' | 'tensor1d'>) => Tensor1D {
+): (core: Pick<Core, 'keep' | 'tensor1d'>) => Tensor1D | number {
+  const numbers = new Set(layout.tensors.map(numberOf));
+  if (numbers.size === 1) return () => [...numbers][0]!;
   let constant: Tensor1D | null = null;
   return ({ keep, tensor1d }) => {
     if (constant !== null) return constant;

@@ -1,5 +1,6 @@
 import type * as core from '@tensorflow/tfjs-core';
 import type { Scores } from '../../src/metrics.ts';
+import { fused } from '../models/layers/fused.ts';
 import type { TargetMismatch, Task, TaskKind, TaskSettings } from './task.ts';
 
 /** Single-label classification. Each target is a class index, and the model outputs one logit per class. */
@@ -13,6 +14,7 @@ export const classification: TaskKind = {
       loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
       lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
       scores: scoreClasses,
+      scoresOn: scoreClassesOn,
       checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'class'),
     };
   },
@@ -29,6 +31,7 @@ export const nextToken: TaskKind = {
       loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
       lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
       scores: scoreClasses,
+      scoresOn: scoreClassesOn,
       checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'token'),
     };
   },
@@ -92,13 +95,32 @@ function crossEntropyOn(
   targets: core.Tensor1D,
   { labelSmoothing = 0, classWeights }: TaskSettings,
 ): core.Tensor {
-  const { add, cast, equal, gather, logSoftmax, mean, mul, neg, range, reshape, sum, tensor1d } = tensorflow;
-  const numbers = cast(targets, 'int32');
-  const classes = logits.size / targets.size;
-  const certain = cast(equal(reshape(numbers, [-1, 1]), range(0, classes, 1, 'int32')), 'float32');
-  const wanted = labelSmoothing === 0 ? certain : add(mul(certain, 1 - labelSmoothing), labelSmoothing / classes);
-  const losses = neg(sum(mul(wanted, logSoftmax(reshape(logits, [-1, classes]))), 1));
-  return mean(classWeights === undefined ? losses : mul(losses, gather(tensor1d([...classWeights]), numbers)));
+  const { add, cast, gather, logSoftmax, mean, mul, reshape, tensor1d } = tensorflow;
+  const rows = reshape(logits, [targets.size, -1]);
+  const plain = lossesOn(tensorflow, rows, targets);
+  const losses =
+    labelSmoothing === 0 ? plain : add(mul(plain, 1 - labelSmoothing), mul(mean(logSoftmax(rows), 1), -labelSmoothing));
+  return mean(
+    classWeights === undefined ? losses : mul(losses, gather(tensor1d([...classWeights]), cast(targets, 'int32'))),
+  );
+}
+
+/** Returns the cross-entropy of each row. */
+function lossesOn(tensorflow: typeof core, logits: core.Tensor, targets: core.Tensor1D): core.Tensor {
+  const { cast, logSoftmax, mul, neg, oneHot, sum } = tensorflow;
+  const fusedResult = fused(tensorflow, 'CrossEntropy', { logits, targets }, {});
+  if (fusedResult) return fusedResult;
+  const wanted = logits.shape[1] === 1 ? 1 : oneHot(cast(targets, 'int32'), logits.shape[1]!, 1, 0, 'float32');
+  return neg(sum(mul(wanted, logSoftmax(logits)), 1));
+}
+
+function scoreClassesOn(tensorflow: typeof core, logits: core.Tensor, targets: core.Tensor1D): core.Tensor {
+  const { argMax, cast, concat, equal, reshape } = tensorflow;
+  const rows = reshape(logits, [targets.size, -1]);
+  return concat([
+    lossesOn(tensorflow, rows, targets),
+    cast(equal(cast(argMax(rows, 1), 'float32'), targets), 'float32'),
+  ]);
 }
 
 /** Sums the loss and counts correct and incorrect argmax predictions. Ties go to the lowest class index. */

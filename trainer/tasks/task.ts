@@ -17,6 +17,8 @@ export interface Task {
   lossOn(tensorflow: typeof core, outputs: core.Tensor, targets: core.Tensor1D): core.Tensor;
   /** Returns each metric summed over the targets, so that batches can be added up before taking the mean. */
   scores(outputs: Float32Array, targets: Float32Array): Scores;
+  /** Returns the loss of each target on a device, followed by 1 for each that is predicted correctly and 0 for the others. */
+  scoresOn?(tensorflow: typeof core, outputs: core.Tensor, targets: core.Tensor1D): core.Tensor;
   /** Checks the targets against the number of model outputs. Returns the mismatch, or null if they are compatible. */
   checkTargets(targets: Float32Array, outputs: number): TargetMismatch | null;
 }

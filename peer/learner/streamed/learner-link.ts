@@ -1,6 +1,8 @@
 import { Mutex } from '../../../src/support/mutex.ts';
 import type { BatchLosses, LossProbe } from '../../replica/guards/loss-probe.ts';
-import type { LearnerRunner } from './learner-runner.ts';
+import type { WeightChanges } from '../weight-store.ts';
+import type { LearnerRunner, StepsResult, Upload } from './learner-runner.ts';
+import type { SharedCopy } from './own-weights.ts';
 
 export type LearnerMethod = keyof LearnerRunner;
 type ResultOf<Method extends LearnerMethod> = Awaited<ReturnType<LearnerRunner[Method]>>;
@@ -16,6 +18,23 @@ export type SendCall = (call: LearnerCall) => Promise<unknown>;
 
 export async function answerCall(runner: LearnerRunner, { method, argument }: LearnerCall): Promise<unknown> {
   return runner[method](argument as never);
+}
+
+/** Returns the large arrays in a call or in its result that the sender no longer needs, so that a thread can transfer them. */
+export function transferablesOf(method: LearnerMethod, value: unknown): ArrayBufferView[] {
+  if (value instanceof Uint8Array) return [value];
+  const {
+    replaced,
+    upload,
+    values,
+    sum,
+    optimizer = [],
+  } = (value ?? {}) as Partial<
+    WeightChanges & StepsResult & Upload & SharedCopy & { optimizer: Uint8Array | Float32Array[] }
+  >;
+  return [replaced?.values, upload?.values, method === 'readAll' ? values : undefined, sum, optimizer]
+    .flat()
+    .filter((each) => each !== undefined);
 }
 
 /** A peer's connection to its `LearnerRunner`. Calls run one at a time, in order. */

@@ -8,7 +8,6 @@ import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { peerRandom } from '../../../src/swarm-config.ts';
 import { readFloats } from '../../checkpoint/checkpoint.ts';
 import type { BatchLosses, LossProbe } from '../../replica/guards/loss-probe.ts';
-import { relativeStep, sampleEntries } from '../../replica/guards/step-size.ts';
 import type { LearnerInfo } from '../../replica/replica-host.ts';
 import type { StepScaling } from '../../replica/step-scaling.ts';
 import type { ReplicaPhase, ReplicaSize } from '../../sync/replica-schedule.ts';
@@ -21,8 +20,10 @@ import { UNDESCRIBED_LEARNER, withDefaultScores } from '../learner-host.ts';
 import type { LearnerSetup } from '../learner-setup.ts';
 import { LocalWeights } from '../local-weights.ts';
 import { LookaheadBuffer } from '../lookahead-buffer.ts';
+import type { RowSample, WeightChanges, WeightStore } from '../weight-store.ts';
+import { HostWeightStore } from './host-weight-store.ts';
 import { matrixLayoutOf } from './matrix-layout.ts';
-import type { SharedCopy, WeightChanges } from './own-weights.ts';
+import type { SharedCopy } from './own-weights.ts';
 import { OwnWeights } from './own-weights.ts';
 
 /** The number of rows of Muon's momentum that stand for a matrix. */
@@ -85,11 +86,17 @@ export class LearnerRunner {
   readonly #weights: OwnWeights;
   readonly #variates: GradientCorrector;
   readonly #learner: Learner;
+  readonly #store: WeightStore;
   readonly #batches = new Map<keyof LossProbe, BatchLosses>();
   #drawn = 0;
 
-  constructor({ config, start, createLearner }: LearnerSetup, clock: Pick<Clock, 'nowMs'>, shard: number) {
+  constructor(
+    { config, start, createLearner, hasWeightStore }: LearnerSetup,
+    clock: Pick<Clock, 'nowMs'>,
+    shard: number,
+  ) {
     const weights = new OwnWeights(start, config);
+    if (!hasWeightStore?.(shard)) weights.readShared(weights.values);
     this.#clock = clock;
     this.#layout = matrixLayoutOf(config.layout);
     this.#batchSize = config.batchSize;
@@ -99,19 +106,14 @@ export class LearnerRunner {
       new LocalWeights(config.layout, weights, new LookaheadBuffer(1, weights), this.#variates),
       shard,
     );
+    this.#store = this.#learner.weightStore ?? new HostWeightStore(weights.values, this.#learner);
   }
 
   /** Restores the learner's part of a checkpoint, if there is one. Throws MESSAGE_INVALID. */
-  start(saved: { readonly optimizer: Uint8Array; readonly drawn: number } | null): LearnerTraits {
-    const {
-      info = UNDESCRIBED_LEARNER,
-      optimizerState = [],
-      lossProbe,
-      sharedRefreshes = null,
-      replicaSize = null,
-    } = this.#learner;
+  async start(saved: { readonly optimizer: Uint8Array; readonly drawn: number } | null): Promise<LearnerTraits> {
+    const { info = UNDESCRIBED_LEARNER, lossProbe, sharedRefreshes = null, replicaSize = null } = this.#learner;
     if (saved !== null) {
-      runAtOnce(readFloats('optimizer', saved.optimizer, optimizerState));
+      await this.#store.restoreState((vectors) => runAtOnce(readFloats('optimizer', saved.optimizer, vectors)));
       this.#drawn = saved.drawn;
       this.#learner.skipSamples?.(saved.drawn);
     }
@@ -131,10 +133,12 @@ export class LearnerRunner {
     const learner = this.#learner;
     const weights = this.#weights;
     const startMs = this.#clock.nowMs();
-    weights.change(changes);
+    await this.#store.change(changes);
     if (shared !== null) weights.shared = shared;
-    if (correction !== null) this.#variates.setCorrection(correction);
-    const before = sampleEntries(weights.values);
+    if (correction !== null) {
+      this.#variates.setCorrection(correction);
+      await this.#store.setCorrection?.(this.#variates.correction);
+    }
     await learner.deviceResidual?.syncToDevice();
     const loss = await learner.train({
       steps,
@@ -144,19 +148,19 @@ export class LearnerRunner {
     });
     await learner.deviceResidual?.syncToHost();
     this.#drawn += steps * this.#batchSize;
-    const stepSize = relativeStep(before, sampleEntries(weights.values)) / Math.sqrt(steps);
-    return { loss, stepSize, upload: synced && this.#read(synced), tookMs: this.#clock.nowMs() - startMs };
+    const { stepSize, upload } = await this.#read(synced);
+    return { loss, stepSize: stepSize / Math.sqrt(steps), upload, tookMs: this.#clock.nowMs() - startMs };
   }
 
   /** Applies the changes, and returns all weights. */
-  readAll(changes: WeightChanges): Upload {
-    this.#weights.change(changes);
-    return this.#read({ low: 0, high: this.#layout.size });
+  async readAll(changes: WeightChanges): Promise<Upload> {
+    await this.#store.change(changes);
+    return (await this.#read({ low: 0, high: this.#layout.size })).upload!;
   }
 
   /** See `GradientCorrector.factorize`. */
-  factorize(ranks: readonly number[]): Factors {
-    return this.#variates.factorize(ranks);
+  async factorize(ranks: readonly number[]): Promise<Factors> {
+    return this.#variates.factorize(ranks, await this.#store.readMeanGradient?.());
   }
 
   /** Clears the optimizer state and the mean gradient, after steps have been discarded. */
@@ -192,38 +196,32 @@ export class LearnerRunner {
   }
 
   /** Returns a copy of what a checkpoint stores about the learner. */
-  state(): { readonly optimizer: readonly Float32Array[]; readonly drawn: number } {
-    const { optimizerState = [] } = this.#learner;
+  async state(): Promise<{ readonly optimizer: readonly Float32Array[]; readonly drawn: number }> {
+    const optimizer = await this.#store.readState();
+    if (optimizer.every(areFinite)) return { optimizer, drawn: this.#drawn };
     // An unreadable checkpoint must never replace a good one.
-    if (!optimizerState.every(areFinite)) this.reset();
-    return { optimizer: optimizerState.map((vector) => vector.slice()), drawn: this.#drawn };
+    this.reset();
+    return { optimizer: await this.#store.readState(), drawn: this.#drawn };
   }
 
-  #read(range: Range): Upload {
-    const { stepScaling: scaling = 'linear' } = this.#learner;
+  async #read(range: Range | null): Promise<Pick<StepsResult, 'stepSize' | 'upload'>> {
+    const rows = range === null || this.#learner.orthogonalizedMomentum === undefined ? [] : this.#matricesIn(range);
+    const { values, stepSize, ...stored } = await this.#store.read(range, rows);
+    if (range === null) return { stepSize, upload: null };
     const mask = this.#learner.pruningMask?.()?.slice(range.low, range.high) ?? null;
-    return {
-      values: this.#weights.values.slice(range.low, range.high),
-      scaling,
-      mask,
-      momentum: new Map(this.#momentumRows(range)),
-    };
+    const momentum = new Map(rows.map(({ low }, k) => [tensorIndexAt(this.#layout, low), stored.momentum[k]!]));
+    return { stepSize, upload: { values, scaling: this.#learner.stepScaling ?? 'linear', mask, momentum } };
   }
 
-  *#momentumRows(range: Range): Generator<[number, Float32Array]> {
-    const { orthogonalizedMomentum: momentum } = this.#learner;
-    if (momentum === undefined) return;
-    for (const { tensor, low } of tensorSlices(this.#layout, range)) {
-      if (tensor.outputAxis === undefined) continue;
-      const [rows, columns] = tensor.shape as [number, number];
-      const count = Math.min(MOMENTUM_ROWS, rows);
-      const sample = new Float32Array(count * columns);
-      for (let k = 0; k < count; k++) {
-        const first = tensor.offset + columns * Math.floor((k * rows) / count);
-        sample.set(momentum.subarray(first, first + columns), k * columns);
-      }
-      yield [tensorIndexAt(this.#layout, low), sample];
-    }
+  #matricesIn(range: Range): RowSample[] {
+    return [...tensorSlices(this.#layout, range)].flatMap(({ tensor: { outputAxis, offset, shape }, low, high }) => {
+      if (outputAxis === undefined) return [];
+      const [rows, columns] = shape as [number, number];
+      // A part of a matrix has no more directions than rows.
+const count = Math.min(MOMENTUM_ROWS, Math.ceil((high - low) / columns));
+const stride = Math.floor(rows / count);
+return { low: offset, high: offset + columns * stride * count, columns, stride };
+    });
   }
 }
 

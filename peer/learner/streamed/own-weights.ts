@@ -1,18 +1,10 @@
 import { writeFloats } from '../../../src/compute/simd/elementwise.ts';
-import { scaleAndAddEntries } from '../../../src/compute/simd/scatter.ts';
 import { addScaled } from '../../../src/compute/vectors.ts';
 import type { Fingerprint } from '../../../src/sum/fingerprint.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import { Replica } from '../../replica/replica.ts';
-import type { EntrySums } from '../../sync/update-queue.ts';
-
-/** Changes to a learner's weights. The entries are added after the range has been replaced. */
-export interface WeightChanges {
-  readonly replaced: { readonly offset: number; readonly values: Float32Array } | null;
-  readonly added: readonly EntrySums[];
-}
 
 /** A copy of the shared sum, and of what a peer has added to it in private. */
 export interface SharedCopy {
@@ -37,16 +29,10 @@ export class OwnWeights extends Replica {
     });
     this.shared = { sum: start, offset: null };
     this.#hash = new LinearHash(seed);
-    this.readShared(this.values);
   }
 
   get values(): Float32Array {
     return this.residual;
-  }
-
-  change({ replaced, added }: WeightChanges): void {
-    if (replaced !== null) this.values.set(replaced.values, replaced.offset);
-    for (const entries of added) scaleAndAddEntries(this.values, entries, 1);
   }
 
   override fingerprint(): Fingerprint {

@@ -5,6 +5,7 @@ import type { OriginKey } from '../../../src/sum/origin.ts';
 import type { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
+import { copyOfBytes } from '../../../src/support/spool.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import { peerRandom } from '../../../src/swarm-config.ts';
 import type { Checkpoint } from '../../checkpoint/checkpoint.ts';
@@ -134,7 +135,7 @@ export class StreamedHost implements ModelHost {
   async #start(checkpoint: Checkpoint | null): Promise<LearnerInfo> {
     const { core } = this.replica;
     const saved = checkpoint && {
-      optimizer: checkpoint.optimizer.subarray(0, checkpoint.optimizer.length),
+      optimizer: copyOfBytes(checkpoint.optimizer),
       drawn: checkpoint.progress.drawn,
     };
     const traits = await this.learner.call('start', saved);

@@ -5,8 +5,8 @@ import type { LoopWeights } from '../../sync/loop-weights.ts';
 import { createChunk, entriesIn } from '../../sync/loop-weights.ts';
 import type { PartitionSync } from '../../sync/partition-sync.ts';
 import type { EntrySums } from '../../sync/update-queue.ts';
+import type { WeightChanges } from '../weight-store.ts';
 import type { Upload } from './learner-runner.ts';
-import type { WeightChanges } from './own-weights.ts';
 
 /** Scratch space for received entries, which the peers of a thread share. */
 let chunk: Float32Array | undefined;

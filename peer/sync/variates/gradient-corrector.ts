@@ -11,7 +11,7 @@ import { whitenRows } from '../rule/dominant-part.ts';
 import { byTensor } from './factors.ts';
 
 /** The weight of the latest gradient in the running mean. The Python clients use the same two values. */
-const MEAN_RATE = 0.1;
+export const MEAN_RATE = 0.1;
 const POWER_ITERATIONS = 2;
 
 /** The arithmetic of control variates for a flat gradient. `ControlVariates` decides the ranks and the correction. */
@@ -19,7 +19,7 @@ export class GradientCorrector {
   readonly #layout: TensorLayout;
   readonly #sides: readonly Sides[];
   readonly #random: Random;
-  #isTracking = false;
+  isTracking = false;
   #mean: Float32Array | null = null;
   #correction: Float32Array | null = null;
 
@@ -34,10 +34,14 @@ export class GradientCorrector {
     if (this.#mean !== null) {
       addScaled(this.#mean, this.#mean, -MEAN_RATE);
       addScaled(this.#mean, gradient, MEAN_RATE * scale);
-    } else if (this.#isTracking) this.#mean = gradient.map((value) => scale * value);
+    } else if (this.isTracking) this.#mean = gradient.map((value) => scale * value);
     const correction = this.#correction;
     if (correction === null) return;
     for (let k = 0; k < gradient.length; k++) if (gradient[k] !== 0) gradient[k]! += correction[k]! / scale;
+  }
+
+  get correction(): Float32Array | null {
+    return this.#correction;
   }
 
   /** Forgets the recorded gradients. */
@@ -46,12 +50,12 @@ export class GradientCorrector {
   }
 
   /** Approximates the mean gradient, with zeros where it is unknown. Gradients are recorded while any rank is above 0. */
-  factorize(ranks: readonly number[]): Factors {
-    this.#isTracking = ranks.some(Boolean);
-    if (!this.#isTracking) this.reset();
+  factorize(ranks: readonly number[], recorded = this.#mean): Factors {
+    this.isTracking = ranks.some(Boolean);
+    if (!this.isTracking) this.reset();
     const factors = { ranks, values: new Float32Array(factorsLength(ranks, this.#sides)) };
-    if (this.#mean !== null)
-      for (const [mean, vectors] of this.#tensors(this.#mean, factors))
+    if (recorded !== null)
+      for (const [mean, vectors] of this.#tensors(recorded, factors))
         withWorkspace(() => approximate(mean, vectors, this.#random));
     return factors;
   }

@@ -8,8 +8,8 @@ import { quoted } from './shell-words.ts';
 
 /** The folder for the models, on the hosts and in the run's folder. */
 export const REPLICAS = 'replicas';
-/** The download limit: twice the size of the largest supported model. */
-const MAX_MODEL_BYTES = 2 ** 28;
+/** The download limit: the largest model takes 1.5 GiB. */
+const MAX_MODEL_BYTES = 2 ** 31;
 const FETCH_ATTEMPTS = 3;
 const RETRY_MS = 1_000;
 

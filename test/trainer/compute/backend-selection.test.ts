@@ -59,7 +59,7 @@ describe('the trial of a GPU backend', { timeout: 120_000 }, () => {
   });
 
   it('reports nothing if there is no GPU', async () => {
-    expect(await probe(library({ hasGpu: false }))).toEqual({ outcome: 'absent' });
+    expect(await probe(library({ hasGpu: false }))).toEqual({ outcome: 'no device' });
   });
 
   it.each([

@@ -1,12 +1,13 @@
 /** @module-tag long */
+
 import { describe, expect, test } from 'vitest';
+import { noiseFor } from '../../../bin/doctor/trial-training.ts';
 import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { type BackendName, isGpu } from '../../../trainer/compute/compute.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
-import type { Dataset, Split } from '../../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { createTrainerRunner } from '../../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
@@ -20,7 +21,6 @@ import { savedStateOf } from '../../support/checkpoints.ts';
 import { testManifest } from '../../support/manifest.ts';
 
 const ORIGIN = 'peer-0/0000000000000000';
-const COUNT = 64;
 
 const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPooling2D, Flatten, Dense }, input) => {
   const seen = BatchNormalization(Conv2D(input, { filters: 8, kernelSize: 3, activation: 'relu' }));
@@ -32,29 +32,6 @@ const fewerCharacters = transformer({ vocabulary: 65, context: 16, width: 64, he
 
 /** The backends to test. The CPU build of TensorFlow substitutes for the GPU build, and `cpu` is always available. */
 const backends = presentBackends.filter((name) => isGpu(name) || name === 'tensorflow' || name === 'cpu');
-
-/** Random inputs and targets for a model. */
-function noiseFor({ inputShape, outputShape }: ReturnType<typeof modelSpecOf>): Dataset {
-  const isText = inputShape.length === 1;
-  const classes = outputShape.at(-1)!;
-  const size = inputShape.reduce((product, side) => product * side, 1);
-  const split: Split = {
-    count: COUNT,
-    labels: isText ? null : Int32Array.from({ length: COUNT }, (_, index) => index % classes),
-    read(index, into, offset) {
-      const random = seededRandom(index);
-      for (let i = 0; i < size; i++) into[offset + i] = isText ? random.below(classes) : random.uniform();
-    },
-    ...(isText && {
-      readTargets(index: number, into: Float32Array, offset: number) {
-        for (let i = 0; i < size; i++) into[offset + i] = (index + i) % classes;
-      },
-    }),
-  };
-  const task = isText ? 'next-token' : 'classification';
-  const shapes = { sampleShape: inputShape, targetSize: isText ? size : 1, outputShape };
-  return { name: 'noise', task, ...shapes, preparation: null, digest: null, train: split, test: split };
-}
 
 async function trainerOn(backend: BackendName, isOnDevice: boolean, network: Network, sections: Partial<Manifest>) {
   const spec = modelSpecOf(network.toJSON());

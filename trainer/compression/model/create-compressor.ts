@@ -26,6 +26,10 @@ function identityCompressor(layout: Layout, budget: CompressionBudget | null): M
     kept: () => null,
     trainable: () => null,
     trainableMask: () => null,
-    tensors: (parameters) => layout.tensors.map(({ offset, size }) => parameters.slice(offset, offset + size)),
+    tensors(parameters) {
+      // Only a search for a smaller file keeps the tensors.
+      const source = budget?.loss === undefined ? parameters : parameters.slice();
+      return layout.tensors.map(({ offset, size }) => source.subarray(offset, offset + size));
+    },
   };
 }

@@ -12,6 +12,7 @@ import {
   VERSION_WITH_USAGE,
 } from '../../../src/formats/mur/format.ts';
 import { bytesOfEntries, leb128 } from '../../../src/support/bytes.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
 import type { TensorSlot } from '../../../src/variable-layout.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { Container } from './container.ts';
@@ -47,7 +48,7 @@ export function encodeContainer(container: Container, coder?: string): Uint8Arra
     pieces.push(...(tensor instanceof Float32Array ? floatPieces(tensor) : codedPieces(tensor, slot, coders)));
   }
   pieces.push(new Uint8Array(CHECKSUM_BYTES));
-  const bytes = new Uint8Array(Buffer.concat(pieces));
+  const bytes = joinPieces(pieces);
   const end = bytes.length - CHECKSUM_BYTES;
   new DataView(bytes.buffer).setUint32(end, crc32(bytes.subarray(0, end)));
   return bytes;

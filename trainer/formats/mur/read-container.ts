@@ -16,6 +16,7 @@ import {
   VERSION_WITH_NAMES,
   VERSION_WITH_USAGE,
 } from '../../../src/formats/mur/format.ts';
+import { areFinite } from '../../../src/sum/fixed-point.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { TensorSlot } from '../../../src/variable-layout.ts';
 import type { ModelSpec } from '../../models/model-spec.ts';
@@ -116,7 +117,7 @@ async function readTensor(stream: ByteStream, slot: TensorSlot) {
 
 function floatsOf(bytes: Uint8Array): Float32Array {
   const values = new Float32Array(bytes.buffer);
-  if (!values.every(Number.isFinite)) throw invalidContainer('values', 'contains NaN or infinity');
+  if (!areFinite(values)) throw invalidContainer('values', 'contains NaN or infinity');
   return values;
 }
 

@@ -9,6 +9,7 @@ import type {
   SavedModel,
   SumState,
 } from '../../../peer/learner/learner-host.ts';
+import { transferablesOf } from '../../../peer/learner/streamed/learner-link.ts';
 import type { StreamedHostComponents } from '../../../peer/learner/streamed/streamed-host.ts';
 import { ThreadCalls } from '../../../peer/machine/thread-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
@@ -68,7 +69,12 @@ export class ReplicaThreads {
     const thread = () => (placed ??= this.#threadOf(replica));
     return {
       prepare: async () => void (await (await thread()).prepare()),
-      send: async (call) => (await thread()).call('learner', { replica, argument: { ...call, shard: shard.number } }),
+      send: async (call) =>
+        (await thread()).call(
+          'learner',
+          { replica, argument: { ...call, shard: shard.number } },
+          transferablesOf(call.method, call.argument),
+        ),
     };
   }
 
@@ -113,14 +119,14 @@ class ReplicaThread {
     return this.call('prepare', null);
   }
 
-  call<T>(method: string, argument: unknown): Promise<T> {
+  call<T>(method: string, argument: unknown, transferred?: readonly ArrayBufferView[]): Promise<T> {
     if (this.#hasEnded) return Promise.reject(new Error('the replica thread has stopped'));
     if (this.#calls === null) {
       this.#worker = prepared.pop() ?? newWorker();
       this.#calls = new ThreadCalls(this.#worker);
       void this.#calls.call('begin', this.#init).catch(() => {});
     }
-    return this.#calls.call(method, argument);
+    return this.#calls.call(method, argument, transferred);
   }
 
   async stop(): Promise<void> {

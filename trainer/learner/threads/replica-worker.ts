@@ -1,8 +1,10 @@
 import type { LearnerCall } from '../../../peer/learner/streamed/learner-link.ts';
-import { answerCall } from '../../../peer/learner/streamed/learner-link.ts';
+import { answerCall, transferablesOf } from '../../../peer/learner/streamed/learner-link.ts';
 import type { LearnerTraits } from '../../../peer/learner/streamed/learner-runner.ts';
 import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts';
 import type { LearnerInfo } from '../../../peer/replica/replica-host.ts';
+import { requireDeviceMemory } from '../../machine/memory-needs.ts';
+import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
 import { storeModel } from '../store-model.ts';
 import { trainerSetupOf } from '../trainer.ts';
 import '../../../src/support/polyfill.ts';
@@ -97,6 +99,8 @@ async function loadComponents(): Promise<TrainerComponents> {
     probe: probeBackend,
     onFallback: (message) => backendFallbacks.push(message),
   });
+  if (backend === null && backendFallbacks.length === 0) backendFallbacks.push(...unusedGpuWarnings(compute.backend));
+  requireDeviceMemory(compute.backend, compute.layout.size);
   const random = seededRandom(manifest.seed).fork('evaluation');
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, random);
   const start = startValues(manifest, compute.layout, await readStart(manifest));
@@ -148,7 +152,10 @@ serve(parentPort!, {
     return withFallbacks(trainer.info());
   },
   learner: async ({ replica, argument: { shard, ...call } }: ReplicaCall<LearnerCall & { readonly shard: number }>) => {
-    if (call.method !== 'start') return answerCall(learners.get(replica)!, call);
+    if (call.method !== 'start') {
+      const result = await answerCall(learners.get(replica)!, call);
+      return withTransfer(result, ...transferablesOf(call.method, result));
+    }
     components ??= loadComponents();
     const runner = new LearnerRunner(trainerSetupOf(await components, init.manifest), systemClock, shard);
     learners.set(replica, runner);

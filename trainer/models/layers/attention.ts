@@ -15,6 +15,9 @@ const schema = z.object({
 /** Added to masked attention scores. Far below any real score, but safe from float32 overflow. */
 const MASKED_SCORE = -1e9;
 
+/** Each backend's latest mask, so that it is uploaded once. */
+const causalMasks = new WeakMap<object, Tensor>();
+
 /**
  * Multi-head self-attention (Vaswani et al., "Attention is all you need", 2017, section 3.2). One weight matrix
  * projects to queries, keys and values.
@@ -99,7 +102,12 @@ function attend(
 
 /** Returns the additive causal mask: 0 on and below the diagonal, `MASKED_SCORE` above it. */
 function causalMask(core: LayerCall['core'], places: number): Tensor {
+  const cached = causalMasks.get(core.backend());
+  if (cached?.shape[0] === places) return cached;
   const mask = new Float32Array(places ** 2);
   for (let row = 0; row < places; row++) mask.fill(MASKED_SCORE, row * places + row + 1, (row + 1) * places);
-  return core.tensor(mask, [places, places]);
+  const kept = core.keep(core.tensor(mask, [places, places]));
+  cached?.dispose();
+  causalMasks.set(core.backend(), kept);
+  return kept;
 }

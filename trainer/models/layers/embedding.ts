@@ -1,5 +1,6 @@
-import type { Tensor1D, Tensor2D } from '@tensorflow/tfjs-core';
+import type { Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
+import { fused } from './fused.ts';
 import { dimensionSchema, elementCount, invalidSetting, type Layer } from './layer.ts';
 import { frozenIf, learningSettings } from './weights.ts';
 
@@ -28,8 +29,9 @@ export const embedding: Layer = {
   },
   call([x], { core, variables }) {
     const table = variables[0] as Tensor2D;
-    const tokens = core.cast(core.reshape(x!, [-1]), 'int32') as Tensor1D;
-    return core.reshape(core.gather(table, tokens), [...x!.shape, table.shape[1]]);
+    const tokens = core.reshape(x!, [-1]);
+    const rows = fused(core, 'Embed', { table, tokens }, {}) ?? core.gather(table, core.cast(tokens, 'int32'));
+    return core.reshape(rows, [...x!.shape, table.shape[1]]);
   },
 };
 

@@ -5,7 +5,15 @@ import type { LayerCall } from './layer.ts';
  * Operations that a backend may provide as one kernel. Unfused, each takes about a dozen operations in the forward
  * pass, and as many in the backward pass.
  */
-export type FusedOperation = 'Attend' | 'Gate' | 'Rectify' | 'NormaliseRows' | 'NormaliseColumns';
+export type FusedOperation =
+  | 'Attend'
+  | 'Gate'
+  | 'Rectify'
+  | 'NormaliseRows'
+  | 'NormaliseColumns'
+  | 'BatchNorm'
+  | 'Embed'
+  | 'CrossEntropy';
 
 export function gradientKernelOf(operation: FusedOperation): string {
   return `${operation}Gradient`;
@@ -13,7 +21,8 @@ export function gradientKernelOf(operation: FusedOperation): string {
 
 /**
  * Runs a fused operation that is differentiable in all its inputs. Returns null if the backend has no kernel for it, in
- * which case the layer composes it from basic operations.
+ * which case the layer composes it from basic operations. A kernel may return further outputs, which its gradient
+ * gets as `saved0`, `saved1` and so on.
  */
 export function fused(
   core: LayerCall['core'],
@@ -23,14 +32,18 @@ export function fused(
 ): Tensor | null {
   if (!core.getKernel(operation, core.getBackend())) return null;
   const names = Object.keys(inputs).filter((name) => inputs[name] !== undefined);
-  const named = (tensors: readonly Tensor[]) => Object.fromEntries(names.map((name, i) => [name, tensors[i]!]));
+  const named = (tensors: readonly Tensor[]) =>
+    Object.fromEntries(tensors.map((tensor, i) => [names[i] ?? `saved${i - names.length}`, tensor]));
   const run = core.customGrad((...given) => {
     const save = given.pop() as unknown as (kept: Tensor[]) => void;
     const tensors = given as Tensor[];
-    save(tensors);
+    const [value, ...further] = [
+      core.engine().runKernel(operation, named(tensors), settings) as Tensor | Tensor[],
+    ].flat();
+    save([...tensors, ...further]);
     const gradFunc = (dy: Tensor, saved: Tensor[]) =>
       core.engine().runKernel(gradientKernelOf(operation), { ...named(saved), dy }, settings) as Tensor | Tensor[];
-    return { value: core.engine().runKernel(operation, named(tensors), settings) as Tensor, gradFunc };
+    return { value: value!, gradFunc };
   });
   return run(...names.map((name) => inputs[name]!));
 }

@@ -70,6 +70,15 @@ export const shapeSchema = z
   .max(8)
   .refine((shape) => elementCount(shape) <= MAX_SAMPLE_ENTRIES, `must have at most ${MAX_SAMPLE_ENTRIES} elements`);
 
+/** A layer's output may be larger than a sample: GPT-2 has 51 million logits for one. */
+const MAX_OUTPUT_ENTRIES = 2 ** 26;
+
+export const outputShapeSchema = z
+  .array(dimensionSchema)
+  .min(1)
+  .max(8)
+  .refine((shape) => elementCount(shape) <= MAX_OUTPUT_ENTRIES, `must have at most ${MAX_OUTPUT_ENTRIES} elements`);
+
 export function elementCount(shape: Shape): number {
   return shape.reduce((product, length) => product * length, 1);
 }

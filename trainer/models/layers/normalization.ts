@@ -5,6 +5,8 @@ import { fused } from './fused.ts';
 import { dimensionSchema, invalidSetting, type Layer, type LayerCall, type LayerSpec } from './layer.ts';
 import { frozenIf, learningSettings } from './weights.ts';
 
+const MIN_CUDNN_EPSILON = 1e-5;
+
 const absent = z.null('is not supported').optional();
 const ones = { mean: 1, deviation: 0 };
 const zeros = { mean: 0, deviation: 0 };
@@ -57,6 +59,9 @@ export const batchNormalization: Layer = {
       const normal = core.mul(core.sub(x!, mean), core.rsqrt(core.add(variance, epsilon)));
       return scaled(normal, learned, call);
     }
+    const isFusable = mode === 'train' && x!.rank === 4 && learned.length === 2 && epsilon >= MIN_CUDNN_EPSILON;
+    const fusedResult = isFusable && fused(core, 'BatchNorm', { x, ...named(learned, config) }, { epsilon });
+    if (fusedResult) return fusedResult;
     const rows = core.reshape(x!, [-1, channels]);
     if (mode === 'measure') {
       const moments = core.moments(rows, 0);

@@ -1,0 +1,79 @@
+/** Kernels that call TensorFlow's own fused operators. Each has a fallback of basic operations for the other backends. */
+
+import type { KernelFunc, Tensor } from '@tensorflow/tfjs-core';
+import * as core from '@tensorflow/tfjs-core';
+import type { Execute } from './tensorflow-binding.ts';
+import { executorOf } from './tensorflow-binding.ts';
+
+/** In eager mode, a variable of this name is a new one, which lives as long as its handle. */
+const ANONYMOUS_VARIABLE = 'cd2c89b7-88b7-44c8-ad83-06c2a9158347';
+
+function kernel<Inputs extends string, Settings = object>(
+  compute: (execute: Execute, inputs: Record<Inputs, Tensor>, settings: Settings) => Tensor | Tensor[],
+): KernelFunc {
+  return (args) =>
+    core.tidy(() => compute(executorOf(args), args.inputs as Record<Inputs, Tensor>, args.attrs as Settings));
+}
+
+type Epsilon = { epsilon: number };
+
+export const tensorFlowKernels: Readonly<Record<string, KernelFunc>> = {
+  Rectify: kernel<'x'>((execute, { x }) => execute('Relu', [x])[0]!),
+  RectifyGradient: kernel<'x' | 'dy'>((execute, { x, dy }) => execute('ReluGrad', [dy, x])[0]!),
+
+  // The stock kernel downloads its indices to check them.
+  Embed: kernel<'table' | 'tokens'>(
+    (execute, { table, tokens }) =>
+      execute('GatherV2', [table, core.cast(tokens, 'int32'), core.scalar(0, 'int32')])[0]!,
+  ),
+  EmbedGradient: kernel<'table' | 'tokens' | 'dy'>((_, { table, tokens, dy }) => [
+    core.unsortedSegmentSum(dy, core.cast(tokens, 'int32') as core.Tensor1D, table.shape[0]!),
+    core.zerosLike(tokens),
+  ]),
+
+  BatchNorm: kernel<'x' | 'gain' | 'bias', Epsilon>((execute, { x, gain, bias }, { epsilon }) => {
+    const none = core.fill([0], 0);
+    const [y, , , ...reserved] = execute('FusedBatchNormV3', [x, gain, bias, none, none], { epsilon }, 6);
+    return [y!, ...reserved];
+  }),
+  BatchNormGradient: kernel<'x' | 'gain' | 'dy' | 'saved0' | 'saved1' | 'saved2', Epsilon>(
+    (execute, { x, gain, dy, saved0, saved1, saved2 }, { epsilon }) =>
+      execute('FusedBatchNormGradV3', [dy, x, gain, saved0, saved1, saved2], { epsilon }, 5).slice(0, 3),
+  ),
+
+  // On a GPU, this operator gives NaN for a target that is out of range.
+  CrossEntropy: kernel<'logits' | 'targets'>((execute, { logits, targets }) =>
+    execute('SparseSoftmaxCrossEntropyWithLogits', [logits, core.cast(targets, 'int32')], {}, 2),
+  ),
+  CrossEntropyGradient: kernel<'targets' | 'dy' | 'saved0'>((_, { targets, dy, saved0 }) => [
+    core.mul(saved0, core.reshape(dy, [-1, 1])),
+    core.zerosLike(targets),
+  ]),
+
+  HalfSquaredNorm: kernel<'x'>((execute, { x }) => execute('L2Loss', [x])[0]!),
+
+  // The binding leaves int32 tensors on the host, from where each operator would copy them. These arrive as floats' bits.
+  AddEntries: kernel<'x' | 'indices' | 'values'>((execute, { x, indices, values }) => {
+    const [rows] = execute('Bitcast', [core.reshape(indices, [-1, 1])], { type: 'int32' });
+    return execute('TensorScatterAdd', [x, rows!, values])[0]!;
+  }),
+
+  /** Returns the step, and both new moments. See `adamUpdate`. */
+  AdamUpdate: kernel<'decay' | 'mean' | 'squares' | 'gradient' | 'rate' | 'epsilon', Record<'beta1' | 'beta2', number>>(
+    (execute, { decay, mean, squares, gradient, rate, epsilon }, { beta1, beta2 }) => {
+      const variables = [decay, mean, squares].map((value) => {
+        const [handle] = execute('VarHandleOp', [], {
+          dtype: 'float32',
+          shape: value.shape,
+          shared_name: ANONYMOUS_VARIABLE,
+        });
+        execute('AssignVariableOp', [handle!, value], { dtype: 'float32' }, 0);
+        return handle!;
+      });
+      // The rate and epsilon include the bias correction.
+      const [zero, first, second] = [core.scalar(0), core.scalar(beta1), core.scalar(beta2)];
+      execute('ResourceApplyAdam', [...variables, zero, zero, core.neg(rate), first, second, epsilon, gradient], {}, 0);
+      return variables.map((handle) => execute('ReadVariableOp', [handle], { dtype: 'float32' })[0]!);
+    },
+  ),
+};

@@ -1,0 +1,30 @@
+import type { DeviceModel } from '../compute/device/device-model.ts';
+import type { LocalStepsComponents, LocalStepsInit } from './local-steps.ts';
+import { clipFactorFor, LocalSteps } from './local-steps.ts';
+
+/** Runs the steps of the default exchange on a device. Only the loss and the gradient's norm are read back. */
+export class DeviceModelSteps extends LocalSteps {
+  readonly #parts: LocalStepsComponents;
+  readonly #model: DeviceModel;
+
+  constructor(components: LocalStepsComponents, model: DeviceModel) {
+    super(components);
+    this.#parts = components;
+    this.#model = model;
+  }
+
+  override async run({ localSteps, rate, minFactor, l1, clipNorm }: LocalStepsInit): Promise<number> {
+    const { minibatches, local, limit } = this.#parts;
+    let total = 0;
+    for (let step = 0; step < localSteps; step++) {
+      const { loss, squares } = await this.#model.backward(minibatches.next(), l1);
+      const clip = clipFactorFor(squares, clipNorm);
+      this.clip.add(clip);
+      const corrected = await this.#model.correct(clip, local.tracksGradients);
+      if (minFactor < 1) limit.record(loss, clip * (corrected ?? squares));
+      await this.#model.step({ clip, rate: rate * (minFactor < 1 ? limit.factor(minFactor) : 1) });
+      total += loss;
+    }
+    return total / localSteps;
+  }
+}
