@@ -15,7 +15,7 @@ const MAX_BUSY_SHARE = 0.75;
 /** In the client and in the sidecar, the calls of a round take as long as the work on this many parameters. */
 export const CALL_PARAMETERS = 2 ** 19;
 /** The fraction of a sidecar's work that stays on its main thread, and the parameters in one job of the rest. */
-const SERIAL_SHARE = 0.15;
+const SERIAL_SHARE = 0.2;
 const JOB_PARAMETERS = 2 ** 20;
 /** About what `join` and `finish` take, for a small model on a fast link. */
 export const JOIN_AND_FINISH_MS = 3_000;

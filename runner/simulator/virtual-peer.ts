@@ -17,6 +17,7 @@ import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { joinPieces } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 import { VirtualReplica, type VirtualTrainer } from './virtual-replica.ts';
@@ -198,7 +199,10 @@ export class VirtualPeer {
       place: `the disk of ${this.name}`,
       load: async () => this.#disk?.slice() ?? null,
       save: async (checkpoint) => {
-        const bytes = checkpoint as Uint8Array;
+        const pieces: Uint8Array[] = [];
+        if (checkpoint instanceof Uint8Array) pieces.push(checkpoint);
+        else for await (const piece of checkpoint) pieces.push(piece);
+        const bytes = joinPieces(pieces);
         if (!power.aborted && !this.#diskFrozen) this.#disk = bytes;
         return bytes.length;
       },

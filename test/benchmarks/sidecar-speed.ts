@@ -10,7 +10,7 @@ import { ReplayedSidecar } from './sidecar-replay.ts';
 
 const PARAMETERS = 48e6;
 /** Each thread compiles its code in these passes, which are not timed. */
-const WARM_UP_PASSES = 4;
+const WARM_UP_PASSES = 6;
 const TIMED_PASSES = 4;
 /** The lowest rate to which slow coding reduces a pass of twelve steps, and the highest of all. */
 const CASES = [
@@ -27,7 +27,7 @@ type Result = (typeof CASES)[number] & { readonly perSecond: number };
 export const sidecarSpeed: Benchmark = {
   name: 'sidecar-speed',
   page: DETAILS_PAGE,
-  minutes: 2,
+  minutes: 4,
   async run({ out, cachedOnly }) {
     const file = join(out, 'replays.jsonl');
     if (!cachedOnly && !existsSync(file)) {

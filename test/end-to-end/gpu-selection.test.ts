@@ -1,4 +1,5 @@
 /** @module-tag long */
+import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { delimiter } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -33,4 +34,19 @@ test('each process of a run sees one GPU, and trains on the next backend if the 
     /backend tensorflow-gpu failed a trial step \(it crashed with SIGKILL/g,
   );
   expect(explanations).toHaveLength(1);
+});
+
+test('an unsupported GPU is named before the download, and a run warns that it uses the CPU', async () => {
+  const script = "#!/bin/sh\necho 'NVIDIA GeForce RTX 5090, 12.0, 32607'\n";
+  await writeFile(workplace.path('nvidia-smi'), script, { mode: 0o755 });
+  vi.stubEnv('PATH', `${workplace.folder}${delimiter}${process.env['PATH']}`);
+  vi.stubEnv('MURMUR_TENSORFLOW', workplace.path('none'));
+  vi.stubEnv('CUDA_VISIBLE_DEVICES', undefined);
+
+  const setup = await workplace.run('setup', 'tensorflow', '--gpu');
+  expect(setup.stderr).toMatch(/RTX 5090 has compute capability 12.0.*murmur setup webgpu/s);
+  expect(existsSync(workplace.path('none'))).toBe(false);
+
+  const { stdout, stderr } = await workplace.run('run', 'small.mjs', '--peers', '2', '--set', 'control=null');
+  expect(stdout + stderr).toMatch(/training on the CPU, because NVIDIA GeForce RTX 5090.*murmur setup webgpu/);
 });

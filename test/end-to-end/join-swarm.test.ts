@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import * as tf from '@tensorflow/tfjs-core';
 import '@tensorflow/tfjs-backend-cpu';
 import { layers, sequential } from '@tensorflow/tfjs-layers';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { JoinOptions, Swarm } from '../../api/swarm.ts';
 import { until } from './built-murmur.ts';
 import { freePort } from './severable-wire.ts';
@@ -223,4 +223,30 @@ test('a second join with the same weights replaces the first, and both report wh
     expect.stringMatching(/^joined "again" as shard 0 of 1/),
     expect.stringMatching(/^finished 0 steps in .*; shared model [0-9a-f]{16}$/),
   ]);
+});
+
+test('a streamed step reads only a partition of a tf.Variable, and brings the changes of the other peer', async () => {
+  const size = 2 ** 23 + 256;
+  const variables = [0, 1].map(() => tf.variable(tf.ones([size / 256, 256])));
+  const swarms = await pair({ tensors: { w: variables[0]! } }, { tensors: { w: variables[1]! } });
+  const change = tf.randomUniform(variables[0]!.shape, 0, 1e-3, 'float32', 1);
+  const step = async () => {
+    tf.tidy(() => variables[0]!.assign(tf.add(variables[0]!, change)));
+    await Promise.all(swarms.map((swarm) => swarm.step()));
+  };
+  const received = () =>
+    variables[1]!
+      .dataSync<'float32'>()
+      .subarray(0, 1000)
+      .reduce((sum, value) => sum + value - 1, 0) / 1000;
+  while (received() < 0.002) await step();
+  const read = vi.spyOn(tf.backend(), 'read');
+  onTestFinished(() => read.mockRestore());
+  const { numTensors } = tf.memory();
+  const before = received();
+  while (received() < before + 0.002) await step();
+  expect(Math.max(...read.mock.settledResults.map(({ value }) => value.length))).toBeLessThan(size / 4);
+  expect(tf.memory().numTensors).toBe(numTensors);
+  await Promise.all(swarms.map((swarm) => swarm.finish()));
+  expect(tf.all(tf.equal(variables[0]!, variables[1]!)).dataSync()[0]).toBe(1);
 });

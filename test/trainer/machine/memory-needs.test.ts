@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { resolveScenario } from '../../../scenarios/define-scenario.ts';
+import { manifestOf } from '../../../scenarios/manifest.ts';
+import quickstart from '../../../scenarios/scripts/quickstart.ts';
+import { requireDeviceMemory, requireHostMemory } from '../../../trainer/machine/memory-needs.ts';
+import { transformer } from '../../../trainer/models/transformer.ts';
+
+const topology = transformer({ vocabulary: 50_257, context: 1024, width: 1024, heads: 16, blocks: 24 }).toJSON();
+const manifestWith = async (exchange = {}) => ({
+  ...(await manifestOf(resolveScenario({ ...quickstart, exchange }), '.')),
+  model: { name: 'gpt2-medium', topology },
+});
+
+test('a model of 350 M parameters is accepted if it fits, and refused with the memory that it needs otherwise', async () => {
+  const manifest = await manifestWith();
+  requireHostMemory(manifest, 1, 32e9);
+  expect(() => requireHostMemory(manifest, 2, 32e9)).toThrow(
+    /need at least [\d.]+ GB of memory, but this machine has 32/,
+  );
+  expect(() => requireDeviceMemory('wasm', 350e6)).toThrow(/need at least 2.80? GB/);
+});
+
+test('a pinned plan is refused for a model that exceeds a frame', async () => {
+  const manifest = await manifestWith({ strategy: 'partial' });
+  expect(() => requireHostMemory(manifest, 1, 1e12)).toThrow(/pinned plans/);
+});
