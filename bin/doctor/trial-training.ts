@@ -104,7 +104,7 @@ export class TrialTraining {
 
 /** Random inputs and targets for a model. */
 export function noiseFor({ inputShape, outputShape }: ModelSpec): Dataset {
-  const isText = inputShape.length === 1;
+  const isText = outputShape.length > 1;
   const classes = outputShape.at(-1)!;
   const size = inputShape.reduce((product, side) => product * side, 1);
   const split: Split = {

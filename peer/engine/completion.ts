@@ -19,7 +19,9 @@ export interface FinishOptions {
   /** Cuts every wait short. With `afterTraining`, `finish` then throws the signal's reason. */
   readonly signal: AbortSignal;
   /** Also ends the wait for peers that are cut off. */
-  readonly overtime?: AbortSignal;
+  readonly overtime?: AbortSignal /** How long another peer may stay busy before it can finish. Draining lasts at least as long. */;
+  readonly busyMs?: number;
+
   /**
    * Set this if the peers stop training at different times. This peer then waits for as long as any other trains, and
    * calls the function once none does. It may publish more.
@@ -49,7 +51,14 @@ export class Completion {
   }
 
   /** Publishes the closing rounds, and waits until all peers in reach have the same updates. */
-  async finish({ reason, signal, overtime, afterTraining, afterClosing }: FinishOptions): Promise<Completeness> {
+  async finish({
+    reason,
+    signal,
+    overtime,
+    busyMs = 0,
+    afterTraining,
+    afterClosing,
+  }: FinishOptions): Promise<Completeness> {
     const { node, rounds } = this.#components;
     // The votes on a target are for the model as it is.
     if (reason !== 'target') await rounds.close(signal);
@@ -58,7 +67,7 @@ export class Completion {
     this.#begin(reason);
     const companions = node.members.live();
     const isCovered = await (afterTraining === undefined
-      ? this.#stopNow(signal, overtime)
+      ? this.#stopNow(signal, busyMs, overtime)
       : this.#stopAfterOthers(signal, afterTraining));
     // The updates of a peer that joins from now on would reach only some of the finishing peers.
     rounds.stop();
@@ -101,13 +110,15 @@ export class Completion {
   }
 
   /** Returns whether all live peers came to have the same updates. */
-  async #stopNow(signal: AbortSignal, overtime?: AbortSignal): Promise<boolean> {
-    const { node } = this.#components;
+  async #stopNow(signal: AbortSignal, busyMs: number, overtime?: AbortSignal): Promise<boolean> {
+    const { node, clock } = this.#components;
+    const busyUntilMs = clock.nowMs() + busyMs;
     this.isStopped = true;
     node.enter('finishing');
     const end = overtime === undefined ? signal : AbortSignal.any([signal, overtime]);
     for (;;) {
       const isCovered = await this.#drain({ alone: false, awaits: () => true, signal });
+      if (!isCovered && !end.aborted && clock.nowMs() < busyUntilMs) continue;
       if (!(await node.split.awaitReunion(end))) return isCovered;
     }
   }

@@ -66,11 +66,11 @@ export class ReplayedSidecar {
     this.#weights = new LoopWeights({ replica: this.replica.core.replica, pool, start: () => start }, layout, null);
     this.#rule = new LearningRule(layout, this.#weights);
     this.replica.core.onPublished = (delta) => this.#rule.published(delta);
-        this.replica.core.onReceived = (delta) => {
+    this.replica.core.onReceived = (delta) => {
       this.#rule.received(delta);
       this.#weights.queue.add(delta);
     };
-this.#size = layout.size;
+    this.#size = layout.size;
     this.#updates = Math.ceil(config.exchange.partitions / PARTITIONS);
     this.replica.adder.gridsIn = (range) => this.#rule.gridsIn(range);
     this.#stage = allocateFloats(pool, Math.ceil(layout.size / PARTITIONS));
@@ -89,7 +89,7 @@ this.#size = layout.size;
     const rounds: ArrivedFrame[][] = [];
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const range = partitionRange(partition, PARTITIONS, this.#size);
-            const arrived = Promise.all(arriving.map((sender) => this.#validate(sender[partition]!)));
+      const arrived = Promise.all(arriving.map((sender) => this.#validate(sender[partition]!)));
       const historyOf = () => ({ steps: PARTITIONS, isJump: false, isFirst: false, holdsEdit: false });
       const members = Math.max(2, 1 + arriving.length);
       this.#rule.beginSync({
@@ -134,7 +134,7 @@ this.#size = layout.size;
     return frames;
   }
 
-    /** Like a feed, decodes one frame at a time while the sync goes on. */
+  /** Like a feed, decodes one frame at a time while the sync goes on. */
   async #validate(frames: readonly ArrivedFrame[]): Promise<ArrivedFrame[]> {
     const entries: ArrivedFrame[] = [];
     for (const { origin, bytes } of frames) {

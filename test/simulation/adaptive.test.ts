@@ -96,6 +96,13 @@ test('a straggler does not slow the others', async () => {
   for (const report of outcome.reports.slice(0, 2)) expect(computeShare(report)).toBeGreaterThan(0.8);
 });
 
+test('peers whose steps outlast the drain timeout end with one model', async () => {
+  const faults = [{ kind: 'slow', atMs: 0, peer: 2, slowness: 1.7 }] as const;
+  const outcome = await swarm({ faults, model: { stepMs: 60_000, evaluationMs: 5 } }, { limits: lasting(1) });
+  expectOneModel(outcome, PEERS);
+  expect(outcome.events).not.toContainEqual(expect.objectContaining({ code: 'NOT_COVERED' }));
+});
+
 test('a peer that crashes and restarts, and one that joins late, end with the same model as the others', async () => {
   const faults = [
     { kind: 'crash', atMs: 3_000, peer: 1 },

@@ -1,5 +1,7 @@
 import type { KernelFunc, Tensor, TensorInfo } from '@tensorflow/tfjs-core';
 
+import { getKernel, registerKernel, unregisterKernel } from '@tensorflow/tfjs-core';
+
 /** Scalars such as a learning rate change with every step, so only the latest stay on the device. */
 const MAX_CACHED_SCALARS = 1024;
 
@@ -104,4 +106,19 @@ export function cacheConstants(backend: NodeBackend): void {
 function isUniform({ buffer, byteOffset, byteLength }: Float32Array): boolean {
   const bytes = new Uint8Array(buffer, byteOffset, byteLength);
   return byteLength > 0 && Buffer.compare(bytes.subarray(4), bytes.subarray(0, -4)) === 0;
+}
+
+/** Most reshapes and casts in the gradients of TensorFlow.js change nothing, but each would be a call to TensorFlow. */
+export function skipIdentities(backendName: string): void {
+  const identity = getKernel('Identity', backendName).kernelFunc;
+  for (const [kernelName, property] of [
+    ['Reshape', 'shape'],
+    ['Cast', 'dtype'],
+  ] as const) {
+    const stock = getKernel(kernelName, backendName).kernelFunc;
+    const kernelFunc: KernelFunc = (args) =>
+      String(args.attrs![property]) === String(args.inputs['x']![property]) ? identity(args) : stock(args);
+    unregisterKernel(kernelName, backendName);
+    registerKernel({ kernelName, backendName, kernelFunc });
+  }
 }

@@ -21,6 +21,9 @@ export const tensorFlowKernels: Readonly<Record<string, KernelFunc>> = {
   Rectify: kernel<'x'>((execute, { x }) => execute('Relu', [x])[0]!),
   RectifyGradient: kernel<'x' | 'dy'>((execute, { x, dy }) => execute('ReluGrad', [dy, x])[0]!),
 
+  AddBias: kernel<'x' | 'bias'>((execute, { x, bias }) => execute('BiasAdd', [x, bias])[0]!),
+  AddBiasGradient: kernel<'dy'>((execute, { dy }) => [core.clone(dy), execute('BiasAddGrad', [dy])[0]!]),
+
   // The stock kernel downloads its indices to check them.
   Embed: kernel<'table' | 'tokens'>(
     (execute, { table, tokens }) =>

@@ -26,7 +26,8 @@ export interface ModelExportComponents {
   /** Indices of the samples in this peer's shard. */
   readonly shard: Uint32Array;
   /** Memory of the model's size, which any call may overwrite. */
-  readonly scratch: Float32Array;
+  readonly scratch: Float32Array /** Whether the saved model is always the shared weights, so that the two can use the same memory. */;
+  readonly isLossless: boolean;
 }
 
 /** Turns the current shared weights into this peer's compressed model and its model file. */
@@ -43,7 +44,7 @@ export class ModelExport {
   constructor(components: ModelExportComponents, manifest: Manifest) {
     this.#components = components;
     this.#manifest = manifest;
-    this.#shared = new Float32Array(components.replica.size);
+    this.#shared = components.isLossless ? components.scratch : new Float32Array(components.replica.size);
     this.#restored = components.scratch;
   }
 

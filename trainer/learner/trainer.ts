@@ -159,7 +159,7 @@ class Trainer implements Learner {
     this.#compressor = compressor;
     this.#scratch = new Float32Array(model.layout.size);
     this.#export = new ModelExport(
-      { replica, compressor, model, dataset, shard: indices, scratch: this.#scratch },
+      { replica, compressor, model, dataset, shard: indices, scratch: this.#scratch, isLossless: budget === null },
       manifest,
     );
     this.#evaluator = new Evaluator(model, samples, manifest.target);
@@ -230,7 +230,7 @@ class Trainer implements Learner {
   async #localAccuracy(): Promise<number | null> {
     await this.deviceResidual?.syncToHost();
     if (this.weightStore === undefined) this.#steps.writeWeights(this.#scratch);
-    else if (this.weightStore.hasWeights) this.#scratch.set(await this.weightStore.readWeights());
+    else if (this.weightStore.hasWeights) await this.weightStore.readWeights(this.#scratch);
     return (await this.#model.evaluate(this.#scratch, this.#samples.whole)).accuracy ?? null;
   }
 

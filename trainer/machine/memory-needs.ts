@@ -12,7 +12,7 @@ import { nvidiaGpus } from './nvidia-gpus.ts';
 /** Refuses a model that cannot fit, before anything of its size is allocated. Activations come on top of these figures. */
 
 /** A peer's bytes per parameter on its host, with the copies for evaluations and checkpoints. */
-const HOST_BYTES = 48;
+const HOST_BYTES = 56;
 /** The weights, the gradient and two moments. */
 const DEVICE_BYTES = 16;
 /** WebAssembly's heap has to hold the weights and the gradient. */

@@ -97,9 +97,9 @@ export function orthogonalize(core: Core, given: Tensor2D): Tensor2D {
       .engine()
       .runKernel('Orthogonalise', { x: given }, { rounds: ITERATIONS, polynomial: [A, B, C] }) as Tensor2D;
   }
-  const { add, div, matMul, maximum, mul, norm } = core;
+  const { add, div, matMul, maximum, mul, sqrt, square, sum } = core;
   const isTall = given.shape[0] > given.shape[1];
-  let x = div<Tensor2D>(given, maximum(norm(given), MIN_NORM));
+  let x = div<Tensor2D>(given, maximum(sqrt(sum(square(given))), MIN_NORM));
   for (let round = 0; round < ITERATIONS; round++) {
     const gram = matMul(x, x, isTall, !isTall);
     const factor = add<Tensor2D>(mul(gram, B), mul(matMul(gram, gram), C));

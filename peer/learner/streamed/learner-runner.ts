@@ -218,9 +218,9 @@ export class LearnerRunner {
       if (outputAxis === undefined) return [];
       const [rows, columns] = shape as [number, number];
       // A part of a matrix has no more directions than rows.
-const count = Math.min(MOMENTUM_ROWS, Math.ceil((high - low) / columns));
-const stride = Math.floor(rows / count);
-return { low: offset, high: offset + columns * stride * count, columns, stride };
+      const count = Math.min(MOMENTUM_ROWS, Math.ceil((high - low) / columns));
+      const stride = Math.floor(rows / count);
+      return { low: offset, high: offset + columns * stride * count, columns, stride };
     });
   }
 }

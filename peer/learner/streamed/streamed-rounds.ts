@@ -19,6 +19,8 @@ import { WeightTransfer } from './weight-transfer.ts';
 
 /** The closing passes may lengthen a run by this fraction. */
 const CLOSING_SHARE = 0.05;
+/** Before it sees that the run is over, a peer may be busy with a few steps, a checkpoint and an evaluation. */
+const BUSY = { steps: 4, msPerParameter: 2e-3 };
 
 /** A learner's rounds under the default exchange, which it shares with own loops. */
 export class StreamedRounds implements Rounds {
@@ -104,7 +106,8 @@ export class StreamedRounds implements Rounds {
       this.#partitions.stopRecording();
     }
     const afterClosing = isClosing && !this.#partitions.schedule.isPrivate ? () => this.#close(signal) : undefined;
-    const completeness = await this.engine.finish({ ...options, signal, afterClosing });
+    const busyMs = BUSY.steps * this.engine.planner.stepMs + BUSY.msPerParameter * this.#config.layout.size;
+    const completeness = await this.engine.finish({ ...options, signal, busyMs, afterClosing });
     this.#failure.signal.throwIfAborted();
     return completeness;
   }

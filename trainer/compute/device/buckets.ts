@@ -80,8 +80,7 @@ export class DeviceVector {
   }
 
   /** It needs no `onBackend`. */
-  async download(): Promise<Float32Array> {
-    const values = new Float32Array(this.#buckets.at(-1)!.high);
+  async download(values: Float32Array = new Float32Array(this.#buckets.at(-1)!.high)): Promise<Float32Array> {
     for (const [bucket, part] of this.#parts.entries())
       if (part) values.set(await part.data(), this.#buckets[bucket]!.low);
     return values;

@@ -140,8 +140,8 @@ export class DeviceModel implements WeightStore {
     return { values, momentum, stepSize: relativeStep([...before!], [...after!]) };
   }
 
-  readWeights(): Promise<Float32Array> {
-    return this.#weights.download();
+  readWeights(into?: Float32Array): Promise<Float32Array> {
+    return this.#weights.download(into);
   }
 
   readState(): Promise<Float32Array[]> {

@@ -2,6 +2,7 @@ import type { Tensor, Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { zeros } from '../../../src/variable-layout.ts';
 import { activate } from './activation.ts';
+import { fused, hasFused } from './fused.ts';
 import { dimensionSchema, elementCount, type Layer, type LayerCall } from './layer.ts';
 import {
   effectiveWeights,
@@ -81,6 +82,8 @@ function product(core: LayerCall['core'], a: Tensor2D, { kernel: b, bias, adapte
   if (adapted === null && mode !== 'train' && FUSED.includes(activation)) {
     return core.fused.matMul({ ...given, activation: activation as 'linear' });
   }
-  const whole = core.fused.matMul(given);
+  // On TensorFlow, the fused product is seven more operators, and computes the gradient of a model's input too.
+  const withBias = (x: Tensor) => (bias ? fused(core, 'AddBias', { x, bias }, {})! : x);
+  const whole = hasFused(core, 'AddBias') ? withBias(core.matMul(a, b)) : core.fused.matMul(given);
   return activate(adapted === null ? whole : core.add(whole, adapted), activation, core);
 }

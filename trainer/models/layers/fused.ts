@@ -11,9 +11,14 @@ export type FusedOperation =
   | 'Rectify'
   | 'NormaliseRows'
   | 'NormaliseColumns'
+  | 'AddBias'
   | 'BatchNorm'
   | 'Embed'
   | 'CrossEntropy';
+
+export function hasFused(core: LayerCall['core'], operation: FusedOperation): boolean {
+  return core.getKernel(operation, core.getBackend()) !== undefined;
+}
 
 export function gradientKernelOf(operation: FusedOperation): string {
   return `${operation}Gradient`;
@@ -30,7 +35,7 @@ export function fused(
   inputs: Readonly<Record<string, Tensor | undefined>>,
   settings: Readonly<Record<string, number | boolean>>,
 ): Tensor | null {
-  if (!core.getKernel(operation, core.getBackend())) return null;
+  if (!hasFused(core, operation)) return null;
   const names = Object.keys(inputs).filter((name) => inputs[name] !== undefined);
   const named = (tensors: readonly Tensor[]) =>
     Object.fromEntries(tensors.map((tensor, i) => [names[i] ?? `saved${i - names.length}`, tensor]));
