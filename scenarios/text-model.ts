@@ -1,5 +1,5 @@
 import { isFailure, MurmurError } from '../src/support/errors.ts';
-import { MAX_SAMPLE_ENTRIES } from '../trainer/models/layers/layer.ts';
+import { MAX_OUTPUT_ENTRIES } from '../trainer/models/layers/layer.ts';
 import { type DataShapes, topologyOf } from '../trainer/models/zoo.ts';
 
 /** Builds a built-in model for text. If it exceeds a limit, the error names the data setting to change. Throws CONFIG_INVALID. */
@@ -31,7 +31,7 @@ export function textTopologyOf(name: string, shapes: DataShapes): ReturnType<typ
 /** Throws CONFIG_INVALID if one sequence has more logits than any model supports. */
 export function requireLogitsFit({ outputShape }: DataShapes): void {
   const [context, vocabulary] = outputShape as [number, number];
-  const longest = Math.floor(MAX_SAMPLE_ENTRIES / vocabulary);
+  const longest = Math.floor(MAX_OUTPUT_ENTRIES / vocabulary);
   if (context > longest) throw contextTooLong(context, vocabulary, longest);
 }
 

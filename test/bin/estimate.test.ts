@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
-const estimate = (parameters: string, step: string, uplink: string) =>
-  workplace.run('estimate', '--parameters', parameters, '--step', step, '--uplink', uplink);
+const estimate = (parameters: string, step: string, uplink: string, ...flags: string[]) =>
+  workplace.run('estimate', '--parameters', parameters, '--step', step, '--uplink', uplink, ...flags);
 
 test('GPT-2 on a home uplink is streamed', async () => {
   const { status, stdout } = await estimate('124M', '300ms', '20mbit');
@@ -14,14 +14,14 @@ test('GPT-2 on a home uplink is streamed', async () => {
 });
 
 test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
-  const { stdout, stderr } = await estimate('1B', '300ms', '10gbit');
-  expect(stdout).toMatch(/one of \d\d partitions.*busy for \d+%.*speed-up +0\.7 to 2\.6/s);
+  const { stdout, stderr } = await estimate('1B', '300ms', '10gbit', '--cores', '2');
+  expect(stdout).toMatch(/one of \d\d partitions.*this model needs 9.*busy for \d+%.*speed-up +0\.7 to 2\.6/s);
   expect(stderr).toContain('syncs cannot keep up');
 });
 
 test('a size alone gives bits, cores and memory, marked as an estimate', async () => {
   const { stdout } = await workplace.run('estimate', '--parameters', '8B');
-  expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +1 .*host memory +99\.1 GB/s);
+  expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +9 .*host memory +99\.3 GB/s);
 });
 
 test('a link that is far too slow gets a warning and no figure', async () => {

@@ -61,10 +61,12 @@ scenario(
   [{ compression: SPARSE }, {}, { compression: SPARSE, stepMs: 300 }],
   async (loops) => {
     const areSparse = () => loops.map((loop) => sparsityOf(loop) > 0.5);
+    await trainUntil(loops, 0.62);
+    expect(areSparse()).toEqual([false, false, true]);
     await trainUntil(loops, 0.74);
     expect(areSparse()).toEqual([true, false, false]);
     await trainUntil(loops, 0.86);
-    expect(areSparse()).toEqual([false, false, true]);
+    expect(areSparse()).toEqual([false, false, false]);
     loops[0].sidecar.log({ loss: 1 }, 0);
     expect(loops[0].events.at(-1)).toMatchObject({ type: 'logged', isCompressed: false });
     // An early ending falls into a dense phase.

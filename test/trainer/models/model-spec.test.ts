@@ -15,8 +15,8 @@ const flat = { class_name: 'Flatten', config: {} };
 const mean = { class_name: 'GlobalAveragePooling2D', config: {} };
 const chain = (...list: object[]) => ({ class_name: 'Sequential', config: { layers: list } });
 
-/** 2^16 outputs with 2^14 multiply-adds each. */
-const mostWork = [inputOf(128, 128, 1), conv(128, { filters: 4, padding: 'same' }), mean];
+/** 2^22 outputs with 2^18 multiply-adds each. */
+const mostWork = [inputOf(512, 512, 1), conv(512, { filters: 16, padding: 'same' }), mean];
 
 function refused(action: () => unknown): string | undefined {
   try {

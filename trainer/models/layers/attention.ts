@@ -14,6 +14,8 @@ const schema = z.object({
 
 /** Added to masked attention scores. Far below any real score, but safe from float32 overflow. */
 const MASKED_SCORE = -1e9;
+/** The scores of one sample then take 2 GiB. */
+const MAX_SCORES = 2 ** 29;
 
 /** Each backend's latest mask, so that it is uploaded once. */
 const causalMasks = new WeakMap<object, Tensor>();
@@ -33,6 +35,11 @@ export const attention: Layer = {
     if (width % num_heads !== 0) {
       throw invalidSetting('num_heads', `is ${num_heads}, which does not divide the width ${width}`);
     }
+    if (num_heads * places ** 2 > MAX_SCORES)
+      throw invalidSetting(
+        'input',
+        `${places} positions and ${num_heads} heads exceed the limit of ${MAX_SCORES} scores`,
+      );
     const initializer = { mean: 0, deviation: deviation ?? 1 / Math.sqrt(width) };
     const kernel = (name: string, units: number) => ({
       name,

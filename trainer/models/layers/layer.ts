@@ -71,7 +71,7 @@ export const shapeSchema = z
   .refine((shape) => elementCount(shape) <= MAX_SAMPLE_ENTRIES, `must have at most ${MAX_SAMPLE_ENTRIES} elements`);
 
 /** A layer's output may be larger than a sample: GPT-2 has 51 million logits for one. */
-const MAX_OUTPUT_ENTRIES = 2 ** 26;
+export const MAX_OUTPUT_ENTRIES = 2 ** 26;
 
 export const outputShapeSchema = z
   .array(dimensionSchema)

@@ -25,17 +25,17 @@ function check(files: Record<string, string | Buffer>, name: string): Promise<vo
 }
 
 const config = { 'config.json': '{"model_type":"gpt2"}' };
-const large = weights({ 'transformer.wte.weight': [50_000, 800], 'transformer.h.0.attn.bias': [1024, 1024] });
+const large = weights({ 'transformer.wte.weight': [50_000, 9000], 'transformer.h.0.attn.bias': [1024, 1024] });
 
 test.each(['', 'config.json', 'model.safetensors'])('names the kind and the size of a model, given %j', (name) =>
   expect(check({ ...config, 'model.safetensors': large }, name)).rejects.toThrow(
-    'is a Hugging Face model (gpt2); Murmuration does not read such models, and it is too large: 40.0 million parameters',
+    'is a Hugging Face model (gpt2); Murmuration does not read such models, and it is too large: 450.0 million parameters',
   ),
 );
 
 test('adds up the shards', () => {
   const shards = { 'model-00001-of-00002.safetensors': large, 'model-00002-of-00002.safetensors': large };
-  return expect(check(shards, 'model-00002-of-00002.safetensors')).rejects.toThrow('80.0 million');
+  return expect(check(shards, 'model-00002-of-00002.safetensors')).rejects.toThrow('900.0 million');
 });
 
 test.each([
