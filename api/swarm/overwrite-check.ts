@@ -14,6 +14,11 @@ export class OverwriteCheck {
   /** The furthest that a step has ended from the weights before the sync. */
   #furthest = 0;
 
+  /** A sample of the weights as the last sync has left them. It is available until the next step. */
+  get synced(): readonly number[] {
+    return this.#sync!.after;
+  }
+
   /** Runs an action that overwrites the weights. */
   async around<T>(weights: readonly LoopTensor[], action: () => Promise<T>): Promise<T> {
     const before = await sampleOf(weights);

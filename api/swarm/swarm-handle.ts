@@ -289,11 +289,11 @@ export class Swarm {
   }
 
   async #warnOfUncountedSteps(): Promise<void> {
-    const { model, warn } = this.#parts;
+    const { model, overwrites, warn } = this.#parts;
     const first = this.#steps;
     const isOver = () => this.#steps > first || this.#finished !== null || this.#closed !== null;
     // Reading fails if the loop has disposed of a variable. Its next step or finish reports that.
-    if (!(await hasUncountedSteps(model.trainable, isOver).catch(() => false))) return;
+    if (!(await hasUncountedSteps(model.trainable, overwrites.synced, isOver).catch(() => false))) return;
     const problem =
       'the weights are changing, but no step is being counted, so this peer does not sync with the others';
     warn(`${problem}; call swarm.step() after each update of the weights`);

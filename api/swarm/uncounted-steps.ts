@@ -10,8 +10,12 @@ const SUSPICIOUS_CHANGES = 4;
  * Resolves to true if the weights keep changing before the loop has counted a step, and to false once `isOver` does. It
  * does not keep the process alive.
  */
-export async function hasUncountedSteps(weights: readonly LoopTensor[], isOver: () => boolean): Promise<boolean> {
-  let last = await sampleOf(weights);
+export async function hasUncountedSteps(
+  weights: readonly LoopTensor[],
+  firstSample: readonly number[],
+  isOver: () => boolean,
+): Promise<boolean> {
+  let last = firstSample;
   for (let changes = 0; changes < SUSPICIOUS_CHANGES; ) {
     await setTimeout(INTERVAL_MS, undefined, { ref: false });
     if (isOver()) return false;
