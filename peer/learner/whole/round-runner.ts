@@ -45,7 +45,7 @@ export interface RoundRunnerInit {
   readonly checkpoint: Uint8Array | null;
 }
 
-type Published = Pick<RoundOutput, 'frame' | 'discarded'>;
+type Published = Pick<RoundOutput, 'frame' | 'residualShare' | 'discarded'>;
 
 /** Runs the rounds of a pinned plan or a baseline on the replica thread: applies the received updates, trains the learner, and publishes an update. */
 export class RoundRunner {
@@ -280,13 +280,13 @@ export class RoundRunner {
     const { isShared, isCollective = false } = this.#components.strategy;
     const mask = this.#learner.pruningMask?.() ?? null;
     const publication = await this.#publisher.publication({ ...times, round: this.#round, setting, mask });
-    const { delta, sparse } = publication;
+    const { delta, sparse, residualShare } = publication;
     const header = { samples: ownSamples + samples, publishedAtMs: times.nowMs, isTraceable: !isCollective };
     const frame = isShared ? this.#core.publish(publication, header) : null;
     if (frame === null) this.#replica.publish(delta);
     await this.#learner.onPublished?.(delta, sparse);
     // A learner that trains on a GPU updates the lookahead there.
     if (this.#learner.deviceResidual === undefined) this.#lookahead.published(delta);
-    return { frame };
+    return { frame, residualShare };
   }
 }
