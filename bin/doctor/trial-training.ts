@@ -11,7 +11,7 @@ import { partitionRange } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
-import type { BackendName } from '../../trainer/compute/compute.ts';
+import { type BackendName, hasDeviceMemory } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import type { Dataset, Split } from '../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
@@ -59,7 +59,15 @@ export class TrialTraining {
       tensorflowFolder: tensorflowFolder(),
     });
     return new TrialTraining(
-      trainerSetupOf({ compute, dataset, samples: evaluationSamples(dataset, 1, seededRandom(1)) }, manifest),
+      trainerSetupOf(
+        {
+          compute,
+          dataset,
+          samples: evaluationSamples(dataset, 1, seededRandom(1)),
+          isOnDevice: hasDeviceMemory(backend),
+        },
+        manifest,
+      ),
     );
   }
 

@@ -16,12 +16,13 @@ import { budgetOf, compresses } from '../compression/model/budget.ts';
 import { createCompressor } from '../compression/model/create-compressor.ts';
 import type { ModelCompressor } from '../compression/model/model-compressor.ts';
 import type { Compute } from '../compute/compute.ts';
-import { hasDeviceMemory } from '../compute/compute.ts';
+import { hasDeviceMemory, isGpu } from '../compute/compute.ts';
 import type { DeviceModel } from '../compute/device/device-model.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { calibrationSamples, type EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
 import { DeviceModelSteps } from './device-model-steps.ts';
@@ -36,6 +37,9 @@ import { PolyakLimit } from './polyak-limit.ts';
 import { SharedModel } from './shared-model.ts';
 import { hasNorms, startValues } from './start-values.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
+
+/** On a CPU, a step with fewer multiply-adds spends more on calls to TensorFlow's optimizer than it would on copies. */
+const MIN_DEVICE_WORK = 2 ** 23;
 
 /** What the trainers of one thread share. */
 export interface TrainerResources {
@@ -83,9 +87,10 @@ function keepsWeightsOnDevice({ compute, isOnDevice }: TrainerResources, manifes
   const { exchange, training } = manifest;
   const budget = budgetOf(manifest, shard);
   const isPlain = !(budget?.student !== undefined && training.l1 > 0) && !compresses(budget);
+  const work = modelSpecOf(manifest.model.topology).multiplyAdds * training.batchSize;
   const isSupported = compute.differentiate !== undefined && optimizerOf(training).onDevice !== undefined;
   return (
-    (isOnDevice || hasDeviceMemory(compute.backend)) &&
+    (isOnDevice || isGpu(compute.backend) || (hasDeviceMemory(compute.backend) && work >= MIN_DEVICE_WORK)) &&
     isPlanned(strategyOf(exchange), exchange) &&
     isPlain &&
     isSupported

@@ -11,8 +11,8 @@ import { nvidiaGpus } from './nvidia-gpus.ts';
 
 /** Refuses a model that cannot fit, before anything of its size is allocated. Activations come on top of these figures. */
 
-/** A peer's bytes per parameter on its host, with the copies for evaluations and checkpoints. */
-const HOST_BYTES = 56;
+/** A peer's peak bytes per parameter on its host, with the copies for evaluations and checkpoints. */
+const HOST_BYTES = 72;
 /** The weights, the gradient and two moments. */
 const DEVICE_BYTES = 16;
 /** WebAssembly's heap has to hold the weights and the gradient. */
@@ -36,12 +36,14 @@ export function requireHostMemory({ model, exchange }: Manifest, peers: number, 
 /** Throws CONFIG_INVALID if a backend cannot hold the model. */
 export function requireDeviceMemory(backend: BackendName, parameters: number): void {
   if (backend === 'native' || backend === 'wasm') {
-    const hint = 'run murmur setup tensorflow, and use that backend';
-    requireRoom(parameters, WASM.bytes, { available: WASM.heapBytes, place: `the ${backend} backend`, hint });
+    const setup = 'run murmur setup tensorflow, and use that backend';
+    requireRoom(parameters, WASM.bytes, { available: WASM.heapBytes, place: `the ${backend} backend`, hint: setup });
   }
+  const hint = 'use a smaller model';
+  if (backend === 'tensorflow')
+    requireRoom(parameters, HOST_BYTES + DEVICE_BYTES, { available: hostMemory(), place: 'this machine', hint });
   const [gpu] = backend === 'tensorflow-gpu' ? nvidiaGpus().sort((a, b) => b.memoryBytes - a.memoryBytes) : [];
-  if (gpu)
-    requireRoom(parameters, DEVICE_BYTES, { available: gpu.memoryBytes, place: gpu.name, hint: 'use a smaller model' });
+  if (gpu) requireRoom(parameters, DEVICE_BYTES, { available: gpu.memoryBytes, place: gpu.name, hint });
 }
 
 function requireRoom(
