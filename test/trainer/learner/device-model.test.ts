@@ -4,7 +4,6 @@ import { memory } from '@tensorflow/tfjs-core';
 import { describe, expect, test } from 'vitest';
 import { TrialTraining } from '../../../bin/doctor/trial-training.ts';
 import type { BackendName } from '../../../trainer/compute/compute.ts';
-import { backendNames, hasDeviceMemory } from '../../../trainer/compute/compute.ts';
 import { elementCount } from '../../../trainer/models/layers/layer.ts';
 import { network } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
@@ -24,7 +23,10 @@ const wide = network([2, 4], ({ Flatten, Dense }, input) =>
 ).toJSON();
 const common = { batchSize: 2, learningRate: 0.003, weightDecay: 0.1, clipNorm: 1, schedule: 'cosine' } as const;
 
-describe.each(backendNames.filter(hasDeviceMemory))('the default exchange on %s', (backend) => {
+/** A process can load only one build of TensorFlow. */
+const tensorflow: BackendName = presentBackends.includes('tensorflow-gpu') ? 'tensorflow-gpu' : 'tensorflow';
+
+describe.each([tensorflow, 'webgpu'] as const)('the default exchange on %s', (backend) => {
   const options = { skip: !presentBackends.includes(backend), ...(backend === 'webgpu' && { tags: 'webgpu' }) };
   const pairOf = async (topology: unknown, optimizer: string, l1 = 0) => {
     const on = (name: BackendName) =>
@@ -67,7 +69,7 @@ describe.each(backendNames.filter(hasDeviceMemory))('the default exchange on %s'
   });
 });
 
-test.runIf(presentBackends.includes('tensorflow')).each([
+test.runIf(presentBackends.includes(tensorflow)).each([
   ['resnet-20', 'sgd', [32, 32, 3], [10]],
   ['gpt-char', 'muon', [64], [64, 65]],
   ['gpt-char', 'adamw', [64], [64, 50_257]],
@@ -75,7 +77,7 @@ test.runIf(presentBackends.includes('tensorflow')).each([
   'a step of %s with %s moves only its batch and its sync, and leaks nothing',
   async (model, optimizer, sampleShape, outputShape) => {
     const { topology } = topologyOf(model, { sampleShape, outputShape });
-    const trial = await TrialTraining.create({ backend: 'tensorflow', topology, training: { ...common, optimizer } });
+    const trial = await TrialTraining.create({ backend: tensorflow, topology, training: { ...common, optimizer } });
     for (let step = 0; step < 2; step++) await trial.step();
     const { numTensors, numDataBuffers } = memory();
     const { transfers, bytes } = await countTransfers(() => trial.step());
