@@ -28,10 +28,18 @@ export function unpackViews(value: unknown): unknown {
   return new (VIEW_TYPES[type] as ViewType)('address' in memory ? openMapping(memory) : memory, byteOffset, length);
 }
 
+/** Copies only the objects that change, so that one which several jobs share is serialized once. */
 function mapValues(value: unknown, convert: (value: unknown) => unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(convert);
-  const result: Record<string, unknown> = { ...value };
-  for (const key in result) result[key] = convert(result[key]);
+  let result = value as Record<string, unknown>;
+  for (const key in value) {
+    const field = result[key];
+    if (typeof field !== 'object') continue;
+    const converted = convert(field);
+    if (converted === field) continue;
+    if (result === value) result = { ...value };
+    result[key] = converted;
+  }
   return result;
 }

@@ -18,6 +18,12 @@ interface Batch {
   readonly counter: Int32Array | null;
 }
 
+/** Calls of one job that have not been sent yet. */
+interface Gathered {
+  readonly inputs: unknown[];
+  readonly outcomes: Promise<Outcome[]>;
+}
+
 interface Thread {
   readonly worker: Worker;
   readonly calls: ThreadCalls;
@@ -64,11 +70,16 @@ async function startThread(script: URL): Promise<Thread | null> {
   }
 }
 
+function outputOf<Output>(outcome: Outcome): Output {
+  return unpackViews(unwrapOutcome(outcome)) as Output;
+}
+
 class ThreadPool implements JobPool {
   readonly #threads: readonly Thread[];
   readonly #mutex = new Mutex();
-  /** Only the holder of the mutex runs several jobs at once. */
-  readonly #counter = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    readonly #gathering = new Map<string, Gathered>();
+  readonly #freeCounters: Int32Array[] = [];
+
 
   constructor(threads: readonly Thread[]) {
     this.#threads = threads;
@@ -82,9 +93,13 @@ class ThreadPool implements JobPool {
     return new SharedArrayBuffer(bytes);
   }
 
+    /** Calls that are made at once share their messages. */
   async call<Input, Output>(job: Job<Input, Output>, input: Input): Promise<Output> {
-    return (await this.#run(job, [input]))[0]!;
+    const { inputs, outcomes } = this.#gathering.get(job.name) ?? this.#gather(job.name);
+    const index = inputs.push(input) - 1;
+    return outputOf((await outcomes)[index]!);
   }
+
 
   *forEach<Item, Input, Output>(
     items: readonly Item[],
@@ -93,10 +108,8 @@ class ThreadPool implements JobPool {
   ): SlicedTask {
     for (const batch of batchesOf(items, BATCH_JOBS * this.threads)) {
       yield this.#mutex.run(async () => {
-        const outputs = await this.#run(
-          job,
-          batch.map((item) => prepare(item)),
-        );
+        const inputs = batch.map((item) => prepare(item));
+        const outputs = (await this.#run(job.name, inputs)).map(outputOf<Output>);
         for (const [index, item] of batch.entries()) conclude?.(outputs[index]!, item);
       });
     }
@@ -113,13 +126,26 @@ class ThreadPool implements JobPool {
     }
   }
 
-  async #run<Input, Output>({ name }: Job<Input, Output>, inputs: readonly Input[]): Promise<Output[]> {
-    const batch = { name, inputs: inputs.map(packViews), counter: inputs.length > 1 ? this.#counter.fill(0) : null };
+    #gather(name: string): Gathered {
+    const inputs: unknown[] = [];
+    const outcomes = Promise.resolve().then(() => {
+      this.#gathering.delete(name);
+      return this.#run(name, inputs);
+    });
+    this.#gathering.set(name, { inputs, outcomes });
+    return { inputs, outcomes };
+  }
+
+  async #run(name: string, inputs: readonly unknown[]): Promise<Outcome[]> {
+    const counter = this.#freeCounters.pop() ?? new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    const batch = { name, inputs: inputs.map(packViews), counter: inputs.length > 1 ? counter.fill(0) : null };
+
     const threads = this.#threads.toSorted((a, b) => a.pending - b.pending).slice(0, inputs.length);
     const answers = await Promise.all(threads.map((thread) => this.#send(thread, batch)));
-    const outcomes = new Map(answers.flatMap((each) => [...each]));
+        this.#freeCounters.push(counter);
+const outcomes = new Map(answers.flatMap((each) => [...each]));
     // The inputs stay reachable until here, and so their memory stays mapped.
-    return inputs.map((_, index) => unpackViews(unwrapOutcome(outcomes.get(index)!)) as Output);
+    return inputs.map((_, index) => outcomes.get(index)!);
   }
 
   async #send(thread: Thread, batch: Batch): Promise<Map<number, Outcome>> {

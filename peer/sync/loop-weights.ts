@@ -38,7 +38,7 @@ export function createChunk(values = CHUNK_VALUES): Float32Array {
 export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
 
 /** The most weights that one job hands out. */
-const JOB_VALUES = 2 ** 19;
+const JOB_VALUES = 2 ** 20;
 
 export interface LoopWeightsComponents {
   readonly replica: Replica;

@@ -18,6 +18,7 @@ export function tuneGarbageCollection(): () => void {
     '--semi-space-growth-factor=1',
     '--heap-growing-percent=100',
     '--no-concurrent-array-buffer-sweeping',
+    '--no-parallel-scavenge',
     '--no-flush-bytecode',
     '--expose-gc',
   ])

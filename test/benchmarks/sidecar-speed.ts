@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import { allowHeadroom, tuneGarbageCollection } from '../../runner/sidecar/garbage-collection.ts';
 import { startSidecarPool } from '../../runner/sidecar/sidecar-pool.ts';
 import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
@@ -10,14 +11,15 @@ import { ReplayedSidecar } from './sidecar-replay.ts';
 
 const PARAMETERS = 48e6;
 /** Each thread compiles its code in these passes, which are not timed. */
-const WARM_UP_PASSES = 6;
-const TIMED_PASSES = 4;
+const WARM_UP_PASSES = 20;
+const TIMED_PASSES = 9;
 /** The lowest rate to which slow coding reduces a pass of twelve steps, and the highest of all. */
 const CASES = [
   { rate: 0.17, senders: 1, threads: 0 },
+    { rate: 0.17, senders: 1, threads: 1 },
+  { rate: 0.17, senders: 1, threads: 2 },
   { rate: 0.17, senders: 7, threads: 0 },
   { rate: 1.25, senders: 1, threads: 0 },
-  { rate: 0.17, senders: 1, threads: 2 },
   { rate: 1.25, senders: 1, threads: 2 },
 ];
 
@@ -27,11 +29,13 @@ type Result = (typeof CASES)[number] & { readonly perSecond: number };
 export const sidecarSpeed: Benchmark = {
   name: 'sidecar-speed',
   page: DETAILS_PAGE,
-  minutes: 4,
+  minutes: 9,
   async run({ out, cachedOnly }) {
     const file = join(out, 'replays.jsonl');
     if (!cachedOnly && !existsSync(file)) {
-      const lines: string[] = [];
+            tuneGarbageCollection();
+      allowHeadroom(PARAMETERS);
+const lines: string[] = [];
       for (const each of CASES) lines.push(JSON.stringify(await replay(each)));
       await writeFile(file, lines.join('\n'));
     }
@@ -48,7 +52,8 @@ export const sidecarSpeed: Benchmark = {
   },
 };
 
-export async function replay(setup: (typeof CASES)[number]): Promise<Result> {
+/** Times the median pass. */
+async function replay(setup: (typeof CASES)[number]): Promise<Result> {
   const { rate, senders, threads } = setup;
   const recorded: ArrivedFrame[][][][] = Array.from({ length: WARM_UP_PASSES + TIMED_PASSES }, () => []);
   for (let index = 0; index < senders; index++) {
@@ -58,7 +63,11 @@ export async function replay(setup: (typeof CASES)[number]): Promise<Result> {
   const pool = await startSidecarPool(PARAMETERS, { MURMUR_THREADS: String(threads) });
   const sidecar = new ReplayedSidecar('receiver', PARAMETERS, pool);
   for (const pass of recorded.splice(0, WARM_UP_PASSES)) await sidecar.pass(rate, pass);
-  const startMs = performance.now();
-  for (const pass of recorded) await sidecar.pass(rate, pass);
-  return { ...setup, perSecond: (1000 * TIMED_PASSES * PARAMETERS) / (performance.now() - startMs) };
+    const times: number[] = [];
+  for (const pass of recorded) {
+    const startMs = performance.now();
+    await sidecar.pass(rate, pass);
+    times.push(performance.now() - startMs);
+  }
+  return { ...setup, perSecond: (1000 * PARAMETERS) / times.sort((a, b) => a - b)[TIMED_PASSES >> 1]! };
 }
