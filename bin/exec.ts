@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import { execCopies } from '../runner/exec/exec-copies.ts';
-import { execProblem } from '../runner/exec/exec-problem.ts';
+import { execCopies } from '../runner/script/exec-copies.ts';
+import { execProblem } from '../runner/script/exec-problem.ts';
 import { ownLoopIn } from '../runner/logs/own-loop-logs.ts';
 import { type LoggedTarget, requireLogged } from '../runner/summary/logged-target.ts';
 import { exitStatus, printOwnLoopSummary } from './exit-status.ts';

@@ -7,8 +7,8 @@ import { lookUpRegistered } from '../../src/support/registered.ts';
 import { isGossip } from '../../src/swarm-config.ts';
 import type { ComparisonInit, ComparisonMode } from './compare/compare.ts';
 import { type ExternalName, externals, requireExternals } from './compare/external/external-run.ts';
-import { parseLinks } from './compare/links.ts';
-import { parseSteps } from './compare/step-times.ts';
+import { parseLinks } from '../compare/links.ts';
+import { parseSteps } from '../compare/step-times.ts';
 import type { ScenarioComponents } from './run-scenario.ts';
 import { type ScenarioOverrides, scenarioOf } from './scenario-of.ts';
 

@@ -13,10 +13,10 @@ import { LineFile } from '../../local/line-file.ts';
 import { type ReportedRun, reportRun } from '../../report-run.ts';
 import { LiveView, type ProgressOutput } from '../../sinks/live-view.ts';
 import { RunMetrics } from '../../sinks/run-metrics.ts';
-import { splitPort } from './hosts-file.ts';
-import { REPLICAS, RemoteFolder } from './remote-folder.ts';
-import { type RemoteEnd, RemoteHost, type RemoteProcess } from './remote-host.ts';
-import { findNodeBeside, quoted, remotePath } from './shell-words.ts';
+import { splitPort } from '../../ssh/hosts-file.ts';
+import { REPLICAS, RemoteFolder } from '../../ssh/remote-folder.ts';
+import { type RemoteEnd, RemoteHost, type RemoteProcess } from '../../ssh/remote-host.ts';
+import { findNodeBeside, quoted, remotePath } from '../../ssh/shell-words.ts';
 
 export interface LaunchComponents {
   readonly clock: Clock;

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 
 /** The speed of every peer's link, in both directions. */
 export interface Link {

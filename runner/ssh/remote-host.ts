@@ -1,6 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 import { type Frame, FrameReader, framedScript } from './frames.ts';
 import { splitPort } from './hosts-file.ts';
 import { quoted } from './shell-words.ts';

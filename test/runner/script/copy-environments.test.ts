@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseSharedKey } from '../../../protocols/transports/libp2p/shared-key.ts';
-import { copyEnvironments } from '../../../runner/exec/copy-environments.ts';
+import { copyEnvironments } from '../../../runner/script/copy-environments.ts';
 
 const swarm = { peers: 3, port: 4001, eventsFile: '/runs/events.jsonl', budget: 1000 };
 

@@ -1,7 +1,7 @@
 import * as Plot from '@observablehq/plot';
-import type { Figure } from '../../report/figure.ts';
-import type { Quantity } from '../../report/quantity.ts';
-import type { Estimate } from './trimmed-mean.ts';
+import type { Figure } from './figure.ts';
+import type { Quantity } from './quantity.ts';
+import type { Estimate } from '../trainer/compare/trimmed-mean.ts';
 
 export interface Bar {
   readonly name: string;

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isFailure } from '../../../src/support/errors.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import type { Frame } from './frames.ts';
 import type { RemoteHost, RemoteProcess } from './remote-host.ts';
 import { quoted } from './shell-words.ts';

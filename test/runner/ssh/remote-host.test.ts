@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { RemoteHost } from '../../../../runner/trainer/launch/remote-host.ts';
-import { failureOf } from '../../../support/failures.ts';
+import { RemoteHost } from '../../../runner/ssh/remote-host.ts';
+import { failureOf } from '../../support/failures.ts';
 
 test('a host that prints endless output is disconnected', async () => {
   const endless = new RemoteHost('node-1', 'yes #');

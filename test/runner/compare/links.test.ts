@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseLinks } from '../../../../runner/trainer/compare/links.ts';
+import { parseLinks } from '../../../runner/compare/links.ts';
 
 test('link speeds use the units of tc', () => {
   expect(parseLinks('10mbit, 1.5GBIT,512kbit')).toEqual([

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 
 interface HostLine {
   readonly name: string;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { hostsOfPeers, splitPort } from '../../../../runner/trainer/launch/hosts-file.ts';
-import { failureOf } from '../../../support/failures.ts';
+import { hostsOfPeers, splitPort } from '../../../runner/ssh/hosts-file.ts';
+import { failureOf } from '../../support/failures.ts';
 
 test.each([
   ['one host per line', 'a\nb\n', 2, 'a b'],

@@ -1,5 +1,5 @@
-import type { Simulation } from '../../../scenarios/simulation.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import type { Simulation } from '../../scenarios/simulation.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 
 /** The time that every simulated machine takes for one gradient step. */
 export interface StepTime {
