@@ -34,7 +34,6 @@ const entries = [
   'api/index.ts',
   'api/swarm.ts',
   'test/benchmarks/main.ts',
-  'test/benchmarks/speed-up/simulated-swarm.ts',
   'test/benchmarks/suite/simulation-process.ts',
   'test/campaign/main.ts',
   'test/soak/main.ts',

@@ -8,6 +8,7 @@ export type { RunEvent } from '../runner/sinks/event-sink.ts';
 export type { PeerSummary, Summary } from '../runner/summary/summary.ts';
 export { defineScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 export type { ModelSource } from '../scenarios/schema.ts';
+export type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 export * as tf from '../scenarios/tensorflow.ts';
 export { type Failure, type FailureCode, MurmurError } from '../src/support/errors.ts';
 export type { BackendName } from '../trainer/compute/compute.ts';

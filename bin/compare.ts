@@ -1,45 +1,42 @@
-import { Command, Option } from 'commander';
+import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import {
-  type ComparisonSettings,
-  DEFAULT_SEEDS,
-  exchangingStrategies,
-  prepareComparison,
-  runComparison,
-} from '../runner/trainer/run-comparison.ts';
+import { type ComparisonSettings, prepareComparison, runComparison } from '../runner/trainer/run-comparison.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
-import { parseSeeds } from './flags.ts';
+import { parsePeers } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
 import { columns, printNotice } from './output.ts';
-import { takesScenarios } from './scenario-flags.ts';
+import { takesOverrides } from './scenario-flags.ts';
+import { besideScenario, refuseOptions, scriptIn } from './script/arguments.ts';
+import type { ScriptCompareFlags } from './script/compare.ts';
+import { compareAndPrint, takesComparison } from './script/compare.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 type CompareFlags = ComparisonSettings & { json?: boolean };
 
-export const compareCommand = takesScenarios(
-  new Command('compare').description('measure which exchange strategy reaches the target fastest'),
+export const compareCommand = takesOverrides(
+  takesComparison(
+    new Command('compare')
+      .description('measure time to target: of each exchange strategy, or of your own script alone and in swarms')
+      .argument(
+        '<name|file...>',
+        'built-in scenarios (see murmur list) or their files, or -- and the command of a training script',
+      ),
+  ),
 )
-  .option('--strategies <names>', 'strategies to compare, such as partial,dense', parseList, exchangingStrategies)
-  .option('--seeds <n>', 'runs per strategy; all strategies use the same seeds', parseSeeds, DEFAULT_SEEDS)
-  .option('--external <names>', 'Python baselines to include, such as ddp,hivemind', parseList)
-  .option('--links <rates>', 'link speeds to test, such as 10mbit,100mbit', parseList)
-  .option('--steps <times>', 'simulated durations of a gradient step, such as 5ms,50ms', parseList)
-  .addOption(
-    new Option('--mode <name>', 'run peers on a virtual clock, in local processes, or in network namespaces')
-      .choices(['simulated', 'real', 'hosts'])
-      .default('simulated'),
-  )
   .option('--tune', "tune each strategy's learning rate first, with the same number of runs for each")
-  .option('--out <folder>', 'parent folder for the results; an unfinished comparison there is resumed', 'runs')
-  .option('--json', 'print the results as JSON on standard output, and progress on standard error')
-  .action(async (named: string[], flags: CompareFlags) => {
-    process.exitCode = await compareScenarios(named, flags);
+  .action(async (named: string[], flags: ScriptCompareFlags & Pick<CompareFlags, 'set'>, command: Command) => {
+    const script = await scriptIn(named, flags.set);
+    if (script !== null) {
+      refuseOptions(command, ['tune', 'backend'], 'the built-in trainer');
+      process.exitCode = await compareAndPrint(besideScenario(script, named[0]!), flags);
+      return;
+    }
+    refuseOptions(command, ['target', 'step', 'latency', 'coding', 'timeout'], 'a script');
+    // A list is an error here.
+    const peers = flags.peers && parsePeers(flags.peers.join());
+    process.exitCode = await compareScenarios(named, { ...flags, peers });
   });
-
-function parseList(text: string): string[] {
-  return text.split(',').map((name) => name.trim());
-}
 
 async function compareScenarios(named: readonly string[], flags: CompareFlags): Promise<number> {
   const init = await prepareComparison(named, flags);

@@ -46,6 +46,7 @@ function quantity(
   units: Readonly<Record<string, number>>,
   example: string,
   most: string,
+  least = 1,
 ): (text: string) => number {
   const read = (text: string) => {
     const [, number, unit = ''] = /^(\d+(?:\.\d+)?(?:e\d+)?) ?([a-z]*)$/.exec(text.toLowerCase()) ?? [];
@@ -53,7 +54,7 @@ function quantity(
   };
   return (text) => {
     const value = read(text);
-    if (value >= 1 && value <= read(most)) return value;
+    if (value >= least && value <= read(most)) return value;
     throw wrong(flag, `a value such as ${example}, up to ${most}`, text, `for example, use ${flag} ${example}`);
   };
 }
@@ -66,6 +67,15 @@ export const parseParameters = quantity('--parameters', { '': 1, k: 1e3, m: 1e6,
 export const parseStepTime = quantity('--step', { ms: 1, s: 1000 }, '300ms', '3600s');
 /** Returns bytes per second. */
 export const parseUplink = quantity('--uplink', BIT_RATES, '20mbit', '1000gbit');
+
+/** Returns milliseconds. */
+export const parseLatency = quantity('--latency', { ms: 1, s: 1000 }, '30ms', '60s', 0);
+export const parseHangTimeout = whole('--timeout', 1, 86_400);
+export const parseRestarts = whole('--max-restarts', 0, 1_000_000);
+
+export function parseList(text: string): string[] {
+  return text.split(',').map((name) => name.trim());
+}
 
 export const parseLength = whole('--length', 1, 1_000_000);
 

@@ -1,83 +1,56 @@
-import { randomBytes } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { Command } from 'commander';
-import { formatSharedKey, KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
-import { FIRST_PORT } from '../runner/launcher-environment.ts';
-import { readRunKey } from '../runner/run-key.ts';
-import { hostsOfPeers } from '../runner/ssh/hosts-file.ts';
-import { DEFAULT_TIMEOUT_SECONDS } from '../runner/ssh/remote-host.ts';
+import { formatSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { START_FILE } from '../scenarios/manifest.ts';
-import { decodeText } from '../src/support/decode-text.ts';
-import { nodeDisk } from '../src/support/disk.ts';
-import { MurmurError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import type { BackendName } from '../trainer/compute/compute.ts';
 import { exitStatus, printSummary } from './exit-status.ts';
-import { backendHelp, parseBackend, parsePort } from './flags.ts';
+import { backendHelp, parseBackend } from './flags.ts';
+import type { HostFlags } from './launch-flags.ts';
+import { readHostFlags, readWhole, refuseLineBreaks, takesHosts } from './launch-flags.ts';
+import { refuseOptions, scriptIn } from './script/arguments.ts';
+import { launchAndPrint } from './script/launch.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
-interface LaunchFlags {
-  hosts: string;
-  key?: string;
-  port: number;
+interface LaunchFlags extends HostFlags {
   data?: string;
   backend?: BackendName;
-  state?: string;
-  ssh: string;
   murmur: string;
-  timeout: number;
-  out: string;
-  json?: boolean;
 }
 
 /** The largest model takes 1.5 GiB. */
 const MAX_START_BYTES = 2 ** 31 - 1;
-const MAX_HOSTS_BYTES = 2 ** 20;
-/** Hosts send a heartbeat every second. */
-const MIN_TIMEOUT_SECONDS = 3;
 
-export const launchCommand = new Command('launch')
-  .description('start peers on other machines over ssh and collect their results')
-  .argument('<manifest.json>', 'manifest written by murmur plan')
-  .requiredOption(
-    '--hosts <file>',
-    'one [user@]host per line, with `slots=4` for several peers and `port=2222` for ssh',
-  )
-  .option('--key <file>', 'key file of the run (default: a new key)')
-  .option('--port <n>', 'first port on each host', parsePort, FIRST_PORT)
+export const launchCommand = takesHosts(
+  new Command('launch')
+    .description('start peers on other machines over ssh and collect their results')
+    .argument(
+      '<file...>',
+      'a manifest from murmur plan, a scenario with a command, or -- and the command of a training script',
+    ),
+)
   .option('--data <folder>', 'path of the data set on every host, relative to the home folder')
   .option('--backend <name>', backendHelp, parseBackend)
-  .option('--state <folder>', 'checkpoint folder on each host; launch again with the same folder to resume')
-  .option('--ssh <command>', 'command used to connect to a host', 'ssh')
   .option('--murmur <command>', 'command that runs murmur on the hosts', 'murmur')
-  .option(
-    '--timeout <seconds>',
-    'seconds without a heartbeat after which a host counts as lost',
-    parseTimeout,
-    DEFAULT_TIMEOUT_SECONDS,
-  )
-  .option('--out <folder>', "parent folder for the run's results", 'runs')
-  .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
-  .action(async (file: string, flags: LaunchFlags) => {
-    process.exitCode = await launchPeers(file, flags);
+  .action(async (args: string[], flags: LaunchFlags, command: Command) => {
+    const script = await scriptIn(args);
+    if (script !== null) {
+      refuseOptions(command, ['data', 'backend', 'murmur'], 'the built-in trainer');
+      process.exitCode = await launchAndPrint(script, flags);
+      return;
+    }
+    if (args.length > 1) command.error("expected one file; write -- before a script's command");
+    refuseOptions(command, ['peers', 'target', 'workdir', 'maxRestarts'], 'a script');
+    process.exitCode = await launchPeers(args[0]!, flags);
   });
 
 async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
   const manifest = await readManifest(file);
-  const hosts = hostsOfPeers(await textOf(flags.hosts), flags.hosts, manifest.peers);
+  const { hosts, key } = await readHostFlags(flags, manifest.peers);
   const { data, backend, state, ssh, murmur, port, out, json = false } = flags;
-  for (const [field, value] of Object.entries({ '--data': data, '--state': state, '--murmur': murmur })) {
-    if (!value?.includes('\n')) continue;
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field,
-      problem: 'contains a line break',
-      hint: 'write it on one line',
-    });
-  }
-  const key = (await readRunKey(flags.key)) ?? randomBytes(KEY_BYTES);
+  refuseLineBreaks({ '--data': data, '--state': state, '--murmur': murmur });
   const signals = stopOnSignalsOrParentExit();
   // Imported lazily, because the charting library is slow to load.
   const { KEY_FILE, launch } = await import('../runner/trainer/launch/launch.ts');
@@ -113,28 +86,4 @@ async function launchPeers(file: string, flags: LaunchFlags): Promise<number> {
   } finally {
     signals.release();
   }
-}
-
-function parseTimeout(text: string): number {
-  if (/^\d{1,6}$/.test(text) && Number(text) >= MIN_TIMEOUT_SECONDS) return Number(text);
-  const problem = `expected an integer of at least ${MIN_TIMEOUT_SECONDS}, got ${JSON.stringify(text)}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--timeout', problem, hint: 'for example, use --timeout 60' });
-}
-
-async function textOf(file: string): Promise<string> {
-  const text = decodeText(await readWhole(file, MAX_HOSTS_BYTES, '--hosts'));
-  if (text !== null) return text;
-  const problem = `${file} is not UTF-8 or UTF-16 text`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--hosts', problem, hint: 'list one host per line' });
-}
-
-async function readWhole(file: string, maxBytes: number, field: string): Promise<Uint8Array> {
-  const content = await nodeDisk.read(file, maxBytes);
-  if (content !== null) return content;
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field,
-    problem: `${file} does not exist`,
-    hint: 'check the path',
-  });
 }

@@ -9,10 +9,14 @@ import { exitOnBrokenOutput } from './stop-on-signals.ts';
 const PARENT_POLL_MS = 500;
 
 const commands: CommandGroups = {
-  'Train on this machine:': { exec: async () => (await import('./exec.ts')).execCommand },
+  'Train on this machine:': {
+    exec: async () => (await import('./exec.ts')).execCommand,
+    compare: async () => (await import('./script/compare.ts')).compareScriptCommand,
+  },
   'Train on many machines:': {
     estimate: async () => (await import('./estimate.ts')).estimateCommand,
     key: async () => (await import('./key.ts')).keyCommand,
+    launch: async () => (await import('./script/launch.ts')).launchScriptCommand,
     relay: async () => (await import('./relay.ts')).relayCommand,
     invite: async () => (await import('./invite.ts')).inviteCommand,
     doctor: async () => (await import('./doctor.ts')).doctorCommand(null),
@@ -26,8 +30,11 @@ const commands: CommandGroups = {
 };
 
 const examples = `
-Example:
-  murmur exec --peers 4 -- python train.py  run four copies of your own training script
+Examples:
+  murmur exec --peers 4 -- python train.py
+  murmur exec --peers 4 --uplink 20mbit --step 300ms -- python train.py
+  murmur compare --target loss=2.1 --links 5mbit,50mbit --steps 300ms -- python train.py
+  murmur launch --hosts hosts.txt -- python train.py
 
 The commands of the built-in trainer, such as murmur run, come with the npm package.`;
 

@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander';
-import { type LoggedTarget, parseLoggedTarget } from '../runner/summary/logged-target.ts';
+import { parseLoggedTarget } from '../runner/summary/logged-target.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
+import type { LoggedTarget } from '../scenarios/script-scenario.ts';
 import { printOwnLoopSummary, printSummary } from './exit-status.ts';
 import { printNotice } from './output.ts';
 

@@ -4,12 +4,15 @@ import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
 import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-scenario.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
+import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import { formatQuantity } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { parseProcesses } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
+import { besideScenario, refuseOptions, scriptIn } from './script/arguments.ts';
+import { given } from './script/simulation-flags.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface RunFlags extends ScenarioFlags {
@@ -17,7 +20,7 @@ interface RunFlags extends ScenarioFlags {
   json?: boolean;
 }
 
-export const runCommand = takesScenario(
+export const runCommand: Command = takesScenario(
   new Command('run').description('train a scenario on this machine, with real or simulated peers'),
 )
   .option('--processes <n>', 'number of processes that the peers share (default: one per peer)', parseProcesses)
@@ -32,10 +35,20 @@ async function run(nameOrFile: string, flags: RunFlags): Promise<number> {
   // Start the first peer process now, so that it loads its modules while the scenario is being resolved.
   const peerCommand = flags.mode === 'simulated' ? ownPeerCommand() : preparePeerProcess(ownPeerCommand());
   try {
-    return await runWith(peerCommand, nameOrFile, flags);
+    const script = await scriptIn([nameOrFile], flags.set);
+    if (script === null) return await runWith(peerCommand, nameOrFile, flags);
+    peerCommand.takePrepared?.()?.kill();
+    return await runScriptScenario(besideScenario(script, nameOrFile), flags);
   } finally {
     peerCommand.takePrepared?.()?.kill();
   }
+}
+
+async function runScriptScenario(definition: ScriptScenarioDefinition, flags: RunFlags): Promise<number> {
+  refuseOptions(runCommand, ['processes', 'backend'], 'the built-in trainer');
+  const { executeLocally } = await import('./script/execute.ts');
+  const { seed, peers, mode } = flags;
+  return executeLocally({ ...definition, ...given({ seed, peers, mode }) } as ScriptScenarioDefinition, flags);
 }
 
 async function runWith(peerCommand: PeerCommand, nameOrFile: string, flags: RunFlags): Promise<number> {

@@ -16,18 +16,16 @@ const described = 'a built-in scenario (see murmur list), or a .ts, .js or .mjs 
 
 /** Adds a scenario argument and its override flags to a command. */
 export function takesScenario(command: Command): Command {
-  return takesFlags(command.argument('<name|file>', described));
+  return takesOverrides(
+    command
+      .argument('<name|file>', described)
+      .option('--seed <n>', 'random seed for the data, the initial weights and training', parseSeed)
+      .option('--peers <n>', 'number of peers', parsePeers),
+  );
 }
 
-/** Like `takesScenario`, for one or more scenarios. */
-export function takesScenarios(command: Command): Command {
-  return takesFlags(command.argument('<name|file...>', described));
-}
-
-function takesFlags(command: Command): Command {
+export function takesOverrides(command: Command): Command {
   return command
-    .option('--seed <n>', 'random seed for the data, the initial weights and training', parseSeed)
-    .option('--peers <n>', 'number of peers', parsePeers)
     .option('--set <path=value>', 'override a scenario field, such as target.value=0.9 (repeatable)', collect)
     .option('--backend <name>', backendHelp, parseBackend);
 }

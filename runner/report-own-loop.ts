@@ -1,10 +1,12 @@
+import type { LoggedTarget } from '../scenarios/script-scenario.ts';
 import { RunFolder, safeFolderName } from './local/run-folder.ts';
 import { readLogs } from './logs/merge-logs.ts';
 import { type LoggedOwnLoop, ownLoopIn } from './logs/own-loop-logs.ts';
 import { renderOwnLoopReport } from './report/own-loop-report.ts';
 import { loggedTensorBoardFile } from './report/tensorboard.ts';
-import { findTargetReached, type LoggedTarget, preferringPooled, requireLogged } from './summary/logged-target.ts';
+import { findTargetReached, preferringPooled, requireLogged } from './summary/logged-target.ts';
 import { type OwnLoopSummary, summarizeOwnLoop } from './summary/own-loop-summary.ts';
+import type { SimulatedSetup } from './summary/simulation-lines.ts';
 
 export interface ReportedOwnLoop {
   readonly summary: OwnLoopSummary;
@@ -33,10 +35,11 @@ export async function writeOwnLoopResults(
   folder: RunFolder,
   { run, digest, merged, metrics, remarks }: LoggedOwnLoop,
   given: LoggedTarget | null,
+  simulation?: SimulatedSetup,
 ): Promise<ReportedOwnLoop> {
   const target = given && preferringPooled(given, metrics);
   const reached = target && findTargetReached(target, metrics, merged);
-  const summary = summarizeOwnLoop({ run, digest, metrics, target, reached });
+  const summary = { ...summarizeOwnLoop({ run, digest, metrics, target, reached }), ...(simulation && { simulation }) };
   const startedAtMs = metrics.trainingFromMs ?? merged.events[0]!.atMs;
   await folder.writeJson('summary.json', summary);
   const curves = loggedTensorBoardFile(metrics, startedAtMs);

@@ -6,6 +6,8 @@ import type { TaskName } from '../trainer/tasks/task.ts';
 import { check } from './check.ts';
 import { withExchangeDefaults } from './exchange-defaults.ts';
 import { type ModelSource, scenarioSchema } from './schema.ts';
+import type { ScriptScenarioDefinition } from './script-scenario.ts';
+import { hasCommand, resolveScriptScenario } from './script-scenario.ts';
 import type { simulationSchema } from './simulation.ts';
 import { withDefaultModel, withTrainingDefaults } from './training-defaults.ts';
 
@@ -55,8 +57,11 @@ export type Scenario = z.output<typeof scenarioSchema>;
  * Validates a scenario and returns it unchanged, to be a script's default export. Defaults are filled in later, because
  * some depend on command-line overrides. Throws CONFIG_INVALID.
  */
-export function defineScenario(definition: ScenarioDefinition): ScenarioDefinition {
-  resolveScenario(definition);
+export function defineScenario(definition: ScriptScenarioDefinition): ScriptScenarioDefinition;
+export function defineScenario(definition: ScenarioDefinition): ScenarioDefinition;
+export function defineScenario(definition: ScenarioDefinition | ScriptScenarioDefinition): typeof definition {
+  if (hasCommand(definition)) resolveScriptScenario(definition);
+  else resolveScenario(definition);
   return definition;
 }
 

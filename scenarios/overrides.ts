@@ -1,8 +1,11 @@
+import type * as z from 'zod';
 import { currentPath, withCurrentNames } from '../src/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
 import { expandShorthands, type ScenarioDefinition } from './define-scenario.ts';
 import { scenarioSchema } from './schema.ts';
+import type { ScriptScenarioDefinition } from './script-scenario.ts';
+import { scriptScenarioSchema } from './script-scenario.ts';
 
 /** Fields that exclude each other: overriding one removes the other. */
 const REPLACES: Readonly<Record<string, readonly string[]>> = {
@@ -18,6 +21,19 @@ export interface Override {
 
 /** Parses text such as `exchange.localSteps=1`. Ranges are checked later, with the whole scenario. */
 export function parseOverride(text: string): Override {
+  return parseOverrideIn(scenarioSchema, text);
+}
+
+/** Applies assignments such as `simulation.step.ms=100` to a scenario with a command. */
+export function applyScriptOverrides(
+  definition: ScriptScenarioDefinition,
+  texts: readonly string[],
+): ScriptScenarioDefinition {
+  const overrides = texts.map((text) => parseOverrideIn(scriptScenarioSchema, text));
+  return overrides.reduce((changed, { path, value }) => assign(changed, path, value), definition);
+}
+
+function parseOverrideIn(schema: z.ZodType, text: string): Override {
   const equals = text.indexOf('=');
   if (equals < 1) {
     throw new MurmurError({
@@ -30,7 +46,7 @@ export function parseOverride(text: string): Override {
   const path = text.slice(0, equals).trim();
   if (text.replaceAll(' ', '') === 'exchange=auto') return parseOverride('exchange.control=auto');
   if (path === 'task') return parseOverride(`task.name${text.slice(equals)}`);
-  const fields = leaves(schemaNode(scenarioSchema), '');
+  const fields = leaves(schemaNode(schema), '');
   const node = fields.get(currentPath(path.split('.')).join('.'));
   if (node?.additionalProperties) {
     const hint = `set its entries one by one, for example --set ${path}.NAME=...`;

@@ -95,6 +95,36 @@ export const simulationSchema = z.strictObject({
   }),
 });
 
+export const CODINGS = ['overlapped', 'blocking', 'free'] as const;
+/** How a simulated loop pays for its sidecar's work. */
+export type Coding = (typeof CODINGS)[number];
+
+/** The simulation of a user's training script. */
+export const scriptSimulationSchema = simulationSchema.extend({
+  step: stepSchema
+    .extend({
+      ms: z
+        .union([ms.gt(0), z.literal('measured')])
+        .default('measured')
+        .meta({
+          doc: 'Mean virtual time of one optimizer step. `measured` first times a few steps of the script on this machine.',
+        }),
+    })
+    .prefault({}),
+  coding: z.enum(CODINGS).default('overlapped').meta({
+    doc: "How the sidecar's work is charged: `overlapped` on a slow core of its own, `blocking` on the loop's core, or `free`.",
+  }),
+  timeoutSeconds: z
+    .number()
+    .gt(0)
+    .max(MAX_MS / 1000)
+    .default(300)
+    .meta({
+      doc: 'Real time after which a script counts as hung if it has not joined, taken a step or exited.',
+    }),
+});
+
+export type ScriptSimulation = z.output<typeof scriptSimulationSchema>;
 export type Simulation = z.output<typeof simulationSchema>;
 
 /** Virtual time starts at a fixed date in the past, so that simulated logs are easy to recognize. */

@@ -111,8 +111,6 @@ export function joinSwarm<Batch>(options: JoinOptions<Batch>): Promise<Swarm> {
 export interface SidecarHost {
   connect(log: Readonly<Record<LogLevel, (line: string) => void>>): SidecarLink;
   openSlots(opening: Responses['open']): ChunkSlots;
-  /** See `SwarmParts`. */
-  readonly passStep?: () => Promise<void>;
 }
 
 const childProcess: SidecarHost = {
@@ -181,7 +179,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
       {
         ...parts,
         probe: untrusted ? new ClientProbe(untrusted) : null,
-        passStep: host.passStep,
+        isSimulated: opening.isSimulated,
         maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
         compresses: Boolean(options.sparsity || options.bits),
         keepsBest: options.keepBest !== undefined,

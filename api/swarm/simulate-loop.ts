@@ -1,13 +1,14 @@
-import { RelayForwarder } from '../../peer/forwarding/relay-forwarder.ts';
-import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
-import { LoopLog } from '../../runner/sidecar/loop-log.ts';
-import { VirtualSidecar } from '../../runner/simulator/virtual-sidecar.ts';
-import { START_MS } from '../../scenarios/simulation.ts';
-import { sleep } from '../../src/support/clock.ts';
+import type * as z from 'zod';
+import type { Links } from '../../protocols/transports/simulated/link-settings.ts';
+import { linksOf } from '../../protocols/transports/simulated/link-settings.ts';
+import { BUFFER_SLOTS } from '../../runner/sidecar/messages.ts';
+import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
+import { faultsOf } from '../../runner/simulator/faults.ts';
+import type { LoopMachine } from '../../runner/simulator/loop-machine.ts';
+import { VirtualLoops } from '../../runner/simulator/virtual-loops.ts';
+import { check } from '../../scenarios/check.ts';
+import { machinesOf, simulationSchema } from '../../scenarios/simulation.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { rejectOnAbort } from '../../src/support/linked-abort.ts';
-import { seededRandom } from '../../src/support/random.ts';
-import { VirtualClock } from '../../src/support/virtual-clock.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 import type { JoinOptions, SidecarHost } from './join-swarm.ts';
 import { joinThrough } from './join-swarm.ts';
@@ -24,13 +25,17 @@ export interface SimulateLoopOptions extends SimulateOptions {
   readonly speeds?: readonly number[];
   /** Adds a relay with this bandwidth and budget, which forwards the updates of peers with slow uplinks. */
   readonly relayMbits?: number;
+  /** Seeds the simulated network, such as the jitter that a `relink` adds. Defaults to 1. */
+  readonly seed?: number;
+  /** The faults of a scenario. A copy that crashes never continues, and a `start` calls the loop again. */
+  readonly faults?: z.input<typeof simulationSchema>['faults'];
 }
 
 /** Like `joinSwarm`, for one simulated peer. Options for addresses, keys, files and shards are ignored. */
 export type SimulatedJoin = <Batch>(options: JoinOptions<Batch>) => Promise<Swarm>;
 
 /**
- * Runs copies of your own loop in this process, on virtual time and simulated links, and returns what each returns. A
+ * Runs copies of your own loop in this process, on virtual time and simulated links, and returns what the survivors return. A
  * copy calls the `join` that it is given instead of `joinSwarm`. Virtual time passes whenever all copies are waiting, so
  * load the data first: a loop that awaits no real I/O gives the same bits every time.
  *
@@ -38,7 +43,7 @@ export type SimulatedJoin = <Batch>(options: JoinOptions<Batch>) => Promise<Swar
  */
 export async function simulateLoop<T>(
   loop: (join: SimulatedJoin, shard: number) => Promise<T>,
-  { peers, speeds = [], relayMbits, ...options }: SimulateLoopOptions,
+  { peers, speeds = [], relayMbits, seed = 1, faults: givenFaults, ...options }: SimulateLoopOptions,
 ): Promise<T[]> {
   if (!Number.isInteger(peers) || peers < 1 || peers > MAX_PEERS) {
     const hint = `use an integer from 1 to ${MAX_PEERS}`;
@@ -49,40 +54,52 @@ export async function simulateLoop<T>(
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: 'is out of range', hint: 'use positive numbers' });
   }
   const { stepMs, link, observers } = resolveSimulation(options);
-  const clock = new VirtualClock(START_MS);
+  const checked = check(
+    simulationSchema,
+    { faults: givenFaults },
+    { name: 'the options', hint: () => 'correct the fault' },
+  );
   const bytesPerSecond = BYTES_PER_MBIT * (relayMbits ?? 0);
-  const hub = new SimulatedHub(
-    { clock, random: seededRandom('links') },
+  const withRelay = ({ bandwidthOf, pathOf }: Links): Links => ({
+    bandwidthOf: (peer) =>
+      peer === RELAY ? { bytesPerSecond, downBytesPerSecond: bytesPerSecond } : bandwidthOf(peer),
+    pathOf: (from, to) => pathOf(from === RELAY ? to : from, to === RELAY ? from : to),
+  });
+  const slowness = Array.from({ length: machinesOf(checked, peers) }, (_, index) => 1 / (speeds[index] ?? 1));
+  const loops = new VirtualLoops(
     {
-      bandwidthOf: (peer) => (peer === RELAY ? { bytesPerSecond, downBytesPerSecond: bytesPerSecond } : link),
-      pathOf: () => link,
+      seed,
+      peers,
+      links: withRelay(linksOf(link)),
+      model: { stepMs, evaluationMs: 0, slowness },
+      coding: 'free',
+      faults: faultsOf(checked.faults, peers).map((each) =>
+        each.kind === 'relink' ? { ...each, link: withRelay(linksOf(each.link)) } : each,
+      ),
+      onEvent: (event) => observers.onEvent?.(event),
+    },
+    async (machine, power) => {
+      try {
+        return await loop(joinOn(machine), machine.index);
+      } finally {
+        if (!power.aborted) await machine.sidecar?.close('the loop has returned');
+      }
     },
   );
-  if (relayMbits !== undefined) {
-    const network = hub.relay(RELAY);
-    new RelayForwarder({ network, clock }, bytesPerSecond, (peer, problem) => {
-      throw new Error(`the simulated peer ${peer} sent an invalid message: ${problem}`);
-    });
-    await network.start();
-  }
-  const copies = Array.from({ length: peers }, async (_, index) => {
-    let sidecar: VirtualSidecar | undefined;
-    const host: SidecarHost = {
-      connect(write) {
-        const log = new LoopLog(clock, (level, line) => write[level](line));
-        sidecar = new VirtualSidecar({ hub, clock, log, emit: observers.onEvent ?? (() => {}) }, { index, peers });
-        return sidecar;
-      },
-      openSlots: () => sidecar!.slots,
-      passStep: () => sleep(clock, stepMs / (speeds[index] ?? 1)),
-    };
-    const join: SimulatedJoin = ({ shard: _shard, listen: _listen, state: _state, onInfo = () => {}, ...given }) =>
-      joinThrough(host, { ...given, onInfo });
-    try {
-      return await loop(join, index);
-    } finally {
-      await sidecar?.close('the loop has returned');
-    }
-  });
-  return clock.run(Promise.race([Promise.all(copies), rejectOnAbort(observers.signal)]));
+  if (relayMbits !== undefined) await loops.simulator.relay(RELAY, bytesPerSecond);
+  return loops.run(observers.signal);
+}
+
+function joinOn(machine: LoopMachine): SimulatedJoin {
+  const host: SidecarHost = {
+    connect: (log) => machine.connect({ write: (level, line) => log[level](line), createSlots: slotsInMemory }),
+    openSlots: () => machine.sidecar!.slots,
+  };
+  return ({ shard: _shard, listen: _listen, state: _state, onInfo = () => {}, ...given }) =>
+    joinThrough(host, { ...given, onInfo });
+}
+
+function slotsInMemory(chunkValues: number): ChunkSlots {
+  const words = new Float32Array(BUFFER_SLOTS * chunkValues);
+  return { path: '', words, load: (view) => view, store() {}, unlink() {}, close() {} };
 }

@@ -36,8 +36,8 @@ interface SwarmParts {
   readonly warn: (message: string) => void;
   /** Null if peers trust each other. */
   readonly probe: ClientProbe | null;
-  /** Lets the virtual time of one step pass, if the loop is simulated. */
-  readonly passStep: (() => Promise<void>) | undefined;
+  /** Whether steps take virtual time. */
+  readonly isSimulated: boolean;
 }
 
 export interface FinishOptions {
@@ -133,8 +133,8 @@ export class Swarm {
    * @throws MurmurError with the code CONFIG_INVALID, TRAINING_DIVERGED or PEER_FAILED
    */
   async step(): Promise<void> {
-    const { transfer, overwrites, passStep } = this.#open();
-    if (passStep !== undefined) await passStep();
+    const { transfer, overwrites, client, isSimulated } = this.#open();
+    if (isSimulated) await this.#leavingOnError(() => client.request({ op: 'step', steps: 1 }));
     this.#steps++;
     const steps = ++this.#unsyncedSteps;
     this.#advance();

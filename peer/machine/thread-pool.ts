@@ -77,9 +77,8 @@ function outputOf<Output>(outcome: Outcome): Output {
 class ThreadPool implements JobPool {
   readonly #threads: readonly Thread[];
   readonly #mutex = new Mutex();
-    readonly #gathering = new Map<string, Gathered>();
+  readonly #gathering = new Map<string, Gathered>();
   readonly #freeCounters: Int32Array[] = [];
-
 
   constructor(threads: readonly Thread[]) {
     this.#threads = threads;
@@ -93,13 +92,12 @@ class ThreadPool implements JobPool {
     return new SharedArrayBuffer(bytes);
   }
 
-    /** Calls that are made at once share their messages. */
+  /** Calls that are made at once share their messages. */
   async call<Input, Output>(job: Job<Input, Output>, input: Input): Promise<Output> {
     const { inputs, outcomes } = this.#gathering.get(job.name) ?? this.#gather(job.name);
     const index = inputs.push(input) - 1;
     return outputOf((await outcomes)[index]!);
   }
-
 
   *forEach<Item, Input, Output>(
     items: readonly Item[],
@@ -126,7 +124,7 @@ class ThreadPool implements JobPool {
     }
   }
 
-    #gather(name: string): Gathered {
+  #gather(name: string): Gathered {
     const inputs: unknown[] = [];
     const outcomes = Promise.resolve().then(() => {
       this.#gathering.delete(name);
@@ -139,11 +137,10 @@ class ThreadPool implements JobPool {
   async #run(name: string, inputs: readonly unknown[]): Promise<Outcome[]> {
     const counter = this.#freeCounters.pop() ?? new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
     const batch = { name, inputs: inputs.map(packViews), counter: inputs.length > 1 ? counter.fill(0) : null };
-
     const threads = this.#threads.toSorted((a, b) => a.pending - b.pending).slice(0, inputs.length);
     const answers = await Promise.all(threads.map((thread) => this.#send(thread, batch)));
-        this.#freeCounters.push(counter);
-const outcomes = new Map(answers.flatMap((each) => [...each]));
+    this.#freeCounters.push(counter);
+    const outcomes = new Map(answers.flatMap((each) => [...each]));
     // The inputs stay reachable until here, and so their memory stays mapped.
     return inputs.map((_, index) => outcomes.get(index)!);
   }

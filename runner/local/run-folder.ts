@@ -31,23 +31,12 @@ export class RunFolder {
 
   /** Creates `<parent>/<name>`, or the first free one of `<name>-2`, `<name>-3` and so on. Throws CONFIG_INVALID. */
   static async create(parent: string, name: string): Promise<RunFolder> {
-    try {
-      await mkdir(parent, { recursive: true });
-      const path = await freshFolder(parent, name);
-      await writeFile(join(path, SPARE_FILE), new Uint8Array(SPARE_BYTES)).catch(async (error) => {
-        await rm(path, { recursive: true });
-        throw error;
-      });
-      return new RunFolder(path);
-    } catch (error) {
-      const problem = `cannot create a folder in ${parent} (${(error as NodeJS.ErrnoException).code})`;
-      throw new MurmurError({
-        code: 'CONFIG_INVALID',
-        field: '--out',
-        problem,
-        hint: 'choose a writable folder with free disk space',
-      });
-    }
+    const path = await createFreshFolder(parent, name);
+    await writeFile(join(path, SPARE_FILE), new Uint8Array(SPARE_BYTES)).catch(async (error) => {
+      await rm(path, { recursive: true });
+      throw unwritable(parent, error);
+    });
+    return new RunFolder(path);
   }
 
   /** Writes a value as indented JSON. */
@@ -128,6 +117,19 @@ export function folderName({ name }: { readonly name: string }, startedAtMs: num
 /** Like `folderName`, for a name that may contain any characters. */
 export function safeFolderName(name: string, startedAtMs: number): string {
   return folderName({ name: name.replace(/[^\w-]+/g, '_').slice(0, MAX_NAME_LENGTH) }, startedAtMs);
+}
+
+/** See `RunFolder.create`. */
+export function createFreshFolder(parent: string, name: string): Promise<string> {
+  return mkdir(parent, { recursive: true })
+    .then(() => freshFolder(parent, name))
+    .catch((error) => Promise.reject(unwritable(parent, error)));
+}
+
+function unwritable(parent: string, { code }: NodeJS.ErrnoException): MurmurError {
+  const problem = `cannot create a folder in ${parent} (${code})`;
+  const hint = 'choose a writable folder with free disk space';
+  return new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint });
 }
 
 async function freshFolder(parent: string, name: string): Promise<string> {

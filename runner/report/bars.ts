@@ -1,13 +1,12 @@
 import * as Plot from '@observablehq/plot';
 import type { Figure } from './figure.ts';
 import type { Quantity } from './quantity.ts';
-import type { Estimate } from '../trainer/compare/trimmed-mean.ts';
 
 export interface Bar {
   readonly name: string;
   readonly color: string;
   /** If null, the row has text but no bar. */
-  readonly value: (Pick<Estimate, 'mean'> & Partial<Estimate>) | null;
+  readonly value: { readonly mean: number; readonly low?: number | null; readonly high?: number | null } | null;
   /** The text shown next to the bar. */
   readonly text: string;
 }

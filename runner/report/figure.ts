@@ -57,6 +57,8 @@ const MARGIN = { top: 26, bottom: 40, left: 58 };
 /** The right margin: room for a label, or else for half of the last tick label. */
 const LABEL_ROOM = 72;
 const END_ROOM = 22;
+/** The mean width of a character in the name of a bar, in pixels. */
+const CHARACTER_WIDTH = 6.5;
 /** The space for each tick label, in pixels. */
 const TICK_SPACING = { x: 74, y: 44 };
 
@@ -93,7 +95,10 @@ export function renderFigure(figure: Figure, size: Size): string | null {
     height,
     marginTop: MARGIN.top,
     marginBottom: MARGIN.bottom,
-    marginLeft: MARGIN.left,
+    marginLeft: Math.max(
+      MARGIN.left,
+      ...(rows ? figure.yDomain.map((name) => CHARACTER_WIDTH * (2 + String(name).length)) : []),
+    ),
     marginRight: figure.labeled ? LABEL_ROOM : END_ROOM,
     className: 'chart',
     ariaLabel: figure.title,

@@ -38,7 +38,7 @@ export class Copy {
     this.index = index;
     this.outputFile = outputFile;
     this.#child = child;
-    const saved = createWriteStream(outputFile);
+    const saved = createWriteStream(outputFile, { flags: 'a' });
     saved.on('error', ({ code }: NodeJS.ErrnoException) => notify(`warning: cannot write ${outputFile} (${code})`));
     for (const name of ['stdout', 'stderr'] as const) {
       prefixLines(child[name]!, `[${index}] `, output[name]);

@@ -2,13 +2,14 @@ import { formatList } from '../../src/support/format.ts';
 import type { PeerEnding } from '../summary/endings.ts';
 import { exitText } from '../summary/final-lines.ts';
 import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
-import type { Copy } from './copy.ts';
+import type { EndedCopy } from './script-run.ts';
 
-/** Explains why a run of `murmur exec` failed. Returns null if every copy succeeded and all hold the same weights. */
-export function execProblem(copies: readonly Copy[], summary: OwnLoopSummary): string | null {
+/** Explains why a run of a script failed. Returns null if every copy succeeded and all hold the same weights. */
+export function execProblem(copies: readonly EndedCopy[], summary: OwnLoopSummary): string | null {
+  if (copies.length === 0) return 'all peers have crashed';
   const failed = copies.filter(({ exit }) => exit?.code !== 0);
   if (failed.length > 0) {
-    const endings = failed.map(({ index, exit }) => `[${index}] ${exitText(exit)}`);
+    const endings = failed.map(({ index, exit }) => `[${index}] ${exit === null ? 'was lost' : exitText(exit)}`);
     return `${formatList(endings)}; see ${failed[0]!.outputFile}`;
   }
   const count = (ending: PeerEnding) => summary.peers.filter((peer) => peer.ending === ending).length;

@@ -1,4 +1,5 @@
 import { type ExchangeEstimate, estimateOf } from '../../peer/planner/estimate.ts';
+import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { planStream } from '../../peer/planner/stream-plan.ts';
 import { relativeTime, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import { sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
@@ -12,7 +13,7 @@ const BASE_BYTES = 140e6;
 const THREAD_BYTES = 25e6;
 /** More cores are not needed if they would save less than this fraction of the time to a result. */
 const NEGLIGIBLE_GAIN = 0.05;
-/** A sidecar's milliseconds per parameter on one core of 2 GHz, from `measureStreamCosts` of the benchmarks. */
+/** A sidecar's milliseconds per parameter on one core of 2 GHz, including its requests and its network. */
 const COPY_MS = 18e-6;
 const ENCODING_MS = 6e-6;
 
@@ -37,6 +38,11 @@ export interface LoopEstimate extends ExchangeEstimate {
   readonly neededCores: number;
 }
 
+/** Returns the costs of a sidecar on one slow core. */
+export function referenceCosts(parameters: number): StreamCosts {
+  return { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters };
+}
+
 /** Returns what the planner would choose in the middle of a run on a GPU, if the host has slow cores. */
 export function estimateLoop(setup: LoopSetup): LoopEstimate {
   const fastest = estimateWith(setup, Number.POSITIVE_INFINITY).time;
@@ -54,7 +60,7 @@ function estimateWith(
   const receivers = peers - 1;
   const bytesPerMs = uplinkBytesPerSecond / 1000 / receivers;
   const link = { latencyMs: 0, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY };
-  const streamCosts = { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters, threads };
+  const streamCosts = { ...referenceCosts(parameters), threads };
   const costs = {
     fixedMs: 0,
     streamCosts,

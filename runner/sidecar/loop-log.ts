@@ -108,6 +108,10 @@ export class LoopLog {
     );
   }
 
+  close(): void {
+    this.#cancelProgress();
+  }
+
   #writeEstimate({ estimate }: Activity): void {
     // Until an update has been timed, the link counts as unlimited.
     if (this.#hasEstimated || !estimate || !Number.isFinite(estimate.bits)) return;

@@ -16,7 +16,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 11;
+export const SIDECAR_PROTOCOL_VERSION = 12;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -100,6 +100,7 @@ export const requestSchema = z.discriminatedUnion('op', [
     pieces: z.array(z.strictObject({ tensor: count, count: count.max(CHUNK_ENTRIES) })).max(MAX_TENSORS),
   }),
   z.strictObject({ op: z.literal('join') }),
+  z.strictObject({ op: z.literal('step'), steps: count }),
   z.strictObject({ op: z.literal('sync'), ...synced }),
   z.strictObject({ op: z.literal('map'), stage, part: z.enum(['weights', 'indices', 'values']), path: z.string() }),
   z.strictObject({
@@ -184,6 +185,8 @@ export interface Responses {
   readonly open: {
     /** The path of the transfer buffer. The sidecar deletes the file at the next request. */
     readonly buffer: string;
+    /** Whether the client has to report each step, and make no request in the background. */
+    readonly isSimulated: boolean;
     readonly slots: number;
     readonly chunkValues: number;
     /** The most entries of a `collect`. Their indices begin the slot, and their values begin at this word. */
@@ -196,6 +199,7 @@ export interface Responses {
   readonly gradient: object;
   readonly collect: Collected;
   readonly decline: object;
+  readonly step: object;
   readonly join: {
     readonly shard: number;
     readonly peers: number;
@@ -252,6 +256,8 @@ export interface Responses {
 
 /** Precedes a response once per second while a request of a process group is pending. */
 export const HEARTBEAT = { waiting: true };
+/** Well below any timeout of a process group, whose other ranks wait while rank 0 waits for its sidecar. */
+export const HEARTBEAT_MS = 1_000;
 
 /** The response to a request that failed. The sidecar exits after sending it. */
 export interface FailureResponse {

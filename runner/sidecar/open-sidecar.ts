@@ -8,7 +8,6 @@ import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
 import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
@@ -26,23 +25,26 @@ import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
 import { expandHome, variableIn } from './environment.ts';
 import type { LoopLog } from './loop-log.ts';
 import { compressionOf, criterionOf, resolveLoopOptions, warningsAboutVariables } from './loop-options.ts';
-import type { Request } from './messages.ts';
+import type { RequestOf } from './messages.ts';
 import type { OpenedSidecar } from './session.ts';
 import { startSidecarPool } from './sidecar-pool.ts';
+import { sidecarSettingsOf } from './sidecar-settings.ts';
 
 /** The sidecar of a loop that was just killed holds the state folder until it has left the swarm. */
 const LOCK_WAIT_MS = 10_000;
 
 /** Creates a sidecar on the real network, clock and disk. Throws CONFIG_INVALID, STATE_UNUSABLE or JOIN_FAILED. */
 export async function openSidecar(
-  { script, framework, broadcastsBuffers, inGroup, isAccelerated, options: given }: Extract<Request, { op: 'open' }>,
+  request: RequestOf<'open'>,
   model: ModelLayout,
   log: LoopLog,
   yieldToIo: () => Promise<void>,
 ): Promise<OpenedSidecar> {
   for (const warning of warningsAboutVariables(process.env)) log.warn(warning);
-  const compression = compressionOf(model, given);
-  const keepBest = criterionOf(given);
+  const { inGroup, options: given } = request;
+  // Invalid options are refused before the swarm is asked for its size.
+  compressionOf(model, given);
+  criterionOf(given);
   const invite = given.invite ?? variableIn(process.env, INVITATION_VARIABLE);
   const invitation = invite ? await readInvitation(expandHome(invite), 'invite') : null;
   const options = resolveLoopOptions(given, process.env, inGroup, invitation);
@@ -55,9 +57,8 @@ export async function openSidecar(
     const lan = options.join.includes(LAN) ? (options.name ?? '') : null;
     const access = { privateKey, sharedKey, allowed, relays: options.relay, lan };
     const peers = options.peers ?? (await peersOfSwarm({ ...access, join: options.join, notify: log.warn }));
-    const launch = { name: options.name ?? null, script, step: options.step ?? 0 };
-    const config = sidecarConfigOf(model, peers, launch.name, options.untrusted);
-    const run = { name: launch.name ?? script, peers, parameters: config.layout.size };
+    const settings = sidecarSettingsOf({ ...request, options }, model, peers);
+    const { run, config } = settings;
     const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
     const digest = manifestDigest(config.manifest);
     const sinks = await ownLoopSinks({ run, digest, eventsFile, metricsPort: options.metrics ?? null });
@@ -76,18 +77,7 @@ export async function openSidecar(
     const createSpool = () => new FileSpool(tmpdir());
     const shard = new OwnShard(options.shard ?? null);
     const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
-    const settings = {
-      join: options.join,
-      budget: options.budget ?? null,
-      maxSteps: options.maxSteps ?? null,
-      batchSize: options.batchSize ?? null,
-      compression,
-      keepBest,
-      isAccelerated,
-      ...sidecarLimits(run.parameters),
-      ...(process.env['_MURMUR_PINNED_PLAN'] && { streaming: 'pinned' as const }),
-      state: options.state ?? null,
-    };
+    const streaming = process.env['_MURMUR_PINNED_PLAN'] ? 'pinned' : settings.streaming;
     const sidecar = new Sidecar(
       {
         network,
@@ -99,7 +89,7 @@ export async function openSidecar(
         memory: memoryOfProcess,
         pool,
       },
-      { ...settings, config, model, run, launch, framework, broadcastsBuffers, shard, identity, emit },
+      { ...settings, streaming, join: options.join, shard, identity, emit },
     );
     const close = async () => {
       await sidecar.stop();

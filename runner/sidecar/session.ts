@@ -65,6 +65,7 @@ export class Session {
     const { trainable, constants, copiesConstants } = this.#model;
     return {
       buffer: this.#buffer.path,
+      isSimulated: false,
       slots: BUFFER_SLOTS,
       chunkValues: slotValuesFor(this.#model),
       chunkEntries: CHUNK_ENTRIES,
@@ -104,6 +105,8 @@ export class Session {
         return {};
       case 'join':
         return this.#join();
+      case 'step':
+        return {};
       case 'sync':
         return this.#commit(request);
       case 'probe':
@@ -153,6 +156,14 @@ export class Session {
     } finally {
       await this.#opened.close();
     }
+  }
+
+  /** Closes the shared files and stops the log, in a process that outlives the session. */
+  release(): void {
+    this.#buffer.unlink();
+    this.#buffer.close();
+    this.#stages.close();
+    this.#log.close();
   }
 
   get #outlook(): Pick<Responses['sync'], 'next' | 'done' | 'progress'> {

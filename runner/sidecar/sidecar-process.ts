@@ -2,15 +2,16 @@
  * The child process that serves a user's own training loop. It answers one request per line of standard input, and
  * leaves the swarm when that stream closes, which it also does if the parent dies. See README.md.
  */
+import { failureLine, logLine } from './output-lines.ts';
+import { proxyToSimulator, SIMULATOR_VARIABLE } from './simulator-proxy.ts';
 import '../../src/support/polyfill.ts';
 import { createInterface } from 'node:readline';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { isFailure, type MurmurError } from '../../src/support/errors.ts';
-import { printable } from '../../src/support/printable.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { allowHeadroom, tuneGarbageCollection } from './garbage-collection.ts';
 import { LoopLog } from './loop-log.ts';
-import { departureSchema, type FailureResponse, HEARTBEAT, parseRequest } from './messages.ts';
+import { departureSchema, HEARTBEAT, HEARTBEAT_MS, parseRequest } from './messages.ts';
 import { openSidecar } from './open-sidecar.ts';
 import { rescueFrom } from './rescue.ts';
 import { Session, slotValuesFor } from './session.ts';
@@ -18,8 +19,6 @@ import { TransferBuffer } from './transfer-buffer.ts';
 
 /** Time for the other side of a failed handshake to ask for this peer's description, so that both can name the difference. */
 const LINGER_MS = 500;
-/** Well below any timeout of a process group, whose other ranks wait while rank 0 waits for this process. */
-const HEARTBEAT_MS = 1_000;
 
 const collectGarbage = tuneGarbageCollection();
 let session: Session | null = null;
@@ -29,14 +28,7 @@ let hasCrashed = false;
 /** The time at which the pending request arrived, or null if there is none. */
 let pendingSinceMs: number | null = null;
 
-/** Messages name the flags of `murmur peer`. A loop passes options of the same names instead. */
-function withoutFlags(text: string): string {
-  return text.replace(/(?<=^| )--(?=(listen|announce|join|key|allow|state|shard)\b)/g, '');
-}
-
-const log = new LoopLog(systemClock, (level, line) => {
-  process.stderr.write(`${level}: ${printable(withoutFlags(line))}\n`);
-});
+const log = new LoopLog(systemClock, (level, line) => process.stderr.write(logLine(level, line)));
 
 function sendHeartbeat(): void {
   if (pendingSinceMs === null || systemClock.nowMs() - pendingSinceMs < HEARTBEAT_MS) return;
@@ -68,12 +60,6 @@ async function exit(status: number, reason: string): Promise<void> {
   process.exit(status);
 }
 
-function sendFailure({ message, failure }: MurmurError): void {
-  const named = failure.code === 'CONFIG_INVALID' ? { ...failure, field: withoutFlags(failure.field) } : failure;
-  const response: FailureResponse = { error: { message: withoutFlags(message), failure: named } };
-  process.stdout.write(`${JSON.stringify(response)}\n`);
-}
-
 /** Saves what it can after an error that nothing expected, and exits. The client raises the error at its next request. */
 async function crash(error: unknown): Promise<void> {
   if (hasCrashed) return;
@@ -83,7 +69,7 @@ async function crash(error: unknown): Promise<void> {
   const failure = await rescueFrom(error, session, systemClock);
   // The loop may not send another request for a long time, or ever.
   if (pendingSinceMs === null || wasExiting) log.warn(failure.message);
-  sendFailure(failure);
+  process.stdout.write(failureLine(failure));
   process.stdout.write('', () => process.exit(1));
 }
 
@@ -103,7 +89,7 @@ async function serve(message: unknown): Promise<void> {
       ['TENSORS_DIFFER', 'MANIFEST_MISMATCH'].includes(error.code) ||
       (error.code === 'CONFIG_INVALID' && session !== null);
     if (isMismatch) await new Promise((resolve) => setTimeout(resolve, LINGER_MS));
-    sendFailure(error);
+    process.stdout.write(failureLine(error));
     await exit(1, `of the error ${error.code}`);
   }
 }
@@ -122,6 +108,10 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 // Node passes unhandled rejections to this handler too.
 process.on('uncaughtException', (error) => void crash(error));
 
-createInterface({ input: process.stdin })
-  .on('line', receive)
-  .on('close', () => void exit(0, 'the training script has exited or was killed'));
+const simulator = process.env[SIMULATOR_VARIABLE];
+if (simulator) proxyToSimulator(simulator);
+else {
+  createInterface({ input: process.stdin })
+    .on('line', receive)
+    .on('close', () => void exit(0, 'the training script has exited or was killed'));
+}

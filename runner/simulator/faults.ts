@@ -36,8 +36,11 @@ export function faultsOf(faults: Simulation['faults'], plannedPeers: number): Fa
   });
 }
 
+/** A simulated machine, as faults see it. */
+export type FaultTarget = Pick<VirtualPeer, 'crash' | 'start' | 'freezeDisk' | 'slow'>;
+
 /** Applies a fault to the swarm. */
-export function inject(fault: Fault, peers: readonly VirtualPeer[], hub: SimulatedHub): void {
+export function inject(fault: Fault, peers: readonly FaultTarget[], hub: SimulatedHub): void {
   switch (fault.kind) {
     case 'crash':
       peers[fault.peer]!.crash();

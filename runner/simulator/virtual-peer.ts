@@ -68,6 +68,12 @@ export function peerIndex(name: PeerName): number {
  */
 const JOINERS = 16;
 
+/** Returns the addresses to join. At the start, peers join in a tree rooted at peer 0. Later they try every planned peer. */
+export function bootstrapAddresses(index: number, peers: number, isFirstStart: boolean): string[] {
+  if (isFirstStart && index < peers) return index === 0 ? [] : [addressOf(peerName(Math.floor((index - 1) / JOINERS)))];
+  return Array.from({ length: peers }, (_, other) => addressOf(peerName(other))).filter((_, other) => other !== index);
+}
+
 /** A simulated machine with a disk. It runs one peer process at a time, and can crash and restart. */
 export class VirtualPeer {
   readonly index: number;
@@ -120,7 +126,7 @@ export class VirtualPeer {
         strategy: strategyOf(config.exchange),
         shard,
         identity,
-        join: this.#others(),
+        join: bootstrapAddresses(index, config.peers, this.#isFirstStart),
         emit: (event) => signal.aborted || emit(event),
         signal,
         logBytes,
@@ -182,16 +188,6 @@ export class VirtualPeer {
       return trainer;
     };
     return new VirtualReplica(createTrainer, { clock, machine, onPublished, saveModel });
-  }
-
-  /** The addresses to join. At the start, peers join in a tree rooted at peer 0. Later they try every planned peer. */
-  #others(): string[] {
-    const { config } = this.#init;
-    if (this.#isFirstStart && this.index < config.peers) {
-      return this.index === 0 ? [] : [addressOf(peerName(Math.floor((this.index - 1) / JOINERS)))];
-    }
-    const names = Array.from({ length: config.peers }, (_, index) => peerName(index));
-    return names.filter((name) => name !== this.name).map(addressOf);
   }
 
   #store(power: AbortSignal): CheckpointStore {

@@ -1,111 +1,178 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
+import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
-import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
-import { Identity } from '../../src/sum/identity.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import type { Coding } from '../../scenarios/simulation.ts';
 import { sleep } from '../../src/support/clock.ts';
+import type { Disk } from '../../src/support/disk.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { Mutex } from '../../src/support/mutex.ts';
-import type { LoopLog } from '../sidecar/loop-log.ts';
-import { compressionOf, criterionOf } from '../sidecar/loop-options.ts';
+import type { LogLevel } from '../sidecar/loop-log.ts';
+import { LoopLog } from '../sidecar/loop-log.ts';
+import type { LoopOptions } from '../sidecar/loop-options.ts';
 import type { Request, Responses } from '../sidecar/messages.ts';
-import { BUFFER_SLOTS, parseRequest, SLOT_VALUES } from '../sidecar/messages.ts';
-import { Session } from '../sidecar/session.ts';
+import { parseRequest } from '../sidecar/messages.ts';
+import { Session, slotValuesFor } from '../sidecar/session.ts';
+import { sidecarSettingsOf } from '../sidecar/sidecar-settings.ts';
 import type { ChunkSlots } from '../sidecar/transfer-buffer.ts';
+import { CodingTime } from './coding-time.ts';
+import type { LoopSimulator } from './loop-simulator.ts';
+import type { VirtualMachine } from './virtual-machine.ts';
 import { peerName } from './virtual-peer.ts';
 
 export interface VirtualSidecarComponents {
-  readonly hub: SimulatedHub;
-  readonly clock: Clock;
+  readonly simulator: LoopSimulator;
+  readonly machine: VirtualMachine;
+  readonly disk: Disk;
+  /** Aborts when the machine crashes. */
+  readonly power: AbortSignal;
   readonly emit: (event: PeerEvent) => void;
-  readonly log: LoopLog;
 }
 
-/** Passes chunks in memory. */
-class MemorySlots implements ChunkSlots {
-  readonly path = '';
-  readonly words = new Float32Array(BUFFER_SLOTS * SLOT_VALUES);
-
-  load(view: Float32Array): Float32Array {
-    return view;
-  }
-
-  store(): void {}
-
-  unlink(): void {}
-
-  close(): void {}
+/** What a simulation decides for a loop, whatever it passes to `join`. */
+export interface VirtualPlace {
+  readonly index: number;
+  readonly peers: number;
+  readonly join: readonly string[];
+  readonly state: string | null;
+  readonly coding: Coding;
 }
 
-/** Serves a loop's requests as the sidecar process does, but in this process, on virtual time and a simulated network. */
+/** The side of a loop's client. */
+export interface VirtualClient {
+  readonly write: (level: LogLevel, line: string) => void;
+  readonly createSlots: (chunkValues: number) => ChunkSlots;
+  /** Applies unless the loop passes its own. */
+  readonly defaults?: Pick<LoopOptions, 'name' | 'budget'>;
+  /** The file to which it appends the results of its final model. */
+  readonly resultsFile?: string;
+}
+
+interface Opened {
+  readonly session: Session;
+  readonly sidecar: Sidecar;
+  readonly slots: ChunkSlots;
+  readonly coding: CodingTime;
+}
+
+/** Serves a loop's requests as the sidecar process does, but in a `LoopSimulator`. After a crash, it never answers. */
 export class VirtualSidecar {
-  readonly slots: ChunkSlots = new MemorySlots();
+  hasFinished = false;
   readonly #components: VirtualSidecarComponents;
-  readonly #place: { readonly index: number; readonly peers: number };
+  readonly #place: VirtualPlace;
+  readonly #client: VirtualClient;
   readonly #mutex = new Mutex();
-  #session: Session | null = null;
+  #opened: Opened | null = null;
   #closed: Promise<void> | null = null;
 
-  constructor(components: VirtualSidecarComponents, place: { index: number; peers: number }) {
+  constructor(components: VirtualSidecarComponents, place: VirtualPlace, client: VirtualClient) {
     this.#components = components;
     this.#place = place;
+    this.#client = client;
+  }
+
+  get slots(): ChunkSlots {
+    return this.#opened!.slots;
   }
 
   request<Op extends Request['op']>(given: Request & { op: Op }): Promise<Responses[Op]> {
-    return this.#mutex.run(async () => {
-      const request = parseRequest(given);
-      if (request.op !== 'open') return this.#session!.handle(request);
-      this.#session = this.#open(request);
-      return this.#session.opening;
-    }) as Promise<Responses[Op]>;
+    return this.#mutex
+      .run(async () => (this.#components.power.aborted ? {} : this.#serve(parseRequest(given))))
+      .finally(() => this.#components.power.aborted && new Promise(() => {})) as Promise<Responses[Op]>;
   }
 
   close(reason: string): Promise<void> {
-    this.#closed ??= this.#session?.close(reason) ?? Promise.resolve();
+    this.#closed ??= this.#opened?.session.close(reason).finally(() => this.#release()) ?? Promise.resolve();
     return this.#closed;
   }
 
-  #open({ tensors, options, script, framework, broadcastsBuffers }: Extract<Request, { op: 'open' }>): Session {
-    const { hub, clock, emit, log } = this.#components;
-    const { index, peers } = this.#place;
-    const model = modelLayoutOf(tensors);
-    const launch = { name: options.name ?? null, script, step: options.step ?? 0 };
-    const config = sidecarConfigOf(model, peers, launch.name, options.untrusted);
-    const parameters = config.layout.size;
-    const network = hub.network(peerName(index));
-    const shard = new OwnShard(index);
-    const createSpool = () => new MemorySpool();
-    let origins = 0n;
-    const sidecar = new Sidecar(
-      { network, clock, createSpool, yieldToIo: () => sleep(clock, 0) },
+  /** Stops without a word to the other peers. */
+  kill(): void {
+    this.#closed = Promise.resolve();
+    void this.#opened?.sidecar.stop();
+    this.#release();
+  }
+
+  #release(): void {
+    this.#opened?.session.release();
+    this.#opened = null;
+  }
+
+  async #serve(request: ReturnType<typeof parseRequest>): Promise<object> {
+    if (request.op === 'open') {
+      this.#opened = this.#open(request);
+      return { ...this.#opened.session.opening, isSimulated: true };
+    }
+    const { simulator, machine } = this.#components;
+    const { session, sidecar, coding } = this.#opened!;
+    // The times that a client measures are real ones, so they are replaced.
+    switch (request.op) {
+      case 'step':
+        await coding.beforeStep();
+        await sleep(simulator.clock, machine.stepsMs(request.steps));
+        return {};
+      case 'exchange': {
+        const waitedMs = await coding.beforeSync();
+        const response = await session.handle({ ...request, blockedMs: waitedMs, waitedMs });
+        coding.charge(sidecar, true);
+        return response;
+      }
+      case 'sync': {
+        await coding.beforeSync();
+        const response = await session.handle(request);
+        coding.charge(sidecar, false);
+        return response;
+      }
+      case 'pool':
+        await sleep(simulator.clock, machine.evaluationMs());
+        return session.handle(request);
+      case 'end':
+        return session.handle({ ...request, blockedMs: await coding.beforeSync() });
+      case 'finish': {
+        const response = await session.handle(request);
+        this.hasFinished = true;
+        return response;
+      }
+      default:
+        return session.handle(request);
+    }
+  }
+
+  #open(request: Extract<ReturnType<typeof parseRequest>, { op: 'open' }>): Opened {
+    const { simulator, disk, emit } = this.#components;
+    const { index, peers, join, state } = this.#place;
+    const { write, createSlots, defaults, resultsFile = null } = this.#client;
+    const options = { ...defaults, ...request.options, state: state ?? undefined };
+    const model = modelLayoutOf(request.tensors);
+    const coding = new CodingTime(simulator.clock, this.#place.coding, model.trainable.size);
+    const log = new LoopLog(simulator.clock, write);
+    const [name, shard] = [peerName(index), new OwnShard(index)];
+    const sidecar = simulator.createSidecar(
+      name,
+      { disk, chargedCosts: coding.costs },
       {
-        config,
-        model,
-        run: { name: launch.name ?? script, peers, parameters },
-        launch,
-        framework,
-        broadcastsBuffers,
+        ...sidecarSettingsOf({ ...request, options }, model, peers),
         shard,
-        identity: new Identity(network.self, () => ++origins),
-        join: index === 0 ? [] : [addressOf(peerName(0))],
-        budget: options.budget ?? null,
-        maxSteps: options.maxSteps ?? null,
-        batchSize: options.batchSize ?? null,
-        compression: compressionOf(model, options),
-        ...sidecarLimits(parameters),
-        keepBest: criterionOf(options),
-        state: null,
+        join,
         emit: (event) => {
           emit(event);
           log.event(event, true);
         },
       },
     );
-    const controls = { addresses: () => network.addresses, join: () => sidecar.join(), close: () => sidecar.stop() };
-    return new Session(model, { sidecar, options, peers, shard, createSpool, ...controls }, log, this.slots);
+    const slots = createSlots(slotValuesFor(model));
+    const opened = {
+      sidecar,
+      options,
+      peers,
+      shard,
+      eventsFile: resultsFile,
+      createSpool: () => new MemorySpool(),
+      addresses: () => [addressOf(name)],
+      join: () => sidecar.join(),
+      close: () => sidecar.stop(),
+    };
+    return { session: new Session(model, opened, log, slots), sidecar, slots, coding };
   }
 }

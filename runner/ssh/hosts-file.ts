@@ -29,15 +29,17 @@ const SETTINGS = new Map([
 /**
  * Returns the host of each peer as `[user@]host[:port]`, from a host file of Open MPI, MPICH or PBS: `host`,
  * `user@host:2222`, `host:4`, or `host slots=4 port=2222 username=me`. If no line has a slot count, the peers are
- * spread evenly. Throws CONFIG_INVALID.
+ * spread evenly. Without a number of peers, all slots are used. Throws CONFIG_INVALID.
  */
-export function hostsOfPeers(text: string, file: string, peers: number): string[] {
+export function hostsOfPeers(text: string, file: string, wanted?: number): string[] {
   const lines = text.split(/\r\n|\r|\n/).flatMap((line, index) => readLine(line, `line ${index + 1} of ${file}`));
   if (lines.length === 0) throw unusable(`${file} lists no hosts`, 'write one host per line');
   const names = [...new Set(lines.map(({ name }) => name))];
   const hasSlotCounts = names.length < lines.length || lines.some(({ slots }) => slots !== null);
   const roomOf = (name: string) =>
     lines.filter((line) => line.name === name).reduce((sum, { slots }) => sum + (slots ?? 1), 0);
+  const room = names.reduce((sum, name) => sum + roomOf(name), 0);
+  const peers = wanted ?? Math.max(1, room);
   const evenly = (index: number) => Math.max(0, Math.ceil((peers - index) / names.length));
   const places = names.flatMap((name, index) => Array<string>(hasSlotCounts ? roomOf(name) : evenly(index)).fill(name));
   if (places.length >= peers) return places.slice(0, peers);
@@ -104,6 +106,20 @@ export function splitPort(name: string): { destination: string; port: number | n
   const [, user = '', address, hostName, port] = /^(.*@)?(?:\[(.+)\]|([^:@]+)):(\d+)$/.exec(name) ?? [];
   if (port === undefined) return { destination: name, port: null };
   return { destination: `${user}${address ?? hostName}`, port: Number(port) };
+}
+
+/** Returns a peer's rank among those on its host, and the addresses on which it listens. */
+export function placeOnHost(
+  hosts: readonly string[],
+  shard: number,
+  firstPort: number,
+): { localRank: number; localSize: number; listen: string[] } {
+  const isLocal = (name: string) => name === hosts[shard];
+  const localRank = hosts.slice(0, shard).filter(isLocal).length;
+  // A host given by IPv6 address may have no IPv4 address.
+  const hasIPv6 = isIPv6(splitPort(hosts[shard]!).destination.split('@').at(-1)!);
+  const listen = ['/ip4/0.0.0.0', ...(hasIPv6 ? ['/ip6/::'] : [])].map((any) => `${any}/tcp/${firstPort + localRank}`);
+  return { localRank, localSize: hosts.filter(isLocal).length, listen };
 }
 
 function unusable(problem: string, hint: string): MurmurError {

@@ -27,7 +27,7 @@ export interface FetchResult {
 /** The working folder of one launch on one host. It is deleted only when every model in it has a verified copy. */
 export class RemoteFolder {
   readonly host: RemoteHost;
-  readonly #path: string;
+  readonly path: string;
   /** The shards whose peer was started and whose model may exist only on this host. */
   readonly #unsaved = new Set<number>();
   readonly #fetched: number[] = [];
@@ -35,7 +35,7 @@ export class RemoteFolder {
 
   private constructor(host: RemoteHost, path: string) {
     this.host = host;
-    this.#path = path;
+    this.path = path;
   }
 
   /** Creates a temporary folder with verified copies of `files`, over one connection. Throws PEER_FAILED. */
@@ -76,7 +76,7 @@ export class RemoteFolder {
 
   /** Where the model of `shard` is written, for messages. */
   locationOf(shard: number): string {
-    return `${this.#path}/${REPLICAS}/${shard}.mur on ${this.host.name}`;
+    return `${this.path}/${REPLICAS}/${shard}.mur on ${this.host.name}`;
   }
 
   /**
@@ -84,7 +84,7 @@ export class RemoteFolder {
    * `fetch` finds it still running. It never gets a second SIGTERM, which would kill it before it saves its model.
    */
   startPeer(shard: number, command: string, onLine: (line: string) => void): RemoteProcess {
-    const script = `cd ${quoted(this.#path)} || exit;
+    const script = `cd ${quoted(this.path)} || exit;
       echo $$ >${shard}.running;
       stop() { mkdir ${shard}.stopped && kill $peer; };
       exec 3<&0;
@@ -127,13 +127,13 @@ export class RemoteFolder {
   /** Deletes the folder unless it may hold the only copy of a model. Returns a warning if the deletion fails. */
   async remove(): Promise<string | null> {
     if (this.#unsaved.size > 0) return null;
-    const script = `cd ${quoted(this.#path)} || exit 0;
+    const script = `cd ${quoted(this.path)} || exit 0;
       ${this.#fetched.map((shard) => `rm -f ${REPLICAS}/${shard}.mur;`).join(' ')}
       for file in ${REPLICAS}/*.mur; do if [ -e "$file" ]; then echo "$file was not fetched" >&2; exit 1; fi; done;
-      cd / && rm -rf ${quoted(this.#path)};`;
+      cd / && rm -rf ${quoted(this.path)};`;
     return this.host.run(script).then(
       () => null,
-      (error) => `${this.#path} on ${this.host.name} was not removed: ${reasonOf(error)}`,
+      (error) => `${this.path} on ${this.host.name} was not removed: ${reasonOf(error)}`,
     );
   }
 
@@ -154,7 +154,7 @@ export class RemoteFolder {
     const file = `${REPLICAS}/${shard}.mur`;
     // Each line is written at once and fits in one atomic pipe write, so other output cannot be interleaved with it.
     const script = `${DIGEST}
-      cd ${quoted(this.#path)} || exit;
+      cd ${quoted(this.path)} || exit;
       running() { kill -0 "$(cat ${shard}.running)"; } 2>/dev/null;
       waited=0;
       running && touch ${shard}.stop;

@@ -129,12 +129,15 @@ export class RemoteHost {
   /** Whether the latest `run` timed out before the host answered at all. */
   isUnresponsive = false;
   readonly #ssh: string;
+  readonly #probe: string;
 
   /**
    * @param name a host as returned by `hostsOfPeers`
    * @param ssh the ssh command and its options, in shell syntax
+   * @param probe the remote command that error messages ask the user to try
    */
-  constructor(name: string, ssh: string, timeoutSeconds = DEFAULT_TIMEOUT_SECONDS) {
+  constructor(name: string, ssh: string, timeoutSeconds = DEFAULT_TIMEOUT_SECONDS, probe = 'murmur --version') {
+    this.#probe = probe;
     this.name = name;
     this.timeoutSeconds = timeoutSeconds;
     this.#ssh = ssh;
@@ -179,7 +182,7 @@ export class RemoteHost {
   failure({ status, message }: RemoteEnd): MurmurError {
     const { destination, port } = splitPort(this.name);
     const login = port === null ? destination : `-p ${port} ${destination}`;
-    const hint = `check that \`ssh ${login} murmur --version\` works without prompting`;
+    const hint = `check that \`ssh ${login} ${this.#probe}\` works without prompting`;
     const problem = message === '' ? `exited with status ${status}` : message;
     return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
   }

@@ -1,16 +1,9 @@
+import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { isLowerBetter, POOLED_PREFIX } from '../../src/support/score-names.ts';
 import type { MergedLogs } from '../logs/merge-logs.ts';
 import { type EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
 import { loggedNames, peersLogging } from './logged-values.ts';
-
-/** A target for a value that a user's own training loop logs. */
-export interface LoggedTarget {
-  /** The name passed to `swarm.log`. */
-  readonly metric: string;
-  readonly value: number;
-  readonly better: 'lower' | 'higher';
-}
 
 /** Parses `NAME=VALUE`, `NAME<=VALUE` or `NAME>=VALUE`. Throws CONFIG_INVALID. */
 export function parseLoggedTarget(text: string): LoggedTarget {

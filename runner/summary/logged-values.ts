@@ -1,3 +1,4 @@
+import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
 import type { EvaluationPoint, PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
 import { endingOf } from './endings.ts';
 
@@ -24,4 +25,8 @@ export function peersLogging({ peers }: RunMetrics, name: string): PeerMetrics[]
 /** Formats a logged value, whose unit is unknown, with up to four significant digits. */
 export function formatLogged(value: number | null): string {
   return value === null ? '–' : String(Number(value.toPrecision(4)));
+}
+
+export function goalText({ metric, better, value }: LoggedTarget): string {
+  return `${metric} ${better === 'lower' ? '<=' : '>='} ${value}`;
 }

@@ -1,8 +1,9 @@
 import { formatCount, formatList, formatQuantity, formatSeconds } from '../../src/support/format.ts';
 import { bytesText, exchangeLines, type SummaryLine } from './final-lines.ts';
-import { formatLogged } from './logged-values.ts';
+import { formatLogged, goalText } from './logged-values.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
 import { ownLoopReplicaLines } from './replica-lines.ts';
+import { simulationLines } from './simulation-lines.ts';
 import type { Spread } from './summary.ts';
 
 /** The main results of a user's own training loop: logged values, time and bytes. */
@@ -11,7 +12,7 @@ export function ownLoopResultLines(summary: OwnLoopSummary): SummaryLine[] {
   const lines = Object.entries(logged).map(([name, last]): SummaryLine => [`final ${name}`, spreadText(last)]);
   lines.push(...ownLoopReplicaLines(peers));
   if (target !== null) {
-    const goal = `${target.metric} ${target.better === 'lower' ? '<=' : '>='} ${target.value}`;
+    const goal = goalText(target);
     if (converged) lines.push(['time to target', `${formatSeconds(timeToTargetSeconds)} to ${goal}`]);
     else lines.push(['target', `${goal} not reached`]);
   }
@@ -26,7 +27,7 @@ export function ownLoopResultLines(summary: OwnLoopSummary): SummaryLine[] {
 }
 
 export function ownLoopDetailLines(summary: OwnLoopSummary): SummaryLine[] {
-  const lines: SummaryLine[] = [];
+  const lines: SummaryLine[] = summary.simulation === undefined ? [] : simulationLines(summary.simulation);
   if (summary.converged) lines.push(['steps to target', `${formatCount(summary.samplesToTarget)} of all peers`]);
   lines.push(...exchangeLines(summary));
   if (summary.fingerprint !== null) lines.push(['fingerprint', summary.fingerprint]);

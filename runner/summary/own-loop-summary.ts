@@ -1,8 +1,9 @@
 import type { OwnLoopRun } from '../../peer/events/events.ts';
+import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
 import type { EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
 import { agreement } from './endings.ts';
-import type { LoggedTarget } from './logged-target.ts';
 import { loggedNames, peersLogging } from './logged-values.ts';
+import type { SimulatedSetup } from './simulation-lines.ts';
 import { backendsOf, byteTotals, peerSummary, type Spread, type Summary, samplesPerSecond, spread } from './summary.ts';
 
 type SharedKey =
@@ -38,6 +39,8 @@ export interface OwnLoopSummary extends Pick<Summary, SharedKey> {
   readonly fingerprint: string | null;
   /** The codes of the warnings that any peer has given, such as `SAME_BATCHES`. */
   readonly warnings: readonly string[];
+  /** Present if the run was simulated. All its times are then virtual. */
+  readonly simulation?: SimulatedSetup;
 }
 
 export interface OwnLoopResults {

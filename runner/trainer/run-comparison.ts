@@ -5,10 +5,10 @@ import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { isGossip } from '../../src/swarm-config.ts';
-import type { ComparisonInit, ComparisonMode } from './compare/compare.ts';
-import { type ExternalName, externals, requireExternals } from './compare/external/external-run.ts';
 import { parseLinks } from '../compare/links.ts';
 import { parseSteps } from '../compare/step-times.ts';
+import type { ComparisonInit, ComparisonMode } from './compare/compare.ts';
+import { type ExternalName, externals, requireExternals } from './compare/external/external-run.ts';
 import type { ScenarioComponents } from './run-scenario.ts';
 import { type ScenarioOverrides, scenarioOf } from './scenario-of.ts';
 

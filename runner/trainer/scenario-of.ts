@@ -1,6 +1,7 @@
 import type { Scenario, ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { loadScenario } from '../../scenarios/load.ts';
 import { applyOverrides, type Override, parseOverride } from '../../scenarios/overrides.ts';
+import { hasCommand } from '../../scenarios/script-scenario.ts';
 import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
@@ -30,6 +31,11 @@ export async function scenarioOf(source: ScenarioDefinition | string, given: Sce
       problem,
       hint: 'for example, pass "quickstart"',
     });
+  }
+  if (hasCommand(definition)) {
+    const problem = 'this needs a scenario of the built-in trainer';
+    const hint = 'pass a scenario with a command to murmur run, murmur compare or murmur launch';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint });
   }
   const scenario = await resolveScenarioForData(applyOverrides(definition, overrides), process.cwd());
   // The scenario's own `processes` field is allowed, because it applies when the same scenario runs for real.

@@ -21,7 +21,7 @@ const DONE = Promise.resolve();
 /**
  * The clock of a discrete-event simulation. Time stands still during computation and jumps to the next event when the
  * program is idle. A program replays identically if it waits only on this clock. Awaiting real I/O or another thread
- * breaks determinism, unless this thread blocks while it waits.
+ * breaks determinism, unless that happens inside `pauseFor`.
  */
 export class VirtualClock implements Clock {
   #nowMs: number;
@@ -31,6 +31,8 @@ export class VirtualClock implements Clock {
   /** A parallel array of the events' times, which avoids cache misses in simulations of a thousand peers. */
   #times: number[] = [];
   #canceled = 0;
+  /** Settles when the real work of the current event has ended. */
+  #paused: Promise<unknown> | null = null;
   readonly #wall: Pick<Clock, 'nowMs'>;
 
   /** @param wall The real clock. Used only to decide when to yield, so it does not affect the simulation. */
@@ -54,6 +56,15 @@ export class VirtualClock implements Clock {
     };
   }
 
+  /** Runs real work as one event. No time passes, and no other event runs, until it has settled. */
+  pauseFor<T>(work: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.after(0, () => {
+        this.#paused = work().then(resolve, reject);
+      });
+    });
+  }
+
   /**
    * Runs events until the promise `until` settles, and returns its result. Throws TIMED_OUT if no events are left (a
    * deadlock) or if more than `limitMs` of virtual time would pass.
@@ -61,11 +72,13 @@ export class VirtualClock implements Clock {
   run<T>(until: Promise<T>, limitMs = Number.POSITIVE_INFINITY): Promise<T> {
     const endMs = this.#nowMs + limitMs;
     let settled = false;
-    const settle = () => {
-      settled = true;
-    };
-    until.then(settle, settle);
     return new Promise<T>((resolve, reject) => {
+      const settle = () => {
+        settled = true;
+        if (this.#paused !== null) resolve(until);
+      };
+      until.then(settle, settle);
+
       let events = 0;
       let turnEndMs = 0;
       const beginTurn = () => {
@@ -75,6 +88,10 @@ export class VirtualClock implements Clock {
       };
       // A tick queued from a microtask runs only after the whole microtask queue has drained.
       const scheduleStep = () => process.nextTick(step);
+      const resume = () => {
+        this.#paused = null;
+        scheduleStep();
+      };
       const step = () => {
         if (settled) return resolve(until);
         try {
@@ -82,6 +99,7 @@ export class VirtualClock implements Clock {
         } catch (error) {
           return reject(error);
         }
+        if (this.#paused !== null) return void this.#paused.then(resume);
         // setImmediate also drains the microtasks, and lets sockets, timers and signals run first.
         if (++events === EVENTS_PER_TURN || this.#wall.nowMs() >= turnEndMs) setImmediate(beginTurn);
         else void DONE.then(scheduleStep);

@@ -21,9 +21,9 @@ export async function outputOf(
 }
 
 /** Returns the start of a command that runs copies of a script as one swarm. */
-export function execCommand(peers: number, out: string): string[] {
+export function execCommand(peers: number, out: string, ...flags: readonly string[]): string[] {
   const { module, execArgv } = ownPeerCommand();
-  return [process.execPath, ...execArgv, module, 'exec', `--peers=${peers}`, `--out=${out}`, '--'];
+  return [process.execPath, ...execArgv, module, 'exec', `--peers=${peers}`, `--out=${out}`, ...flags, '--'];
 }
 
 /** Saves a command's output in a file, unless the file exists. */

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { OwnLoopSummary } from '../../runner/summary/own-loop-summary.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, readCachedOutput } from './commands.ts';
@@ -92,9 +93,24 @@ async function resultOf(
   const file = join(out, `${workload}-${system}-${steps}-${rate}.jsonl`);
   const data = workload === 'gpt' ? datasets.text : datasets.mnist;
   if (!cachedOnly && data !== undefined) {
-    const script = [python, SCRIPT, workload, data, system, `--steps=${steps}`, `--rate=${rate}`];
-    if (stepMs !== undefined) script.push(`--step-ms=${stepMs}`);
-    await cacheOutput(file, system === 'swarm' ? [...execCommand(2, out), ...script] : script);
+    const script = [
+      python,
+      SCRIPT,
+      workload,
+      data,
+      stepMs === undefined ? system : 'swarm',
+      `--steps=${steps}`,
+      `--rate=${rate}`,
+    ];
+    const flags = stepMs === undefined ? [] : [`--step=${stepMs.toFixed(1)}ms`, '--coding=blocking', '--json'];
+    await cacheOutput(
+      file,
+      system === 'alone' || system === 'ddp' ? script : [...execCommand(2, out, ...flags), ...script],
+    );
+  }
+  if (system === 'simulated') {
+    const [summary] = await readCachedOutput<OwnLoopSummary>(file);
+    return summary && { ...summary, seconds: summary.trainingSeconds!, loss: summary.peers[0]!.finalScores!['loss']! };
   }
   return (await readCachedOutput<Result>(file)).sort((a, b) => b.seconds - a.seconds)[0];
 }

@@ -1,7 +1,6 @@
 import { tmpdir } from 'node:os';
 import { UNDESCRIBED_LEARNER } from '../../peer/learner/learner-host.ts';
 import { FileSpool } from '../../peer/machine/file-spool.ts';
-import { type StreamCosts, streamCodingCost } from '../../peer/planner/round-plan.ts';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../peer/sidecar/sidecar-config.ts';
@@ -143,22 +142,4 @@ export class ReplayedSidecar {
     }
     return entries;
   }
-}
-
-/** Measures a sidecar on this machine, from passes at two rates with one other peer. */
-export async function measureStreamCosts(parameters: number): Promise<StreamCosts> {
-  const [sender, receiver] = ['sender', 'receiver'].map((name) => new ReplayedSidecar(name, parameters));
-  const passAt = async (rate: number) => {
-    const times: number[] = [];
-    while (times.length < 5) {
-      const frames = await sender!.pass(rate);
-      const startMs = performance.now();
-      await receiver!.pass(rate, [frames]);
-      times.push(performance.now() - startMs);
-    }
-    return { ms: times.sort((a, b) => a - b)[2]!, coding: 2 * streamCodingCost(rate) - streamCodingCost(0) };
-  };
-  const [dense, sparse] = [await passAt(1.25), await passAt(0.2)];
-  const encodingMs = Math.max(0, (dense.ms - sparse.ms) / (dense.coding - sparse.coding));
-  return { copyMs: sparse.ms - encodingMs * sparse.coding, encodingMs };
 }

@@ -16,7 +16,7 @@ const TIMED_PASSES = 9;
 /** The lowest rate to which slow coding reduces a pass of twelve steps, and the highest of all. */
 const CASES = [
   { rate: 0.17, senders: 1, threads: 0 },
-    { rate: 0.17, senders: 1, threads: 1 },
+  { rate: 0.17, senders: 1, threads: 1 },
   { rate: 0.17, senders: 1, threads: 2 },
   { rate: 0.17, senders: 7, threads: 0 },
   { rate: 1.25, senders: 1, threads: 0 },
@@ -33,9 +33,9 @@ export const sidecarSpeed: Benchmark = {
   async run({ out, cachedOnly }) {
     const file = join(out, 'replays.jsonl');
     if (!cachedOnly && !existsSync(file)) {
-            tuneGarbageCollection();
+      tuneGarbageCollection();
       allowHeadroom(PARAMETERS);
-const lines: string[] = [];
+      const lines: string[] = [];
       for (const each of CASES) lines.push(JSON.stringify(await replay(each)));
       await writeFile(file, lines.join('\n'));
     }
@@ -63,7 +63,7 @@ async function replay(setup: (typeof CASES)[number]): Promise<Result> {
   const pool = await startSidecarPool(PARAMETERS, { MURMUR_THREADS: String(threads) });
   const sidecar = new ReplayedSidecar('receiver', PARAMETERS, pool);
   for (const pass of recorded.splice(0, WARM_UP_PASSES)) await sidecar.pass(rate, pass);
-    const times: number[] = [];
+  const times: number[] = [];
   for (const pass of recorded) {
     const startMs = performance.now();
     await sidecar.pass(rate, pass);

@@ -1,38 +1,26 @@
-import { RelayForwarder } from '../../peer/forwarding/relay-forwarder.ts';
-import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
+import { LoopSimulator } from '../../runner/simulator/loop-simulator.ts';
+import { virtualDisk } from '../../runner/simulator/virtual-disk.ts';
 import { sleep } from '../../src/support/clock.ts';
-import type { Disk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
-import { memoryDisk } from './memory-disk.ts';
 
 import { type LoopInit, SimulatedLoop } from './simulated-loops.ts';
 
 const LIMIT_MS = 3_600_000;
 
-/** A simulated network, clock and disk for training loops and their sidecars. */
-export class LoopWorld {
-  readonly clock = new VirtualClock();
-  readonly hub: SimulatedHub;
-  /** The files by their path under `/data`. */
-  readonly files: Record<string, Uint8Array> = {};
-  readonly disk: Disk = {
-    ...memoryDisk(this.files),
-    replace: async (path, content) => {
-      const pieces: Uint8Array[] = [];
-      for await (const piece of content instanceof Uint8Array ? [content] : content) pieces.push(piece);
-      this.files[path.replace('/data/', '')] = new Uint8Array(Buffer.concat(pieces));
-    },
-  };
+/** The product's simulator, with shortcuts for tests that script each `SimulatedLoop`. All share one disk. */
+export class LoopWorld extends LoopSimulator {
+  readonly files = new Map<string, Uint8Array>();
+  readonly disk = virtualDisk(this.files);
   readonly loops: SimulatedLoop[] = [];
 
   readonly #defaults: Partial<LoopInit>;
 
   /** @param defaults The settings of all loops. */
   constructor(link: LinkSettings | Links = { latencyMs: 10 }, defaults: Partial<LoopInit> = {}) {
+    super({ clock: new VirtualClock(), random: seededRandom('loops'), links: link });
     this.#defaults = defaults;
-    this.hub = new SimulatedHub({ clock: this.clock, random: seededRandom('loops') }, link);
   }
 
   /** Starts a loop, and waits until it has joined. */
@@ -47,13 +35,6 @@ export class LoopWorld {
   joinAll(peers: number, initOf: (shard: number) => Partial<LoopInit> = () => ({})): Promise<SimulatedLoop[]> {
     const join = (shard: number) => this.join(`p${shard}`, { peers, shard, join: 'p0', ...initOf(shard) });
     return Promise.all(Array.from({ length: peers }, (_, shard) => join(shard)));
-  }
-
-  /** Starts a dedicated relay with this name, which `hub.cut` kills. */
-  async relay(name: string, budget: number): Promise<void> {
-    const network = this.hub.relay(name);
-    new RelayForwarder({ network, clock: this.clock }, budget, () => {});
-    await network.start();
   }
 
   pass(ms: number): Promise<void> {

@@ -1,13 +1,13 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
-import { type Streaming, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
+import type { Streaming } from '../../peer/planner/time-to-result.ts';
 import { relativeStep, sampleIndex } from '../../peer/replica/guards/step-size.ts';
 import type { Pooled } from '../../peer/sidecar/evaluation/loop-evaluation.ts';
 import type { UntrainedTensors } from '../../peer/sidecar/evaluation/scored-tensors.ts';
 import type { SidecarResult } from '../../peer/sidecar/finishing/loop-ending.ts';
 import { type ModelTensor, modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { Sidecar } from '../../peer/sidecar/sidecar.ts';
+import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
 import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
 import type { Collected, SparsePiece } from '../../peer/sync/collect-entries.ts';
@@ -16,12 +16,11 @@ import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import type { Scores } from '../../protocols/evaluation/messages.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
+import { syncWorkMs } from '../../runner/simulator/coding-time.ts';
 import type { CompressionOptions } from '../../src/compression/named/plan.ts';
 import { planCompression } from '../../src/compression/named/plan.ts';
 import { addScaled } from '../../src/compute/vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import { Identity } from '../../src/sum/identity.ts';
-import { sleep } from '../../src/support/clock.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import type { Spool } from '../../src/support/spool.ts';
@@ -139,24 +138,15 @@ export class SimulatedLoop {
     ];
     const whole = modelLayoutOf(this.#tensors);
     const model = { ...whole, trainable: { ...whole.trainable, sliceSize: init.sliceSize } };
-    const { clock, disk, hub, loops } = world;
-    const incarnation = BigInt(loops.length + 1);
-    let origins = 0n;
     this.#world = world;
     this.name = name;
     this.hasState = init.state !== undefined;
     this.weights = init.start?.slice() ?? new Float32Array(size).fill(initial);
     this.#measured = this.weights.subarray(-headSize);
     this.config = sidecarConfigOf(model, peers, init.name ?? null);
-    this.sidecar = new Sidecar(
-      {
-        network: hub.network(name),
-        clock,
-        disk,
-        createSpool: () => new MemorySpool(),
-        chargedCosts: init.costs,
-        yieldToIo: () => sleep(clock, 0),
-      },
+    this.sidecar = world.createSidecar(
+      name,
+      { disk: world.disk, chargedCosts: init.costs },
       {
         config: this.config,
         model,
@@ -166,7 +156,6 @@ export class SimulatedLoop {
         broadcastsBuffers: true,
         isAccelerated: init.isAccelerated,
         shard: new OwnShard(shard),
-        identity: new Identity(name, () => 1000n * incarnation + origins++),
         join: [init.join ?? []].flat().map((other) => `/simulated/${other}`),
         budget: init.budget ?? null,
         maxSteps: init.maxSteps ?? null,
@@ -316,10 +305,7 @@ export class SimulatedLoop {
   }
 
   async #charge(streamCosts: StreamCosts): Promise<void> {
-    const { estimate, peersInReach } = this.sidecar.activity;
-    if (!estimate) return;
-    const swarm = { parameters: this.weights.length, receivers: peersInReach - 1, streamCosts };
-    this.#chargedMs = sidecarPassMs(estimate.plan, swarm) / estimate.plan.passRounds;
+    this.#chargedMs = syncWorkMs(this.sidecar, this.weights.length, streamCosts);
     await this.#world.pass(this.#chargedMs);
   }
 

@@ -4,8 +4,7 @@
     python python/benchmarks/slow_link/large.py gpt TEXT alone --steps 800 --rate 0.001
 
 `alone` has all the data, and `ddp` takes the batches of all peers. Prints one JSON line with the validation loss and
-the seconds from before `join` to the final model. A swarm needs Linux, and a core for each peer. `simulated` predicts
-a swarm from `--step-ms`.
+the seconds from before `join` to the final model. A swarm needs Linux, and a core for each peer.
 """
 
 import argparse
@@ -17,7 +16,6 @@ from pathlib import Path
 
 import models
 import references
-import simulation
 import torch
 from workloads import Worker, Workload, load
 
@@ -44,24 +42,22 @@ def main(options: argparse.Namespace) -> None:
     worker = Worker(workload, options.rate, options.steps, options.seed)
     sources = [workload.batches(each, options.seed) for each in ([shard] if is_swarm else range(peers))]
     began = time.monotonic()
-    if options.system == "simulated":
-        others = [Worker(workload, options.rate, options.steps, options.seed) for _ in range(1, peers)]
-        seconds = simulation.train([worker, *others], sources, options.steps, None, options.step_ms)["seconds"]
-    else:
-        with murmuration.join(worker.model, worker.optimizers) if is_swarm else contextlib.nullcontext():
-            references.synchronous(worker, sources, options.steps)
-        seconds = time.monotonic() - began
-    print(json.dumps({"seconds": seconds, "parameters": len(worker.weights), **scores(worker, workload)}))
+    with murmuration.join(worker.model, worker.optimizers) if is_swarm else contextlib.nullcontext() as swarm:
+        references.synchronous(worker, sources, options.steps)
+    seconds = time.monotonic() - began
+    final = scores(worker, workload)
+    if swarm is not None:
+        swarm.log(**final)
+    print(json.dumps({"seconds": seconds, "parameters": len(worker.weights), **final}))
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("workload", choices=["gpt", "diffusion", "classes", "recommender"])
     parser.add_argument("data", type=Path, help="a text file for gpt, and otherwise the folder of MNIST")
-    parser.add_argument("system", choices=["swarm", "alone", "ddp", "simulated"])
+    parser.add_argument("system", choices=["swarm", "alone", "ddp"])
     parser.add_argument("--steps", type=int, required=True)
     parser.add_argument("--rate", type=float, required=True, help="the learning rate")
-    parser.add_argument("--step-ms", type=float, help="the time of a step of one process")
     parser.add_argument("--peers", type=int, default=2)
     parser.add_argument("--seed", type=int, default=1)
     main(parser.parse_args())

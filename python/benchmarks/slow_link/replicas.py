@@ -3,20 +3,19 @@
     murmur exec --peers 3 -- python python/benchmarks/slow_link/replicas.py resnet CIFAR dense 2:4/8 0.8/4
 
 A replica is `dense` or SPARSITY/BITS. Each peer prints one JSON line with its score and the size of its file.
-With --simulated, the script runs without `murmur exec`, on a simulated network, and prints the losses of all peers.
+Pass `--step 50ms` to `murmur exec` for a simulation.
 """
 
 import argparse
 import json
 import os
 import tempfile
-import time
 from pathlib import Path
 from typing import Any
 
-import simulation
 import torch
 from models import ResNet
+from pacing import Pace
 from torch import nn
 from workloads import Worker, load, read_bytes
 
@@ -41,7 +40,8 @@ def scores(worker: Worker, swarm: murmuration.Swarm, data: Path) -> dict[str, fl
         return {"loss": worker.validation_loss(), "bytes": size}
     rows = read_bytes(data / "test_batch.bin").view(10_000, -1)
     logits = torch.cat([worker.model.eval().logits(part) for part in rows.split(500)])
-    return {"accuracy": (logits.argmax(1) == rows[:, 0]).double().mean().item(), "bytes": size}
+    accuracy = (logits.argmax(1) == rows[:, 0]).double().mean().item()
+    return {"accuracy": accuracy, "loss": worker.validation_loss(), "bytes": size}
 
 
 def compress_afterward(worker: Worker, replica: str, train: torch.Tensor) -> murmuration.Swarm:
@@ -55,15 +55,6 @@ def compress_afterward(worker: Worker, replica: str, train: torch.Tensor) -> mur
     return swarm
 
 
-def simulate(options: argparse.Namespace) -> None:
-    workload = load(options.workload, options.data, len(options.replicas))
-    workers = [Worker(workload, options.rate, options.steps, options.seed) for _ in options.replicas]
-    sources = [workload.batches(shard, options.seed) for shard in range(len(workers))]
-    replicas = [compression_of(each) for each in options.replicas]
-    summary = simulation.train(workers, sources, options.steps, options.bits, replicas=replicas)
-    print(json.dumps({"losses": [round(each.validation_loss(), 4) for each in workers], **summary}))
-
-
 def run_peer(options: argparse.Namespace) -> None:
     shard = int(os.environ["MURMUR_SHARD"])
     workload = load(options.workload, options.data, len(options.replicas))
@@ -73,11 +64,10 @@ def run_peer(options: argparse.Namespace) -> None:
     budget = options.bits and options.bits * len(worker.weights) / 8 / options.step_seconds
     settings = {"max_steps": options.steps, "scheduler": worker.schedulers, "budget": budget}
     with murmuration.join(worker.model, worker.optimizers, **settings, **compression_of(replica)) as swarm:
-        due = time.monotonic()
+        pace = Pace(options.step_seconds)
         while not swarm.done:
             worker.backward(torch.cat([next(source) for _ in range(parts)]))
-            due += options.step_seconds
-            time.sleep(max(0.0, due - time.monotonic()))
+            pace.wait()
             worker.step()
     summary = swarm.finish()
     sent = 8 * summary["bytes_sent"] / len(worker.weights) / summary["steps"]
@@ -98,8 +88,7 @@ if __name__ == "__main__":
     parser.add_argument("--steps", type=int, default=1500)
     parser.add_argument("--step-seconds", type=float, default=0.05)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--simulated", action="store_true")
     arguments = parser.parse_args()
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)
-    (simulate if arguments.simulated else run_peer)(arguments)
+    run_peer(arguments)

@@ -21,7 +21,6 @@ from pathlib import Path
 from typing import Any
 
 import references
-import simulation
 import torch
 from workloads import Worker, load
 
@@ -57,6 +56,7 @@ SWARM_BUDGETS = (None, 0.35, *BUDGETS)
 OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
 # Tuning the rivals takes long, so they run on one workload of each of three kinds.
 RIVAL_WORKLOADS = ("gpt", "diffusion", "recommender")
+STEP_SECONDS = 0.05
 # Four real peers on two cores can keep this pace.
 REAL_STEP_SECONDS = {"gpt": 0.1, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
 # The lengths of one machine's runs, as multiples of the steps per peer. Each is twice the one before.
@@ -171,23 +171,20 @@ class Benchmark:
         name = run.workload.removeprefix("large-")
         data = self.mnist if name in ("diffusion", "classes", "dirichlet") else self.text
         data = self.cifar if name == "resnet" else data
-        if run.system == "real":
-            return _train_real_peers(run, data)
+        if run.system in ("swarm", "real"):
+            return _train_swarm(run, data)
         workload = _load(run.workload, data, run.peers)
         workload = replace(workload, batch=round(run.batch_factor * workload.batch))
         sources = [workload.batches(shard, run.seed) for shard in range(run.peers)]
         count = 1 if run.system == "ddp" else run.peers
         workers = [Worker(workload, run.rate, run.steps, run.seed) for _ in range(count)]
-        summary = {}
-        if run.system == "swarm":
-            summary = simulation.train(workers, sources, run.steps, run.bits)
-        elif run.bits is not None and run.outer_rate is not None:
+        if run.bits is not None and run.outer_rate is not None:
             recipe = references.RIVALS[run.system](run.peers, run.bits, run.outer_rate)
             references.in_rounds(workers, sources, run.steps, *recipe)
         else:
             references.synchronous(workers[0], sources, run.steps)
         loss = workers[0].validation_loss()
-        return {"loss": round(loss, 5) if math.isfinite(loss) else math.inf, **summary}
+        return {"loss": round(loss, 5) if math.isfinite(loss) else math.inf}
 
 
 _load = functools.lru_cache(maxsize=1)(load)
@@ -197,15 +194,53 @@ def swarm_run(workload: str, bits: float | None) -> Run:
     return Run(workload, "swarm", WORKLOADS[workload][0], SWARM_RATES[workload], bits=bits)
 
 
-def _train_real_peers(run: Run, data: Path) -> dict[str, Any]:
-    seconds = REAL_STEP_SECONDS.get(run.workload, 0.05)
+def _train_swarm(run: Run, data: Path) -> dict[str, Any]:
+    is_real = run.system == "real"
+    seconds = REAL_STEP_SECONDS.get(run.workload, STEP_SECONDS) if is_real else STEP_SECONDS
+    simulation = [] if is_real else [f"--step={seconds}s", "--latency=12ms", "--coding=free", f"--seed={run.seed}"]
     flags = {"rate": run.rate, "bits": run.bits, "steps": run.steps, "seed": run.seed, "step-seconds": seconds}
+    flags |= {"peers": run.peers, "batch-factor": run.batch_factor}
     script = [sys.executable, str(Path(__file__).parent), run.workload, str(data), "swarm"]
     with tempfile.TemporaryDirectory() as out:
-        launcher = [sys.executable, "-m", "murmuration", "exec", f"--peers={run.peers}", f"--out={out}", "--"]
+        launcher = [
+            sys.executable,
+            "-m",
+            "murmuration",
+            "exec",
+            f"--peers={run.peers}",
+            f"--out={out}",
+            *simulation,
+            "--",
+        ]
         command = [*launcher, *script, *(f"--{name}={value}" for name, value in flags.items() if value is not None)]
-        output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
-    return next(dict(json.loads(line[len("[0] ") :])) for line in output.splitlines() if line.startswith("[0] {"))
+        # A swarm whose peers end with different models fails, but still has a result.
+        ran = subprocess.run(command, check=False, capture_output=True, text=True)
+        results = [json.loads(line[len("[0] ") :]) for line in ran.stdout.splitlines() if line.startswith("[0] {")]
+        if not results:
+            raise RuntimeError(ran.stderr)
+        events = [json.loads(line) for line in next(Path(out).glob("*/events.jsonl")).read_text().splitlines()]
+    return _swarm_result(results[0], events, run.steps, seconds)
+
+
+def _swarm_result(
+    printed: dict[str, Any], events: list[dict[str, Any]], steps: int, step_seconds: float
+) -> dict[str, Any]:
+    def of_type(name: str) -> list[dict[str, Any]]:
+        return [each for each in events if each["type"] == name]
+
+    def most_bits(records: list[dict[str, Any]]) -> float:
+        return float(8 * max(each["bytesSent"] for each in records) / printed["parameters"] / steps)
+
+    bits, began = most_bits(of_type("logged")), of_type("started")[0]["atMs"]
+    warned = [each["atMs"] - began for each in of_type("warning") if each["code"] == "LINK_TOO_SLOW"]
+    return {
+        "loss": round(printed["loss"], 5) if math.isfinite(printed["loss"]) else math.inf,
+        "bits": bits,
+        "closing_bits": most_bits([each["report"] for each in of_type("finished")]) - bits,
+        "share_before_warning": warned[0] / (1000 * steps * step_seconds) if warned else 1,
+        "complete": printed["complete"],
+        "warnings": sorted({each["code"] for each in of_type("warning")}),
+    }
 
 
 def speed_up(loss: float, losses: list[float], shortest: float = LENGTHS[0]) -> float:

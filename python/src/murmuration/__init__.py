@@ -15,8 +15,12 @@ from typing import TYPE_CHECKING
 from ._core.errors import MurmurationError
 from ._core.evaluation import Scores
 from ._core.membership import Summary
+from ._core.scenario_seed import seed_from_environment as _seed_from_environment
 
 __all__ = ["MurmurationError", "Scores", "Summary", "Swarm", "join", "load"]
+
+_seed_from_environment()
+
 
 if TYPE_CHECKING:
     from ._torch.join import join

@@ -1,16 +1,16 @@
 import { join } from 'node:path';
 import type { StrategyName } from '../../../peer/strategies.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import type { Link } from '../../compare/links.ts';
+import { machinesWith, type StepTime } from '../../compare/step-times.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
 import { cachedRun, manifestFor, type RunContext } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { type Contestant, externalContestant, strategyContestant } from './contestants.ts';
 import type { ExternalName } from './external/external-run.ts';
 import { RunExtrapolator } from './extrapolation.ts';
-import type { Link } from '../../compare/links.ts';
 import { PeerHosts } from './peer-hosts.ts';
 import { Progress } from './progress.ts';
-import { machinesWith, type StepTime } from '../../compare/step-times.ts';
 import type { Comparison, System } from './systems.ts';
 import { isSettled } from './trimmed-mean.ts';
 import { formatRate, TUNING_RUNS, tunedRate } from './tune-learning-rate.ts';

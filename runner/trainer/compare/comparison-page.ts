@@ -1,4 +1,5 @@
 import { formatBytes, formatCount, formatScore, formatSeconds } from '../../../src/support/format.ts';
+import { type Bar, barsFigure } from '../../report/bars.ts';
 import { peerColors } from '../../report/colors.ts';
 import { curvesFigure, type Point } from '../../report/curves.ts';
 import type { Figure } from '../../report/figure.ts';
@@ -7,7 +8,6 @@ import { escapeHtml, figureSection, page, table } from '../../report/page.ts';
 import { decisivePart } from '../../report/plots/score.ts';
 import { bytes, type Quantity, rate, runTime, samples, scoreIn } from '../../report/quantity.ts';
 import { spread } from '../../summary/summary.ts';
-import { type Bar, barsFigure } from '../../report/bars.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { type Comparison, resultOf, type SystemResult, verdict } from './systems.ts';
 import { trimmedMean } from './trimmed-mean.ts';

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
-import { isIPv6 } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import { withStoredNames } from '../../../src/former-names.ts';
@@ -13,7 +12,7 @@ import { LineFile } from '../../local/line-file.ts';
 import { type ReportedRun, reportRun } from '../../report-run.ts';
 import { LiveView, type ProgressOutput } from '../../sinks/live-view.ts';
 import { RunMetrics } from '../../sinks/run-metrics.ts';
-import { splitPort } from '../../ssh/hosts-file.ts';
+import { placeOnHost } from '../../ssh/hosts-file.ts';
 import { REPLICAS, RemoteFolder } from '../../ssh/remote-folder.ts';
 import { type RemoteEnd, RemoteHost, type RemoteProcess } from '../../ssh/remote-host.ts';
 import { findNodeBeside, quoted, remotePath } from '../../ssh/shell-words.ts';
@@ -310,14 +309,9 @@ class Launch {
 /** The sh command that runs the peer of `shard` in its host's folder. */
 function peerCommand(init: LaunchInit, shard: number, joinArgs: readonly string[]): string {
   const { hosts, port, murmur, args, data, state } = init;
-  const isLocal = (name: string) => name === hosts[shard];
-  const localRank = hosts.slice(0, shard).filter(isLocal).length;
-  const localSize = hosts.filter(isLocal).length;
+  const { localRank, localSize, listen } = placeOnHost(hosts, shard, port);
   const files = ['--run', 'manifest.json', '--key', KEY_FILE, '--replicas', REPLICAS];
-  const where = ['--shard', `${shard}`, '--listen', `/ip4/0.0.0.0/tcp/${port + localRank}`, ...joinArgs];
-  // A host given by IPv6 address may have no IPv4 address.
-  const address = splitPort(hosts[shard]!).destination.split('@').at(-1)!;
-  if (isIPv6(address)) where.push('--listen', `/ip6/::/tcp/${port + localRank}`);
+  const where = ['--shard', `${shard}`, ...listen.flatMap((address) => ['--listen', address]), ...joinArgs];
   const words = ['peer', '--json', ...files, ...where, ...args].map(quoted);
   if (data !== null) words.push('--data', remotePath(data));
   if (state !== null) words.push('--state', remotePath(`${state}/${shard}`));

@@ -12,7 +12,7 @@ async function withReleased(body: (world: LoopWorld) => Promise<void>, folder = 
   const released = new URL(`../../released/${folder}/`, import.meta.url);
   const world = new LoopWorld();
   for (const name of await readdir(released)) {
-    world.files[`state/${name}`] = new Uint8Array(await readFile(new URL(name, released)));
+    world.files.set(`/data/state/${name}`, new Uint8Array(await readFile(new URL(name, released))));
   }
   await world.run(() => body(world));
 }
@@ -45,8 +45,8 @@ test.each<[string, string, (bytes: Uint8Array) => Uint8Array, RegExp]>([
   ['corrupt initial weights', 'start', (bytes) => bytes.with(0, 1), /start-\w+: is missing or corrupt/],
 ])('%s is refused', (_, prefix, damage, problem) =>
   withReleased(async (world) => {
-    const name = Object.keys(world.files).find((each) => each.startsWith(`state/${prefix}`))!;
-    world.files[name] = damage(world.files[name]!);
+    const name = [...world.files.keys()].find((each) => each.startsWith(`/data/state/${prefix}`))!;
+    world.files.set(name, damage(world.files.get(name)!));
     expect(await problemOf(world, { initial: 9 })).toMatch(problem);
   }),
 );
@@ -66,7 +66,7 @@ test('a checkpoint takes precedence over the fresh weights of peers that start w
 
 test('a released run record names the run and marks it as finished', () =>
   withReleased(async (world) => {
-    world.files['state/run.json'] = releasedRecord;
+    world.files.set('/data/state/run.json', releasedRecord);
     expect(await problemOf(world, { name: 'other' })).toMatch(/belongs to the run "sample", but this peer joins/);
     const loop = await world.join('again', { ...alone, name: 'sample' });
     expect([loop.sidecar.step, loop.warnings]).toEqual([30, ['RUN_FINISHED']]);
@@ -89,6 +89,6 @@ test('a run counts as finished until it is trained further', () =>
 
 test('a corrupt run record is refused', () =>
   withReleased(async (world) => {
-    world.files['state/run.json'] = Buffer.from('{"version":1');
+    world.files.set('/data/state/run.json', Buffer.from('{"version":1'));
     expect(await problemOf(world)).toMatch(/run.json: is corrupt/);
   }));

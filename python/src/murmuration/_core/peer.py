@@ -60,7 +60,9 @@ class Peer:
         self._order = opening["regions"]["weights"]
         constants = self._weights.region(opening["regions"]["constants"])
         self._transfer = Transfer(self.sidecar, opening, self._weights.stages)
-        self._stream = Stream(self.sidecar, self._transfer, self._weights.stages, self._weights.prefetch)
+        self._stream = Stream(
+            self.sidecar, self._transfer, self._weights.stages, self._weights.prefetch, opening["isSimulated"]
+        )
         self._transfer.upload("start", self._trainable())
         self._transfer.upload("constants", constants)
         joined = self.sidecar.request("join")
@@ -69,7 +71,7 @@ class Peer:
         self._transfer.download("weights", self._trainable())
         if joined["next"]["partition"] is not None:
             self._stream.reserve(joined["next"]["partition"])
-        return {**joined, "order": self._order}
+        return {**joined, "order": self._order, "isSimulated": opening["isSimulated"]}
 
     def sync(self, steps: int, optimizer: str, step_size: float | None) -> dict[str, Any]:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""

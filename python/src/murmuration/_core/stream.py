@@ -14,7 +14,7 @@ from .errors import MurmurationError
 from .sidecar import Sidecar
 from .transfer import Collected, Transfer
 from .weights import Change, GradientRows, Partition, Prefetch, Stage
-from .worker import Worker
+from .worker import InlineWorker, Worker
 
 T = TypeVar("T")
 
@@ -59,8 +59,14 @@ class Stream:
     """
 
     def __init__(
-        self, sidecar: Sidecar, transfer: Transfer, stages: Sequence[Stage], prefetch: Prefetch | None
+        self,
+        sidecar: Sidecar,
+        transfer: Transfer,
+        stages: Sequence[Stage],
+        prefetch: Prefetch | None,
+        is_simulated: bool,
     ) -> None:
+        self._is_simulated = is_simulated
         self._prefetch = prefetch
         self._sidecar = sidecar
         self._transfer = transfer
@@ -68,7 +74,7 @@ class Stream:
         self._gradients: dict[int, GradientRows] = {}
         self._is_early = len(stages) > 1
         self._is_late = False
-        self._worker = Worker()
+        self._worker = InlineWorker() if is_simulated else Worker()
         self._closed = threading.Event()
         self._jobs: collections.deque[_Job] = collections.deque()
         self._posts: collections.deque[concurrent.futures.Future[Any]] = collections.deque()
@@ -221,7 +227,7 @@ class Stream:
         return outcome.result()
 
     def _await_snapshot(self, stage: int) -> float:
-        while not self._stages[stage].has_arrived:
+        while not self._is_simulated and not self._stages[stage].has_arrived:
             if self._closed.wait(POLL_SECONDS):
                 raise MurmurationError("PEER_FAILED", "the device did not deliver the weights")
         return self._stages[stage].wait()

@@ -26,6 +26,7 @@ class Syncs:
         self.streamed_entries = 0
         """The total size of the partitions whose syncs have begun."""
         self.has_jobs = False
+        self._is_simulated = False
         self._waited_seconds = 0.0
         # The ranks and the factors of a mean gradient that the device is still computing.
         self._announcement: tuple[list[int], bytearray] | None = None
@@ -38,10 +39,12 @@ class Syncs:
         with self._weights.changing(is_last=False):
             joined = self.lead(lambda peer: peer.join(options, broadcasts_buffers, self._site.is_distributed))
             self._weights.start(joined["order"])
-        self.plan = joined["next"]
+        self.plan, self._is_simulated = joined["next"], joined["isSimulated"]
         return joined
 
     def advance(self, steps: int) -> None:
+        if self._is_simulated:
+            self.lead(lambda peer: peer.sidecar.request("step", steps=steps))
         self.unsynced_steps += steps
         self._announce_if_ready()
         is_streamed = self.plan["partition"] is not None

@@ -35,3 +35,18 @@ class Worker:
                 future.set_result(task())
             except BaseException as error:
                 future.set_exception(error)
+
+
+class InlineWorker:
+    """Runs each task at once, so that a simulated loop does not depend on the timing of threads."""
+
+    def submit(self, task: Callable[[], T]) -> Future[T]:
+        future: Future[T] = Future()
+        try:
+            future.set_result(task())
+        except Exception as error:
+            future.set_exception(error)
+        return future
+
+    def close(self, timeout: float) -> None:
+        pass

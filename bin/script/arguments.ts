@@ -1,0 +1,48 @@
+import { existsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import type { Command } from 'commander';
+import { builtInNames, loadScenario } from '../../scenarios/load.ts';
+import { applyScriptOverrides } from '../../scenarios/overrides.ts';
+import type { ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
+import { hasCommand, resolveScriptScenario, scriptIndexIn } from '../../scenarios/script-scenario.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+
+/** Returns a script's scenario, or null if the arguments are meant for the built-in trainer. Throws CONFIG_INVALID. */
+export async function scriptIn(
+  args: readonly string[],
+  set: readonly string[] = [],
+): Promise<ScriptScenarioDefinition | null> {
+  const first = args[0]!;
+  if (/\.m?[jt]s$/.test(first)) {
+    const definition: unknown = await loadScenario(first);
+    return hasCommand(definition) && args.length === 1 ? applyScriptOverrides(definition, set) : null;
+  }
+  if (first.endsWith('.json') || (await builtInNames()).includes(first) || !process.argv.includes('--')) return null;
+  return applyScriptOverrides({ command: [...args] }, set);
+}
+
+/** Finds a script next to its scenario's file, unless the working folder has it. */
+export function besideScenario(definition: ScriptScenarioDefinition, file: string): ScriptScenarioDefinition {
+  const { command } = resolveScriptScenario(definition);
+  const index = scriptIndexIn(command);
+  if (index < 0 || existsSync(command[index]!)) return definition;
+  const beside = resolve(dirname(file), command[index]!);
+  return existsSync(beside) ? { ...definition, command: command.with(index, beside) } : definition;
+}
+
+/** Throws CONFIG_INVALID if the user has passed one of these options. */
+export function refuseOptions(
+  command: Command,
+  names: readonly string[],
+  purpose: 'a script' | 'the built-in trainer',
+): void {
+  const name = names.find((each) => command.getOptionValueSource(each) === 'cli');
+  if (name === undefined) return;
+  const field = command.options.find((option) => option.attributeName() === name)!.long!;
+  throw new MurmurError({
+    code: 'CONFIG_INVALID',
+    field,
+    problem: `applies only to ${purpose}`,
+    hint: 'remove this option',
+  });
+}

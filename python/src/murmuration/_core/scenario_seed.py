@@ -1,0 +1,56 @@
+"""Applies a scenario's seed, so that a script without a seed of its own repeats too."""
+
+from __future__ import annotations
+
+import importlib.abc
+import os
+import random
+import sys
+from collections.abc import Callable
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any
+
+_SEEDERS: dict[str, Callable[[Any, int], object]] = {
+    "numpy": lambda numpy, seed: numpy.random.seed(seed),
+    "torch": lambda torch, seed: torch.manual_seed(seed),
+    "mlx.core": lambda mlx, seed: mlx.random.seed(seed),
+}
+
+
+def seed_from_environment() -> None:
+    """Seeds the global generators from `MURMUR_SEED`, differently on each peer, as those of unseeded processes are."""
+    torch = sys.modules.get("torch")
+    # PyTorch draws a seed of 64 bits, so a small one is the script's.
+    if not os.environ.get("MURMUR_SEED") or (torch is not None and torch.initial_seed() < 2**32):
+        return
+    place = "/".join(os.environ.get(name, "") for name in ("MURMUR_SEED", "MURMUR_SHARD", "RANK"))
+    seed = random.Random(place).getrandbits(32)
+    random.seed(seed)
+    for name in _SEEDERS.keys() & sys.modules.keys():
+        _SEEDERS[name](sys.modules[name], seed)
+    sys.meta_path.insert(0, _SeedOnImport(seed))
+
+
+class _SeedOnImport(importlib.abc.MetaPathFinder):
+    """Seeds the libraries that a script imports after this package."""
+
+    def __init__(self, seed: int) -> None:
+        self._seed = seed
+
+    def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> ModuleSpec | None:
+        if name not in _SEEDERS:
+            return None
+        others = sys.meta_path[sys.meta_path.index(self) + 1 :]
+        spec = next(filter(None, (each.find_spec(name, path, target) for each in others)), None)
+        if spec is None or spec.loader is None:
+            return spec
+        execute = spec.loader.exec_module
+
+        def execute_and_seed(module: ModuleType) -> None:
+            execute(module)
+            if module.__name__ == name:
+                _SEEDERS[name](module, self._seed)
+
+        spec.loader.exec_module = execute_and_seed  # type: ignore[method-assign]
+        return spec

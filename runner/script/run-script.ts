@@ -1,0 +1,47 @@
+import type { LoggedTarget, ScriptScenario } from '../../scenarios/script-scenario.ts';
+import { ownLoopIn } from '../logs/own-loop-logs.ts';
+import { readLog } from '../logs/read-log.ts';
+import type { ReportedOwnLoop } from '../report-own-loop.ts';
+import type { RunMetrics } from '../sinks/run-metrics.ts';
+import { execCopies } from './exec-copies.ts';
+import { execProblem } from './exec-problem.ts';
+import type { ScriptComponents, ScriptRun } from './script-run.ts';
+import { datedNameOf, inRunFolder } from './script-run.ts';
+
+/** A run of a script with its summary and its report. */
+export interface ReportedScript extends ReportedOwnLoop {
+  readonly metrics: RunMetrics;
+  /** Why the run has failed, or null if it has not. */
+  readonly problem: string | null;
+}
+
+/** Runs a script on this machine, in a new folder in `out`. Throws CONFIG_INVALID, PEER_FAILED or TIMED_OUT. */
+export function runScript(
+  components: ScriptComponents,
+  scenario: ScriptScenario,
+  out: string,
+  name = datedNameOf(scenario),
+): Promise<ScriptRun> {
+  return inRunFolder(out, name, async (folder) => {
+    if (scenario.mode === 'real') return execCopies(components, scenario, folder);
+    // Imported lazily, because it loads the whole engine.
+    const { simulateScript } = await import('./simulation/simulate-script.ts');
+    return simulateScript(components, scenario, folder);
+  });
+}
+
+/** Writes the summary and the report of a run. Throws CONFIG_INVALID. */
+export async function reportScript(
+  { folder, copies, simulation }: ScriptRun,
+  target: LoggedTarget | null,
+): Promise<ReportedScript> {
+  // Imported lazily, because the charting library is slow to load.
+  const { writeOwnLoopResults } = await import('../report-own-loop.ts');
+  const logged = ownLoopIn([await readLog(folder.file('events.jsonl'))]);
+  const reported = await writeOwnLoopResults(folder, logged, target, simulation);
+  return {
+    ...reported,
+    metrics: logged.metrics,
+    problem: folder.missing?.message ?? execProblem(copies, reported.summary),
+  };
+}

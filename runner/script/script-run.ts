@@ -1,0 +1,77 @@
+import { readdir, rm } from 'node:fs/promises';
+import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
+import { runNameOf } from '../../scenarios/script-scenario.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { systemClock } from '../../src/support/system-clock.ts';
+import { RunFolder, safeFolderName } from '../local/run-folder.ts';
+import type { ProcessEnd } from '../sinks/run-metrics.ts';
+import { exitText } from '../summary/final-lines.ts';
+import type { SimulatedSetup } from '../summary/simulation-lines.ts';
+import type { TextOutput } from './prefix-lines.ts';
+
+export const JOIN_HINT = 'the script must call murmuration.join() in Python, or joinSwarm() in TypeScript';
+
+/** Where a run of a script reports, and how it is stopped. */
+export interface ScriptComponents {
+  readonly output: { readonly stdout: TextOutput; readonly stderr: TextOutput };
+  readonly notify: (line: string) => void;
+  /** Stops all copies. */
+  readonly signal: AbortSignal;
+}
+
+const silent: TextOutput = { write() {} };
+export const NO_OUTPUT: ScriptComponents['output'] = { stdout: silent, stderr: silent };
+
+/** The last process of a shard. */
+export interface EndedCopy {
+  readonly index: number;
+  readonly outputFile: string;
+  /** Null if its host was lost. */
+  readonly exit: ProcessEnd | null;
+}
+
+/** A run of a script whose copies have all ended. Its events are in the folder's `events.jsonl`. */
+export interface ScriptRun {
+  readonly folder: RunFolder;
+  /** Those that a simulated fault has killed are left out. */
+  readonly copies: readonly EndedCopy[];
+  readonly simulation?: SimulatedSetup;
+}
+
+/** Runs copies in a new folder in `out`, and closes it. A folder without any output is removed. */
+export async function inRunFolder(
+  out: string,
+  name: string,
+  run: (folder: RunFolder) => Promise<Omit<ScriptRun, 'folder'>>,
+): Promise<ScriptRun> {
+  const folder = await RunFolder.create(out, name);
+  try {
+    return { ...(await run(folder)), folder };
+  } finally {
+    await folder.close();
+    if (!(await readdir(folder.path)).some((file) => file.endsWith('.log'))) await rm(folder.path, { recursive: true });
+  }
+}
+
+export function datedNameOf(scenario: ScriptScenario): string {
+  return safeFolderName(runNameOf(scenario), systemClock.nowMs());
+}
+
+export function exitedEarly({ index, exit, outputFile }: EndedCopy, host?: string): MurmurError {
+  const problem = `${exit === null ? 'was lost' : exitText(exit)} before training started`;
+  return new MurmurError({
+    code: 'PEER_FAILED',
+    peer: `[${index}]${host === undefined ? '' : ` on ${host}`}`,
+    problem,
+    hint: `see ${outputFile}`,
+  });
+}
+
+export function neverJoined(who: string): MurmurError {
+  const problem = `${who} exited without joining the swarm`;
+  return new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint: JOIN_HINT });
+}
+
+export function interruptedEarly(): Error {
+  return new Error('the run was interrupted before training started');
+}

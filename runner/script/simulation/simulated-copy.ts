@@ -1,0 +1,116 @@
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { PeerEvent } from '../../../peer/events/events.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
+import { Notifier } from '../../../src/support/notifier.ts';
+import { readLog } from '../../logs/read-log.ts';
+import { SIMULATOR_VARIABLE } from '../../sidecar/simulator-proxy.ts';
+import type { Copy, CopyInit } from '../copy.ts';
+import type { CopyGroup } from '../copy-group.ts';
+import { JOIN_HINT } from '../script-run.ts';
+import { ClientConnection } from './client-connection.ts';
+
+/** The path of a Unix socket has at most 103 bytes. */
+const MAX_FOLDER_BYTES = 80;
+/** The user is told about a script that has been silent for this long. */
+const NOTICE_MS = 30_000;
+
+export interface SimulatedCopyInit extends CopyInit {
+  readonly timeoutSeconds: number;
+}
+
+/** One process of a simulated script, with the private socket at which it reaches the simulator. */
+export class SimulatedCopy {
+  /** Rejects with CONFIG_INVALID if the program cannot be started. */
+  readonly process: Promise<Copy>;
+  readonly #init: SimulatedCopyInit;
+  readonly #folder = mkdtempSync(join(socketFolder(), 'murmur-'));
+  readonly #server = createServer({ allowHalfOpen: true }, (socket) => void this.#accept(socket));
+  readonly #sockets: Socket[] = [];
+  readonly #connections: ClientConnection[] = [];
+  readonly #changes = new Notifier();
+  #hasJoined = false;
+  #hasNotified = false;
+
+  constructor(group: CopyGroup, init: SimulatedCopyInit) {
+    this.#init = init;
+    const path = join(process.platform === 'win32' ? '\\\\?\\pipe' : '', this.#folder, 'socket');
+    this.#server.listen(path);
+    this.process = group.start({ ...init, env: { ...init.env, [SIMULATOR_VARIABLE]: path } });
+  }
+
+  /** See `VirtualClient`. */
+  get resultsFile(): string {
+    return join(this.#folder, 'results.jsonl');
+  }
+
+  /** Waits until the script joins. Returns null if it exits instead. Throws PEER_FAILED if it hangs. */
+  async peek(): Promise<ClientConnection | null> {
+    const { ended } = await this.process;
+    if (this.#connections.length === 0)
+      await this.unlessHung(
+        this.#hasJoined ? 'exited' : 'joined the swarm',
+        Promise.race([this.#changes.wait(), ended]),
+      );
+    return this.#connections[0] ?? null;
+  }
+
+  /** Like `peek`, but the next call waits for another `join`. */
+  async nextConnection(): Promise<ClientConnection | null> {
+    await this.peek();
+    return this.#connections.shift() ?? null;
+  }
+
+  /** Waits for the script in real time. Throws PEER_FAILED after the timeout. */
+  async unlessHung<T>(expected: string, action: Promise<T>): Promise<T> {
+    const { index, timeoutSeconds, outputFile, notify } = this.#init;
+    const problemAfter = (seconds: number) => `has not ${expected} after ${seconds} s of real time`;
+    const hung = new AbortController();
+    const fail = () => {
+      const cause = this.#hasJoined ? 'copies take turns, so none may wait for another outside the swarm' : JOIN_HINT;
+      const hint = `${cause}; see ${outputFile}, or raise --timeout (simulation.timeoutSeconds) if it is only slow`;
+      hung.abort(
+        new MurmurError({ code: 'PEER_FAILED', peer: `[${index}]`, problem: problemAfter(timeoutSeconds), hint }),
+      );
+    };
+    const remind = () => {
+      if (!this.#hasNotified)
+        notify(`[${index}] ${problemAfter(NOTICE_MS / 1000)}; it counts as hung after ${timeoutSeconds} s`);
+      this.#hasNotified = true;
+    };
+    const timers = [setTimeout(fail, 1000 * timeoutSeconds).unref(), setTimeout(remind, NOTICE_MS).unref()];
+    return Promise.race([action, rejectOnAbort(hung.signal)]).finally(() => timers.forEach(clearTimeout));
+  }
+
+  /** Returns the events that the script has written after its `finish`. */
+  async results(): Promise<PeerEvent[]> {
+    return existsSync(this.resultsFile) ? (await readLog(this.resultsFile)).events.map(({ event }) => event) : [];
+  }
+
+  /** Kills what is left of the process, and removes its socket. */
+  async kill(): Promise<void> {
+    const copy = await this.process.catch(() => null);
+    copy?.signal('SIGKILL');
+    // This also ends a process that has left the copy's group, as the workers of torchrun do.
+    for (const socket of this.#sockets) socket.destroy();
+    this.#server.close();
+    await copy?.ended;
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  async #accept(socket: Socket): Promise<void> {
+    this.#sockets.push(socket.on('error', () => {}));
+    const connection = await ClientConnection.accept(socket);
+    if (connection === null) return;
+    this.#hasJoined = true;
+    this.#connections.push(connection);
+    this.#changes.notify();
+  }
+}
+
+function socketFolder(): string {
+  return process.platform === 'win32' || Buffer.byteLength(tmpdir()) <= MAX_FOLDER_BYTES ? tmpdir() : '/tmp';
+}

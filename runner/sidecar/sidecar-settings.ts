@@ -1,0 +1,32 @@
+import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
+import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-config.ts';
+import type { SidecarInit } from '../../peer/sidecar/sidecar-parts.ts';
+import { compressionOf, criterionOf } from './loop-options.ts';
+import type { RequestOf } from './messages.ts';
+
+/** Returns the settings that follow from a loop's `open` request, wherever its sidecar runs. Throws CONFIG_INVALID. */
+export function sidecarSettingsOf(
+  { script, framework, broadcastsBuffers, isAccelerated, options }: Omit<RequestOf<'open'>, 'tensors'>,
+  model: ModelLayout,
+  peers: number,
+): Omit<SidecarInit, 'shard' | 'identity' | 'join' | 'emit'> {
+  const launch = { name: options.name ?? null, script, step: options.step ?? 0 };
+  const config = sidecarConfigOf(model, peers, launch.name, options.untrusted);
+  const parameters = config.layout.size;
+  return {
+    config,
+    model,
+    run: { name: launch.name ?? script, peers, parameters },
+    launch,
+    framework,
+    broadcastsBuffers,
+    isAccelerated,
+    budget: options.budget ?? null,
+    maxSteps: options.maxSteps ?? null,
+    batchSize: options.batchSize ?? null,
+    compression: compressionOf(model, options),
+    keepBest: criterionOf(options),
+    state: options.state ?? null,
+    ...sidecarLimits(parameters),
+  };
+}
