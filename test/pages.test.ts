@@ -100,7 +100,9 @@ test('every scenario script on a page resolves to a manifest', async () => {
       const { resolveScenario } = await import(${module('scenarios/define-scenario.ts')});
       const { manifestOf } = await import(${module('scenarios/manifest.ts')});
       for (let index = 0; index < ${scripts.length}; index++) {
-        await manifestOf(resolveScenario(await loadScenario(index + '.ts')), process.cwd());
+        const definition = await loadScenario(index + '.ts');
+        // A scenario with a command has no manifest, and loading has validated it.
+        if (!definition.command) await manifestOf(resolveScenario(definition), process.cwd());
       }`;
     // Vitest replaces the module loader, so the scripts are loaded in a child process.
     const args = ['--import', fileURLToPath(import.meta.resolve('tsx')), '--input-type=module', '-e', program];

@@ -158,6 +158,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
       script: scriptName(),
       broadcastsBuffers: broadcastBuffers,
       inGroup: false,
+      finishedRuns: SidecarClient.finishedRuns,
       options: loopOptions,
       tensors: await Promise.all(loopModel.all.filter(({ role }) => role !== 'local').map(describeTensor)),
     });

@@ -20,6 +20,8 @@ interface Pending {
 
 /** Starts a sidecar process and sends it requests. It keeps the event loop alive only while a request is pending. */
 export class SidecarClient {
+  /** How many runs this process has finished. */
+  static finishedRuns = 0;
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #pending: Pending[] = [];
   readonly #lastLines: string[] = [];
@@ -76,6 +78,7 @@ export class SidecarClient {
       this.#fail(new MurmurError(response.error.failure, response.error.message));
       return;
     }
+    if ('hasShared' in response && response.hasShared) SidecarClient.finishedRuns++;
     this.#pending.shift()?.resolve(response as never);
     if (this.#pending.length === 0 && this.#child.stdin.writable) this.#keepAlive(false);
   }

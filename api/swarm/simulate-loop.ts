@@ -90,7 +90,7 @@ export async function simulateLoop<T>(
   return loops.run(observers.signal);
 }
 
-function joinOn(machine: LoopMachine): SimulatedJoin {
+export function joinOn(machine: LoopMachine): SimulatedJoin {
   const host: SidecarHost = {
     connect: (log) => machine.connect({ write: (level, line) => log[level](line), createSlots: slotsInMemory }),
     openSlots: () => machine.sidecar!.slots,

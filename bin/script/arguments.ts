@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { constants, existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { builtInNames, loadScenario } from '../../scenarios/load.ts';
@@ -13,11 +13,13 @@ export async function scriptIn(
   set: readonly string[] = [],
 ): Promise<ScriptScenarioDefinition | null> {
   const first = args[0]!;
-  if (/\.m?[jt]s$/.test(first)) {
+  const hasDashes = process.argv.includes('--');
+  const isProgram = hasDashes && ((statSync(first, { throwIfNoEntry: false })?.mode ?? 0) & constants.S_IXUSR) !== 0;
+  if (/\.m?[jt]s$/.test(first) && !isProgram) {
     const definition: unknown = await loadScenario(first);
     return hasCommand(definition) && args.length === 1 ? applyScriptOverrides(definition, set) : null;
   }
-  if (first.endsWith('.json') || (await builtInNames()).includes(first) || !process.argv.includes('--')) return null;
+  if (first.endsWith('.json') || (await builtInNames()).includes(first) || !hasDashes) return null;
   return applyScriptOverrides({ command: [...args] }, set);
 }
 

@@ -15,7 +15,7 @@ export interface MergeContext {
 }
 
 /**
- * Merges consecutive updates of one origin into a single update with the same total effect (see peer/catch-up/README.md). The
+ * Merges consecutive updates of one origin into a single update with the same total effect (see README.md). The
  * merged frame carries the last frame's fingerprint, if any.
  *
  * Returns null if merging saves no bytes, if the updates exceed `MAX_MERGED_BYTES`, if one is dense or signed, if a

@@ -62,11 +62,15 @@ export class Copy {
     }
   }
 
+  get pid(): number {
+    return this.#child.pid!;
+  }
+
   /** Signals the process and its children, and returns whether any of them exists. Signal 0 only checks. */
   signal(signal: NodeJS.Signals | 0): boolean {
     if (this.#isGone) return false;
     try {
-      return HAS_GROUPS ? process.kill(-this.#child.pid!, signal) : this.#child.kill(signal);
+      return HAS_GROUPS ? process.kill(-this.pid, signal) : this.#child.kill(signal);
     } catch {
       return false;
     }

@@ -11,12 +11,10 @@ import type { Copy } from './copy.ts';
 import { copyEnvironments } from './copy-environments.ts';
 import { CopyGroup } from './copy-group.ts';
 import type { ScriptComponents, ScriptRun } from './script-run.ts';
-import { exitedEarly, interruptedEarly, JOIN_HINT, neverJoined } from './script-run.ts';
+import { exitedEarly, interruptedEarly, JOIN_HINT, neverJoined, REMIND_AFTER_MS } from './script-run.ts';
 
 /** How often the copies are checked until training starts. */
 const POLL_INTERVAL_MS = 200;
-/** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */
-const REMIND_AFTER_MS = 60_000;
 
 /**
  * Runs copies of a user's training script as one swarm, until all of them have exited. Throws CONFIG_INVALID if the

@@ -18,6 +18,7 @@ export function execProblem(copies: readonly EndedCopy[], summary: OwnLoopSummar
   if (finished + count('left') < copies.length || (finished === 0 && copies.length > 1)) {
     return `only ${finished} of ${copies.length} copies finished the run; call swarm.finish() after the training loop`;
   }
-  const isEqual = summary.fingerprintsEqual && (summary.fingerprint !== null || finished === 0);
+  const isEqual =
+    (summary.fingerprintsEqual ?? copies.length === 1) && (summary.fingerprint !== null || finished === 0);
   return isEqual ? null : 'the copies ended with different weights';
 }

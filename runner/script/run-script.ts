@@ -32,7 +32,7 @@ export function runScript(
 
 /** Writes the summary and the report of a run. Throws CONFIG_INVALID. */
 export async function reportScript(
-  { folder, copies, simulation }: ScriptRun,
+  { folder, copies, simulation, failure }: ScriptRun,
   target: LoggedTarget | null,
 ): Promise<ReportedScript> {
   // Imported lazily, because the charting library is slow to load.
@@ -42,6 +42,6 @@ export async function reportScript(
   return {
     ...reported,
     metrics: logged.metrics,
-    problem: folder.missing?.message ?? execProblem(copies, reported.summary),
+    problem: failure ?? folder.missing?.message ?? execProblem(copies, reported.summary),
   };
 }

@@ -9,6 +9,8 @@ import { exitText } from '../summary/final-lines.ts';
 import type { SimulatedSetup } from '../summary/simulation-lines.ts';
 import type { TextOutput } from './prefix-lines.ts';
 
+/** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */
+export const REMIND_AFTER_MS = 60_000;
 export const JOIN_HINT = 'the script must call murmuration.join() in Python, or joinSwarm() in TypeScript';
 
 /** Where a run of a script reports, and how it is stopped. */
@@ -36,6 +38,8 @@ export interface ScriptRun {
   /** Those that a simulated fault has killed are left out. */
   readonly copies: readonly EndedCopy[];
   readonly simulation?: SimulatedSetup;
+  /** Why the run was cut short after training had started. */
+  readonly failure?: string;
 }
 
 /** Runs copies in a new folder in `out`, and closes it. A folder without any output is removed. */

@@ -138,8 +138,9 @@ function sourceText({ source, state }: Joined, step: string): string {
 function progressLine(before: Activity, now: Activity, intervalMs: number, peers: number): string {
   const upload = `uploading ${formatBytes((1000 * (now.bytesSent - before.bytesSent)) / intervalMs)}/s`;
   const blocked = blockedText((now.blockedMs - before.blockedMs) / intervalMs);
-  const busy = `sidecar busy ${percentOf((now.busyMs - before.busyMs) / intervalMs)}`;
-  const line = `step ${formatCount(now.step)}: ${reachText(now, peers)}, ${upload}, ${blocked}, ${busy}`;
+  // A simulated sidecar measures no time.
+  const busy = now.busyMs === 0 ? '' : `, sidecar busy ${percentOf((now.busyMs - before.busyMs) / intervalMs)}`;
+  const line = `step ${formatCount(now.step)}: ${reachText(now, peers)}, ${upload}, ${blocked}${busy}`;
   if (now.localSteps > 0) return now.estimate?.limit ? `${line}; limited by the ${now.estimate.limit}` : line;
   return `${line}; no step has been counted yet, so call swarm.step() if the loop is already training`;
 }

@@ -53,6 +53,9 @@ export interface ResolvedOptions extends LoopOptions {
   readonly relay: string[];
 }
 
+/** In `state`, this stands for the number of the run, so that a script that trains twice has two folders. */
+export const RUN_PLACEHOLDER = '{run}';
+
 const asList = (text: string) => text.split(',').map((each) => each.trim());
 /** Each of these options can also be set by the variable `MURMUR_<OPTION>`. `MURMUR_KEY` holds the key itself. */
 const variables = {
@@ -161,7 +164,8 @@ function defaultListen(peers: number | undefined, isFirst: boolean): string {
   return peers === 1 ? '127.0.0.1:0' : `0.0.0.0:${FIRST_PORT}`;
 }
 
-function optionsIn(env: Environment): LoopOptions {
+/** Throws CONFIG_INVALID. */
+export function optionsIn(env: Environment): LoopOptions {
   const options: Record<string, unknown> = {};
   for (const [option, parse] of Object.entries(variables)) {
     const field = `MURMUR_${option.toUpperCase()}`;

@@ -63,6 +63,8 @@ export const requestSchema = z.discriminatedUnion('op', [
     inGroup: z.boolean(),
     /** Whether the trainable tensors are on an accelerator. */
     isAccelerated: z.boolean().optional(),
+    /** How many runs the client's process has finished. */
+    finishedRuns: count.optional(),
     options: loopOptionsSchema,
     tensors: tensorsSchema,
   }),

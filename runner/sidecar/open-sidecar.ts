@@ -24,7 +24,13 @@ import { ownLoopSinks } from '../sinks/own-loop-sinks.ts';
 import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
 import { expandHome, variableIn } from './environment.ts';
 import type { LoopLog } from './loop-log.ts';
-import { compressionOf, criterionOf, resolveLoopOptions, warningsAboutVariables } from './loop-options.ts';
+import {
+  compressionOf,
+  criterionOf,
+  RUN_PLACEHOLDER,
+  resolveLoopOptions,
+  warningsAboutVariables,
+} from './loop-options.ts';
 import type { RequestOf } from './messages.ts';
 import type { OpenedSidecar } from './session.ts';
 import { startSidecarPool } from './sidecar-pool.ts';
@@ -48,6 +54,7 @@ export async function openSidecar(
   const invite = given.invite ?? variableIn(process.env, INVITATION_VARIABLE);
   const invitation = invite ? await readInvitation(expandHome(invite), 'invite') : null;
   const options = resolveLoopOptions(given, process.env, inGroup, invitation);
+  options.state &&= options.state.replaceAll(RUN_PLACEHOLDER, String(1 + (request.finishedRuns ?? 0)));
   const sharedKey = invitation !== null && options.key === undefined ? invitation.key : await readRunKey(options.key);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
   const pool = await startSidecarPool(model.trainable.size, process.env);

@@ -82,3 +82,32 @@ test('on a slow link, loops stream partitions that span their tensors, and learn
     expect(learned).toBeCloseTo(1, 1);
   }
 });
+
+test('a copy that crashes is called again by a start, and the seed decides the bits', async () => {
+  const run = async (seed: number) => {
+    const shards: number[] = [];
+    const results = await simulateLoop(
+      (join, shard) => {
+        shards.push(shard);
+        return descent(100)(join, shard);
+      },
+      {
+        peers: 3,
+        stepMs: 100,
+        seed,
+        faults: [
+          { kind: 'relink', atMs: 0, links: { jitterMs: 200 } },
+          { kind: 'crash', atMs: 4000, peer: 1 },
+          { kind: 'crash', atMs: 4000, peer: 2 },
+          { kind: 'start', atMs: 5000, peer: 1 },
+        ],
+      },
+    );
+    expect(shards).toEqual([0, 1, 2, 1]);
+    return results.map(({ summary }) => summary.fingerprint);
+  };
+  const fingerprints = await run(1);
+  expect(fingerprints).toEqual([fingerprints[0], fingerprints[0]]);
+  expect(await run(1)).toEqual(fingerprints);
+  expect(await run(2)).not.toEqual(fingerprints);
+});

@@ -5,6 +5,7 @@ import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
 import { type SchemaNode, schemaNode } from '../../scenarios/check.ts';
 import { scenarioSchema } from '../../scenarios/schema.ts';
+import { scriptScenarioSchema } from '../../scenarios/script-scenario.ts';
 import { type Failure, MurmurError } from '../../src/support/errors.ts';
 import { zooNames } from '../../trainer/models/zoo.ts';
 import { markdownTable, withBlock } from '../benchmarks/blocks.ts';
@@ -17,8 +18,8 @@ const ENTRY_POINTS = {
   murmuration: new URL('../../api/index.ts', import.meta.url),
   'murmuration/swarm': new URL('../../api/swarm.ts', import.meta.url),
 };
-/** The table of scenario fields documents this type. */
-const OMITTED_TYPE = 'ScenarioDefinition';
+/** The tables of scenario fields document these types. */
+const OMITTED_TYPES = ['ScenarioDefinition', 'ScriptScenarioDefinition'];
 const ERRORS_MODULE = new URL('../../src/support/errors.ts', import.meta.url);
 
 /** A scenario field by its dotted path. */
@@ -34,6 +35,7 @@ export async function generateReference(): Promise<string> {
   const blocks = {
     commands: commands.map(commandSection).join('\n\n'),
     'scenario-fields': scenarioSection(),
+    'script-fields': scriptSection(),
     errors: errorTable(),
     python: pythonSections(),
     api: apiSections(),
@@ -68,14 +70,22 @@ function commandSection(command: Command): string {
   return parts.join('\n\n');
 }
 
-function scenarioSection(): string {
-  const rows = scenarioFields().map((field) => [
+function fieldTable(fields: readonly Field[]): string {
+  const rows = fields.map((field) => [
     code(field.path),
     field.default === undefined ? '' : code(JSON.stringify(field.default)),
     escapePipes(field.doc ?? ''),
   ]);
-  const table = markdownTable([['field', 'default', 'meaning'], ...rows]);
-  return `${table}\n\nThe built-in models are ${zooNames.map(code).join(', ')}.`;
+  return markdownTable([['field', 'default', 'meaning'], ...rows]);
+}
+
+function scriptSection(): string {
+  const listed = new Set(scenarioFields().map(({ doc }) => doc));
+  return fieldTable(scenarioFields(schemaNode(scriptScenarioSchema)).filter(({ doc }) => !listed.has(doc)));
+}
+
+function scenarioSection(): string {
+  return `${fieldTable(scenarioFields())}\n\nThe built-in models are ${zooNames.map(code).join(', ')}.`;
 }
 
 function errorTable(): string {
@@ -93,7 +103,7 @@ function apiSections(): string {
   const sections = Object.entries(ENTRY_POINTS).map(([specifier, module]) => {
     const exports = reExportsOf(module);
     const declarations = exports
-      .filter(({ name }) => name !== OMITTED_TYPE)
+      .filter(({ name }) => !OMITTED_TYPES.includes(name))
       .map(declarationOf)
       .filter((declaration) => !printed.has(declaration));
     for (const declaration of declarations) printed.add(declaration);

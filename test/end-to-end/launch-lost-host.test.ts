@@ -1,24 +1,22 @@
 /** @module-tag long */
-import { spawnSync } from 'node:child_process';
+
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, test } from 'vitest';
 import { Hosts } from '../../runner/local/hosts.ts';
 import type { Summary } from '../../runner/summary/summary.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';
 import { describeOnHosts } from '../support/hosts.ts';
-import { BuiltMurmur, builtModule, until } from './built-murmur.ts';
+import { BuiltMurmur, builtModule } from './built-murmur.ts';
+import { createSshKeys, hasSsh, LOGIN, sshCommand, startSshd } from './sshd.ts';
 import { Workplace } from './workplace.ts';
 
-const SSHD = '/usr/sbin/sshd';
-const hasSsh = existsSync(SSHD) && spawnSync('ssh', ['-V']).status === 0;
 const ADDRESSES = { launcher: ['10.0.0.1'], healthy: ['10.0.0.2'], lost: ['10.0.0.3'] };
 /** The stages run concurrently, since they mostly wait for timeouts. */
 const TIMEOUT_MS = 600_000;
 
 const MURMUR = `${process.execPath} ${builtModule}`;
-const LOGIN = 'sh -c "$SSH_ORIGINAL_COMMAND"';
 /** A host cuts its own link, so that the moment is exact. Packets then vanish, and no connection is reset. */
 const CUT = 'ip link set dev eth0 down';
 const cutAt = (text: string) =>
@@ -38,35 +36,8 @@ const stages = [
 
 const workplace = new Workplace();
 
-/** Starts an sshd whose logins print a banner without a final newline, and back up every model on the host. */
-async function startSshd(hosts: Hosts, host: string, folder: string, login: string): Promise<void> {
-  const home = join(folder, host);
-  await mkdir(join(home, 'originals'), { recursive: true });
-  const script = `export TMPDIR=${home}/tmp
-    cp $TMPDIR/*/replicas/*.mur ${home}/originals 2>/dev/null
-    printf 'Welcome to ${host}\\nNo mail.'
-    ${login}
-    printf Goodbye`;
-  await writeFile(join(home, 'login'), script);
-  const settings = [
-    'Port 2222',
-    `HostKey ${workplace.path('host')}`,
-    `AuthorizedKeysFile ${workplace.path('client.pub')}`,
-    'StrictModes no',
-    'PasswordAuthentication no',
-    'PidFile none',
-    `ForceCommand sh ${home}/login`,
-  ];
-  await writeFile(join(home, 'sshd'), settings.join('\n'));
-  const sshd = hosts.spawn(host, [SSHD, '-D', '-e', '-f', join(home, 'sshd')], { stdio: ['ignore', 'ignore', 'pipe'] });
-  let log = '';
-  sshd.stderr!.on('data', (chunk) => (log += chunk));
-  await until(() => log.includes('listening'));
-}
-
 function startLaunch(hosts: Hosts, hostFile: string, murmur: string, out: string): BuiltMurmur {
-  const options = '-F /dev/null -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR';
-  const ssh = `${hosts.on('launcher').join(' ')} ssh ${options} -i ${workplace.path('client')}`;
+  const ssh = sshCommand(workplace, hosts);
   const flags = ['--hosts', hostFile, '--ssh', ssh, '--murmur', murmur, '--timeout', '20', '--out', out];
   return new BuiltMurmur(['launch', 'manifest.json', '--json', ...flags], workplace.folder);
 }
@@ -78,10 +49,7 @@ async function filesIn(folder: string): Promise<string[]> {
 describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
   beforeAll(async () => {
     if (!hasSsh) return;
-    await mkdir('/run/sshd', { recursive: true });
-    for (const key of ['host', 'client']) {
-      spawnSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', workplace.path(key)]);
-    }
+    await createSshKeys(workplace);
     await workplace.write('hosts', 'root@10.0.0.2:2222\n10.0.0.3 port=2222 username=root\n');
     const plan = ['plan', 'small.mjs', '--peers', '2', '--set', 'limits.samples=6000', '--out', 'manifest.json'];
     await new BuiltMurmur(plan, workplace.folder).ended;
@@ -94,8 +62,8 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
       const folder = workplace.path(`stage-${index}`);
       const hosts = await Hosts.start(ADDRESSES);
       onTestFinished(() => hosts.close());
-      await startSshd(hosts, 'healthy', folder, LOGIN);
-      await startSshd(hosts, 'lost', folder, login);
+      await startSshd(workplace, hosts, 'healthy', folder, LOGIN);
+      await startSshd(workplace, hosts, 'lost', folder, login);
       if (isCutAtStart) hosts.run('lost', ...CUT.split(' '));
 
       const out = join(folder, 'runs');
@@ -135,7 +103,7 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
         const folder = workplace.path('hung');
         const hosts = await Hosts.start({ launcher: ['fd00::1'], healthy: ['fd00::2'], hung: ['fd00::3'] });
         onTestFinished(() => hosts.close());
-        for (const host of ['healthy', 'hung']) await startSshd(hosts, host, folder, LOGIN);
+        for (const host of ['healthy', 'hung']) await startSshd(workplace, hosts, host, folder, LOGIN);
         await workplace.write('hosts6', 'root@[fd00::2]:2222\nroot@[fd00::3]:2222\n');
         const script = `printf Loading; ${MURMUR} "$@"; [ $RANK = 0 ] || kill -STOP $$`;
         const wrapper = await workplace.write('hanging-murmur', script);

@@ -121,7 +121,8 @@ async function measure(
     );
     if (components.signal.aborted) throw new Error(`interrupted; the finished runs are in ${folder}`);
     const { summary, metrics, problem, reportFile } = await reportScript(ran, scenario.target);
-    if (ran.copies.some(({ exit }) => exit?.code !== 0)) throw new Error(`${title}: ${problem}`);
+    if (ran.failure !== undefined || ran.copies.some(({ exit }) => exit?.code !== 0))
+      throw new Error(`${title}: ${problem}`);
     if (problem !== null) components.notify(`warning: ${title}: ${problem}`);
     requireLogged(scenario.target!, metrics);
     const { timeToTargetSeconds, trainingSeconds, finalScore, bytes, warnings, target } = summary;

@@ -1,11 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import type { PeerEvent } from '../../../peer/events/events.ts';
+import { isExternallyReachable } from '../../../protocols/transports/libp2p/own-addresses.ts';
 import { formatSharedKey } from '../../../protocols/transports/libp2p/shared-key.ts';
 import type { ScriptScenario } from '../../../scenarios/script-scenario.ts';
 import { Mutex } from '../../../src/support/mutex.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
+import { RUN_PLACEHOLDER } from '../../sidecar/loop-options.ts';
 import type { ProcessEnd } from '../../sinks/run-metrics.ts';
 import { placeOnHost } from '../../ssh/hosts-file.ts';
 import { RemoteFolder } from '../../ssh/remote-folder.ts';
@@ -14,7 +16,15 @@ import { remotePath } from '../../ssh/shell-words.ts';
 import { exitText } from '../../summary/final-lines.ts';
 import { copyVariables } from '../copy-environments.ts';
 import type { EndedCopy, ScriptComponents, ScriptRun } from '../script-run.ts';
-import { datedNameOf, exitedEarly, inRunFolder, interruptedEarly, neverJoined } from '../script-run.ts';
+import {
+  datedNameOf,
+  exitedEarly,
+  inRunFolder,
+  interruptedEarly,
+  JOIN_HINT,
+  neverJoined,
+  REMIND_AFTER_MS,
+} from '../script-run.ts';
 import { checkHost } from './check-host.ts';
 import { type Attempt, commandFile, KEY_FILE } from './host-scripts.ts';
 import { RemoteCopy } from './remote-copy.ts';
@@ -70,7 +80,10 @@ class ScriptLaunch {
   }
 
   async run(): Promise<EndedCopy[]> {
-    const { signal } = this.#components;
+    const { signal, notify } = this.#components;
+    const cancelReminder = systemClock.after(REMIND_AFTER_MS, () => {
+      if (this.#addresses.size === 0) notify(`the other copies start once the first has joined; ${JOIN_HINT}`);
+    });
     let copies: EndedCopy[] = [];
     signal.addEventListener('abort', this.#stop);
     try {
@@ -79,6 +92,7 @@ class ScriptLaunch {
       if (this.#failure !== null || !this.#isTraining) throw this.#failure ?? interruptedEarly();
       return copies;
     } finally {
+      cancelReminder();
       signal.removeEventListener('abort', this.#stop);
       await Promise.all(this.#stops);
       await this.#clear(copies);
@@ -148,7 +162,8 @@ class ScriptLaunch {
       index,
       outputFile,
       attempt: this.#attemptOf(index, restarts, folder),
-      isWanted: () => this.#isActive,
+      isWanted: () =>
+        this.#isActive || (this.#isTraining && !this.#isStopping && [...this.#running].some(({ isLost }) => !isLost)),
       onEvent: (event) => this.#record(index, event),
     });
     this.#running.add(copy);
@@ -163,12 +178,18 @@ class ScriptLaunch {
     const { hosts, port, state, scenario } = this.#init;
     const { localRank, localSize, listen } = placeOnHost(hosts, shard, port);
     // Hosts may not resolve each other's names, so peers join by IP address.
-    const join = [...this.#addresses].flatMap(([other, addresses]) => (other === shard ? [] : addresses));
+    const join = [...this.#addresses].flatMap(([other, addresses]) =>
+      addresses.filter(
+        (address) =>
+          other !== shard &&
+          (hosts[other] === hosts[shard] || isExternallyReachable(address) || !addresses.some(isExternallyReachable)),
+      ),
+    );
     return {
       name: `${shard}-${restarts}`,
       localRank,
       localSize,
-      state: remotePath(`${state ?? `${folder.path}/state`}/${shard}`),
+      state: remotePath(`${state ?? `${folder.path}/state`}/${shard}/run-${RUN_PLACEHOLDER}`),
       variables: {
         ...copyVariables(scenario, shard),
         MURMUR_LISTEN: listen.join(),
@@ -179,10 +200,14 @@ class ScriptLaunch {
 
   #record(shard: number, event: PeerEvent): void {
     this.#results.log(event);
-    this.#isTraining ||= event.type === 'started';
-    this.#hasSharedModel ||= event.type === 'finished' && event.report.model !== 'own';
+    this.#isTraining ||= event.type === 'started' && this.#failure === null;
+    this.#hasSharedModel ||= event.type === 'finished' && event.report.model === 'shared';
     if (event.type !== 'listening') return;
-    this.#addresses.set(shard, event.addresses);
+    // A peer has a new ID in each run, and after it has lost its state.
+    this.#addresses.set(
+      shard,
+      event.addresses.map((address) => address.replace(/\/p2p\/\w+$/, '')),
+    );
     this.#firstListens.notify();
   }
 
@@ -196,7 +221,7 @@ class ScriptLaunch {
   async #clear(copies: readonly EndedCopy[]): Promise<void> {
     const { hosts, state } = this.#init;
     const holdsTraining =
-      state === null && this.#isTraining && !(this.#hasSharedModel && copies.some(({ exit }) => exit?.code === 0));
+      state === null && this.#isTraining && !(this.#hasSharedModel && copies.every(({ exit }) => exit?.code === 0));
     const remarks = [...this.#folders].map(([host, folder]) => {
       if (copies.some(({ index, exit }) => hosts[index] === host && exit === null))
         return `gave up on ${host}; its script may still be running, with its files in ${folder.path}`;

@@ -38,7 +38,7 @@ export class RemoteCopy {
   readonly #output = new PassThrough();
   readonly #events: LineSplitter;
   #exit: ProcessEnd | null = null;
-  #isLost = false;
+  isLost = false;
   #isStopping = false;
 
   constructor(folder: RemoteFolder, init: RemoteCopyInit) {
@@ -71,11 +71,11 @@ export class RemoteCopy {
   async #follow(): Promise<ProcessEnd | null> {
     const { notify, isWanted } = this.#init;
     for (;;) {
-      const isLastTry = this.#isLost && !isWanted();
+      const isLastTry = this.isLost && !isWanted();
       const { message } = await this.#connect();
-      if (this.#exit !== null || (isLastTry && this.#isLost)) return this.#exit;
-      if (!this.#isLost) notify(`lost ${this.#folder.host.name} (${message}); reconnecting`);
-      this.#isLost = true;
+      if (this.#exit !== null || (isLastTry && this.isLost)) return this.#exit;
+      if (!this.isLost) notify(`lost ${this.#folder.host.name} (${message}); reconnecting`);
+      this.isLost = true;
       await delay(RECONNECT_MS);
     }
   }
@@ -91,8 +91,8 @@ export class RemoteCopy {
   }
 
   #noteAnswer(): void {
-    if (!this.#isLost) return;
-    this.#isLost = false;
+    if (!this.isLost) return;
+    this.isLost = false;
     this.#init.notify(`${this.#folder.host.name} is responding again`);
     if (this.#isStopping) void this.stop();
   }

@@ -37,6 +37,11 @@ export class ClientConnection {
     return null;
   }
 
+  /** Whether the client has yet to leave. */
+  get isOpen(): boolean {
+    return this.#socket.readable && this.#socket.writable;
+  }
+
   write(line: string): void {
     if (this.#socket.writable) this.#socket.write(line);
   }

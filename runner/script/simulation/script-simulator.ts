@@ -7,6 +7,7 @@ import { formatQuantity } from '../../../src/support/format.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import type { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { optionsIn } from '../../sidecar/loop-options.ts';
 import { departureSchema } from '../../sidecar/messages.ts';
 import { failureLine, logLine } from '../../sidecar/output-lines.ts';
 import { TransferBuffer } from '../../sidecar/transfer-buffer.ts';
@@ -19,7 +20,7 @@ import type { SimulatedSetup } from '../../summary/simulation-lines.ts';
 import { describeFault } from '../../summary/simulation-lines.ts';
 import { copyVariables, machineShares } from '../copy-environments.ts';
 import { CopyGroup } from '../copy-group.ts';
-import type { EndedCopy, ScriptComponents } from '../script-run.ts';
+import type { EndedCopy, ScriptComponents, ScriptRun } from '../script-run.ts';
 import { exitedEarly, interruptedEarly, neverJoined } from '../script-run.ts';
 import type { ClientConnection, ClientMessage } from './client-connection.ts';
 import { parametersIn, requireMemoryFor } from './memory-check.ts';
@@ -84,8 +85,8 @@ export class ScriptSimulator {
     this.#clock = this.#loops.simulator.clock;
   }
 
-  /** Returns when all copies have ended, or after an interrupt. Throws CONFIG_INVALID, PEER_FAILED or TIMED_OUT. */
-  async run(): Promise<EndedCopy[]> {
+  /** Returns when all copies have ended, or after an interrupt. Throws a `MurmurError` if training cannot start. */
+  async run(): Promise<Pick<ScriptRun, 'copies' | 'failure'>> {
     const { signal, notify } = this.#components;
     let ending: 'finished' | 'failed' = 'failed';
     try {
@@ -94,11 +95,12 @@ export class ScriptSimulator {
       const skipped = this.#init.setup.faults.length - this.#injectedFaults;
       if (skipped > 0) notify(`warning: the run ended before ${formatQuantity(skipped, 'fault')} could be injected`);
       ending = 'finished';
-      return copies;
+      return { copies };
     } catch (error) {
-      if (!signal.aborted) throw error;
-      if (!this.#isTraining) throw interruptedEarly();
-      return [];
+      if (!this.#isTraining) throw signal.aborted ? interruptedEarly() : error;
+      if (signal.aborted) return { copies: [] };
+      if (!isFailure(error)) throw error;
+      return { copies: [], failure: error.message };
     } finally {
       await Promise.all(this.#copies.map((copy) => copy.kill()));
       await this.#group.stop('SIGKILL');
@@ -116,6 +118,11 @@ export class ScriptSimulator {
     const connection = await Promise.race([first.peek(), rejectOnAbort(this.#components.signal)]);
     if (connection === null) throw earlyExitOf(await first.process, false);
     requireMemoryFor(machinesOf(setup, peers), connection);
+    const { step, state } = connection.opening.options;
+    const { notify } = this.#components;
+    if (step) notify(`warning: the script resumes at step ${step}, so this run depends on the files of an earlier one`);
+    if (state)
+      notify(`simulated peers have simulated disks, so they neither read nor write their checkpoints in ${state}`);
     this.#watchForStall(stallLimitMs(setup, peers * parametersIn(connection.opening)));
     for (let index = 0; index < peers; index++)
       this.#preloaded.set(index, index === 0 ? first : this.#spawn(index, peers));
@@ -165,7 +172,7 @@ export class ScriptSimulator {
     const sidecar = machine.connect({
       write: (level, text) => connection.write(logLine(level, text)),
       createSlots: (chunkValues) => TransferBuffer.create(chunkValues, inlinePool),
-      defaults: { name, budget: budget ?? undefined },
+      defaults: { name, budget: budget ?? optionsIn(process.env).budget },
       resultsFile: copy.resultsFile,
     });
     const respond = async (response: object) => {

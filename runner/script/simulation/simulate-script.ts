@@ -28,7 +28,7 @@ export async function simulateScript(
     log: (event) => folder.log(event),
     trace: setup.trace ? (line) => folder.trace(line) : undefined,
   });
-  return { copies: await simulator.run(), simulation: setup };
+  return { ...(await simulator.run()), simulation: setup };
 }
 
 /** Returns the scenario's step time. If that is `measured`, one copy takes a few steps, and saves its output in `folder`. */
@@ -52,10 +52,11 @@ export async function stepMsOf(
       onStep: (ms) => times.push(ms) === WARM_UP_STEPS + TIMED_STEPS && enough.abort(),
     },
   );
-  const [copy] = await simulator.run().finally(() => enough.abort());
+  const { copies, failure } = await simulator.run().finally(() => enough.abort());
   if (signal.aborted) throw interruptedEarly();
+  if (failure !== undefined) throw new Error(failure);
   const median = spread(times.slice(-TIMED_STEPS))?.median;
-  if (median === undefined) throw exitedEarly(copy!);
+  if (median === undefined) throw exitedEarly(copies[0]!);
   const ms = Math.max(MIN_STEP_MS, Number(median.toPrecision(2)));
   notify(`a step takes ${ms} ms here; set the step time to simulate other machines, or to repeat this run exactly`);
   return ms;

@@ -7,11 +7,13 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
 import { readLog } from '../../logs/read-log.ts';
+import { failureLine } from '../../sidecar/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../../sidecar/simulator-proxy.ts';
 import type { Copy, CopyInit } from '../copy.ts';
 import type { CopyGroup } from '../copy-group.ts';
 import { JOIN_HINT } from '../script-run.ts';
 import { ClientConnection } from './client-connection.ts';
+import { killTree } from './process-tree.ts';
 
 /** The path of a Unix socket has at most 103 bytes. */
 const MAX_FOLDER_BYTES = 80;
@@ -32,7 +34,7 @@ export class SimulatedCopy {
   readonly #sockets: Socket[] = [];
   readonly #connections: ClientConnection[] = [];
   readonly #changes = new Notifier();
-  #hasJoined = false;
+  #latest: ClientConnection | null = null;
   #hasNotified = false;
 
   constructor(group: CopyGroup, init: SimulatedCopyInit) {
@@ -51,10 +53,7 @@ export class SimulatedCopy {
   async peek(): Promise<ClientConnection | null> {
     const { ended } = await this.process;
     if (this.#connections.length === 0)
-      await this.unlessHung(
-        this.#hasJoined ? 'exited' : 'joined the swarm',
-        Promise.race([this.#changes.wait(), ended]),
-      );
+      await this.unlessHung(this.#latest ? 'exited' : 'joined the swarm', Promise.race([this.#changes.wait(), ended]));
     return this.#connections[0] ?? null;
   }
 
@@ -70,7 +69,7 @@ export class SimulatedCopy {
     const problemAfter = (seconds: number) => `has not ${expected} after ${seconds} s of real time`;
     const hung = new AbortController();
     const fail = () => {
-      const cause = this.#hasJoined ? 'copies take turns, so none may wait for another outside the swarm' : JOIN_HINT;
+      const cause = this.#latest ? 'copies take turns, so none may wait for another outside the swarm' : JOIN_HINT;
       const hint = `${cause}; see ${outputFile}, or raise --timeout (simulation.timeoutSeconds) if it is only slow`;
       hung.abort(
         new MurmurError({ code: 'PEER_FAILED', peer: `[${index}]`, problem: problemAfter(timeoutSeconds), hint }),
@@ -93,8 +92,8 @@ export class SimulatedCopy {
   /** Kills what is left of the process, and removes its socket. */
   async kill(): Promise<void> {
     const copy = await this.process.catch(() => null);
+    if (copy?.exit === null) killTree(copy.pid);
     copy?.signal('SIGKILL');
-    // This also ends a process that has left the copy's group, as the workers of torchrun do.
     for (const socket of this.#sockets) socket.destroy();
     this.#server.close();
     await copy?.ended;
@@ -105,7 +104,12 @@ export class SimulatedCopy {
     this.#sockets.push(socket.on('error', () => {}));
     const connection = await ClientConnection.accept(socket);
     if (connection === null) return;
-    this.#hasJoined = true;
+    if (this.#latest?.isOpen) {
+      const problem = 'a simulated script can be in only one swarm at a time';
+      const hint = 'pass all of its models to one join';
+      return connection.end(failureLine(new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint })));
+    }
+    this.#latest = connection;
     this.#connections.push(connection);
     this.#changes.notify();
   }

@@ -21,7 +21,7 @@ import { encodeFixed16 } from './sixteen-bits.ts';
 import { packUsage } from './usage.ts';
 
 /**
- * Serializes a model as a `.mur` file. README.md in this folder specifies the format.
+ * Serializes a model as a `.mur` file. src/formats/mur/README.md specifies the format.
  *
  * @param coder the entropy coder to use; by default each tensor uses the one with the shortest output
  */

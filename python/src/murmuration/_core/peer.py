@@ -31,6 +31,8 @@ class BestModel:
 
 
 class Peer:
+    _finished_runs = 0
+
     def __init__(self, weights: Weights, probe: LossProbe | None) -> None:
         self.sidecar = Sidecar()
         self._weights = weights
@@ -54,6 +56,7 @@ class Peer:
             broadcastsBuffers=broadcasts_buffers,
             inGroup=in_group,
             isAccelerated=self._weights.is_accelerated,
+            finishedRuns=Peer._finished_runs,
             options=options,
             tensors=self._weights.describe(is_end=False),
         )
@@ -142,6 +145,7 @@ class Peer:
         self._transfer.upload("buffers", weights.region(offered))
         result = self.sidecar.request("finish", timeout=timeout)
         if result["hasShared"]:
+            Peer._finished_runs += 1
             self._transfer.download("shared", self._trainable())
         self._transfer.download("buffers", weights.region(result["buffers"]))
         return {**result, "buffers": sorted({*offered, *ended["best"], *result["buffers"]})}

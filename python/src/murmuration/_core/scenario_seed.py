@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib.abc
+import multiprocessing
 import os
 import random
 import sys
@@ -20,16 +21,27 @@ _SEEDERS: dict[str, Callable[[Any, int], object]] = {
 
 def seed_from_environment() -> None:
     """Seeds the global generators from `MURMUR_SEED`, differently on each peer, as those of unseeded processes are."""
-    torch = sys.modules.get("torch")
-    # PyTorch draws a seed of 64 bits, so a small one is the script's.
-    if not os.environ.get("MURMUR_SEED") or (torch is not None and torch.initial_seed() < 2**32):
+    if not os.environ.get("MURMUR_SEED"):
         return
-    place = "/".join(os.environ.get(name, "") for name in ("MURMUR_SEED", "MURMUR_SHARD", "RANK"))
-    seed = random.Random(place).getrandbits(32)
-    random.seed(seed)
-    for name in _SEEDERS.keys() & sys.modules.keys():
+    place = [os.environ.get(name, "") for name in ("MURMUR_SEED", "MURMUR_SHARD", "RANK")]
+    seed = random.Random("/".join([*place, multiprocessing.current_process().name])).getrandbits(32)
+    seeded = _seeded_by_script()
+    # The state of Python's generator does not show whether it was seeded. Scripts usually seed all of theirs at once.
+    if not seeded:
+        random.seed(seed)
+    for name in (_SEEDERS.keys() & sys.modules.keys()) - seeded:
         _SEEDERS[name](sys.modules[name], seed)
     sys.meta_path.insert(0, _SeedOnImport(seed))
+
+
+def _seeded_by_script() -> set[str]:
+    torch, numpy = sys.modules.get("torch"), sys.modules.get("numpy")
+    checks = {
+        # Without a seed, PyTorch draws one of 64 bits, and NumPy sets the first word of its state to 2^31.
+        "torch": torch is not None and torch.initial_seed() < 2**32,
+        "numpy": numpy is not None and numpy.random.get_state()[1][0] != 2**31,
+    }
+    return {name for name, is_seeded in checks.items() if is_seeded}
 
 
 class _SeedOnImport(importlib.abc.MetaPathFinder):
