@@ -65,6 +65,14 @@ test('the only peer resumes from its checkpoint, and a fault after the end is re
   expect(ran.stderr).toMatch(/resumed from \S+ at step [5-9]\d.*the run ended before 1 fault/s);
 });
 
+test('without a step time, the script is timed first', async () => {
+  const file = await workplace.write('timed.mjs', noisyLoop());
+  const { stdout, stderr } = await workplace.run('exec', '--peers=1', '--uplink=1mbit', '--json', '--', node, file);
+  const { simulation, peers } = JSON.parse(stdout);
+  expect(stderr).toContain(`a step takes ${simulation.step.ms} ms here`);
+  expect(peers).toMatchObject([{ starts: 1, samples: 100 }]);
+});
+
 test('a run that one peer survives is a success', async () => {
   const file = await writeScenario({ step: { ms: 1000 }, faults: [{ kind: 'crash', atMs: 9000, peer: 0 }] });
   expect(await workplace.run('run', file)).toMatchObject({ status: 0 });
@@ -73,7 +81,7 @@ test('a run that one peer survives is a success', async () => {
 test.each([
   [
     'joins two swarms',
-    noisyLoop({ afterStep: 'await joinSwarm({ tensors: { v: w.slice() } });' }),
+    noisyLoop({ afterStep: 'await joinSwarm({ name: "other", tensors: { v: w.slice() } });' }),
     ['--peers=1'],
     1,
     /only one swarm at a time/,
@@ -95,7 +103,7 @@ test.each([
     2,
     /would need about .* simulate at most \d+ peers/,
   ],
-])('a script that %s gets a clear error', async (_, script, flags, status, message) => {
+])('a script that %s gets a clear error', { tags: 'integration' }, async (_, script, flags, status, message) => {
   const file = await workplace.write('faulty.mjs', script);
   const ran = await workplace.run('exec', '--peers=2', '--step=1s', ...flags, '--', node, file);
   expect(ran).toMatchObject({ status, stderr: expect.stringMatching(message) });
@@ -115,16 +123,16 @@ test('an interrupt ends a script that hangs in a step, and still writes the repo
   ]);
 });
 
-test('murmur compare measures a step, and plots one machine beside a swarm on each link', async () => {
+test('murmur compare plots one machine beside a swarm on each link', async () => {
   const file = await workplace.write('compared.mjs', noisyLoop());
-  const flags = ['--peers=2', '--links=50kbit,1gbit', '--target=loss=0.2', '--out=compared', '--json'];
+  const flags = ['--peers=2', '--links=50kbit,1gbit', '--steps=20ms', '--target=loss=0.2', '--out=compared', '--json'];
   const ran = await workplace.run('compare', ...flags, '--', node, file);
   expect(ran.status, ran.stderr).toBe(0);
   const { systems, simulation, verdict } = JSON.parse(ran.stdout);
   expect(systems).toMatchObject(['one machine', '2 peers at 50kbit', '2 peers at 1gbit'].map((name) => ({ name })));
   const alone = JSON.parse(await read(systems[0].runs[0].reportFile.replace('report.html', 'summary.json')));
   expect(1000 * systems[0].timeToTargetSeconds).toBeCloseTo(alone.samplesToTarget * simulation.stepMs, 1);
-  expect(systems[1].runs[0].trainingSeconds).toBeGreaterThan(systems[2].runs[0].trainingSeconds);
+  expect(systems[1].runs[0].bytesToTarget).toBeLessThan(systems[2].runs[0].bytesToTarget);
   expect(ran.stderr).toContain(verdict);
   expect(await readResult('compared', 'compare.html')).toMatch(/Time to target.*<svg.*2 peers at 50kbit/s);
 });
