@@ -49,5 +49,5 @@ def test_the_seed_of_a_scenario_differs_by_shard_and_keeps_that_of_the_script():
         return subprocess.check_output([sys.executable, "-c", script], env=environment, timeout=TIMEOUT)
 
     own = "random.seed(0); numpy.random.seed(0);"
-    assert draw("0") == draw("0") != draw("1")
+    assert draw("0") == draw("0", "numpy.random.rand();") != draw("1")
     assert draw("0", own) == draw("1", own)

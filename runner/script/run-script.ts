@@ -11,6 +11,8 @@ import { datedNameOf, inRunFolder } from './script-run.ts';
 /** A run of a script with its summary and its report. */
 export interface ReportedScript extends ReportedOwnLoop {
   readonly metrics: RunMetrics;
+  /** Whether copying the initial weights took long enough to be logged. */
+  readonly hasSlowStart: boolean;
   /** Why the run has failed, or null if it has not. */
   readonly problem: string | null;
 }
@@ -42,6 +44,7 @@ export async function reportScript(
   return {
     ...reported,
     metrics: logged.metrics,
+    hasSlowStart: logged.merged.events.some((event) => event.type === 'transfer' && event.content === 'start'),
     problem: failure ?? folder.missing?.message ?? execProblem(copies, reported.summary),
   };
 }

@@ -120,7 +120,7 @@ async function measure(
       title.replaceAll(/[ ,]+/g, '-'),
     );
     if (components.signal.aborted) throw new Error(`interrupted; the finished runs are in ${folder}`);
-    const { summary, metrics, problem, reportFile } = await reportScript(ran, scenario.target);
+    const { summary, metrics, problem, reportFile, hasSlowStart } = await reportScript(ran, scenario.target);
     if (ran.failure !== undefined || ran.copies.some(({ exit }) => exit?.code !== 0))
       throw new Error(`${title}: ${problem}`);
     if (problem !== null) components.notify(`warning: ${title}: ${problem}`);
@@ -133,6 +133,7 @@ async function measure(
       finalScore: finalScore!.median,
       bytesToTarget: bytes.sentToTarget,
       warnings,
+      hasSlowStart,
       reportFile,
       curve: curveOf(metrics, target!.metric),
     });

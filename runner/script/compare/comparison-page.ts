@@ -23,8 +23,8 @@ function section(comparison: ScriptComparison): string {
   const [head, ...rows] = scriptComparisonRows(comparison);
   const colors = [swarmColor, ...peerColors(comparison.systems.length - 1)];
   return `<p><strong>${escapeHtml(scriptVerdict(comparison))}</strong></p>
-${table(head!, rows)}
 <p>${escapeHtml(scriptComparisonNotes(comparison).join(' '))}</p>
+${table(head!, rows)}
 ${[timesFigure(comparison, colors), scoresFigure(comparison, colors)].map(figureSection).join('\n')}`;
 }
 

@@ -17,6 +17,8 @@ export interface ComparedScriptRun {
   readonly trainingSeconds: number;
   readonly finalScore: number;
   readonly warnings: readonly string[];
+  /** See `ReportedScript`. */
+  readonly hasSlowStart: boolean;
   readonly reportFile: string;
   /** The target's metric by seconds, as the median over the peers. */
   readonly curve: readonly Point[];
@@ -107,6 +109,9 @@ export function scriptComparisonNotes({ simulation, systems }: ScriptComparison)
       : `Simulated with steps of ${simulation.stepMs} ms and a latency of ${rangeText(simulation.latencyMs)} ms. Coding was ${CODING_TEXTS[simulation.coding]}.`,
     ...(simulation?.faults.length ? [`The swarms' faults were ${describeFaults(simulation.faults)}.`] : []),
     `One machine is the same script with all the data. ${seeds === 1 ? 'There was one seed; pass --seeds for more.' : `Figures are medians of ${seeds} seeds.`}`,
+    ...(systems.some(({ runs }) => runs.some((run) => run.hasSlowStart))
+      ? ['Peers had to download the initial weights first; a fixed seed for the model avoids that.']
+      : []),
     ...(warnings.length > 0 ? [`Peers warned of ${formatList(warnings)}; see their output in each run's folder.`] : []),
   ];
 }

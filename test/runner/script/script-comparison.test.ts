@@ -11,6 +11,7 @@ function comparisonOf(times: (number | null)[][]): ScriptComparison {
     trainingSeconds: 50,
     finalScore: 1,
     warnings: [],
+    hasSlowStart: false,
     reportFile: '',
     curve: [],
   };

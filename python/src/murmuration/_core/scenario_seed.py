@@ -37,9 +37,9 @@ def seed_from_environment() -> None:
 def _seeded_by_script() -> set[str]:
     torch, numpy = sys.modules.get("torch"), sys.modules.get("numpy")
     checks = {
-        # Without a seed, PyTorch draws one of 64 bits, and NumPy sets the first word of its state to 2^31.
+        # Without a seed, PyTorch draws one of 64 bits, and NumPy keeps the sequence that it has drawn.
         "torch": torch is not None and torch.initial_seed() < 2**32,
-        "numpy": numpy is not None and numpy.random.get_state()[1][0] != 2**31,
+        "numpy": numpy is not None and numpy.random.mtrand._rand._bit_generator._seed_seq is None,
     }
     return {name for name, is_seeded in checks.items() if is_seeded}
 
