@@ -1,4 +1,5 @@
 import type { LoggedTarget, ScriptScenario } from '../../scenarios/script-scenario.ts';
+import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { ownLoopIn } from '../logs/own-loop-logs.ts';
 import { readLog } from '../logs/read-log.ts';
 import type { ReportedOwnLoop } from '../report-own-loop.ts';
@@ -25,10 +26,12 @@ export function runScript(
   name = datedNameOf(scenario),
 ): Promise<ScriptRun> {
   return inRunFolder(out, name, async (folder) => {
-    if (scenario.mode === 'real') return execCopies(components, scenario, folder);
-    // Imported lazily, because it loads the whole engine.
-    const { simulateScript } = await import('./simulation/simulate-script.ts');
-    return simulateScript(components, scenario, folder);
+    // The simulator is imported lazily, because it loads the whole engine.
+    const run =
+      scenario.mode === 'real' ? execCopies : (await import('./simulation/simulate-script.ts')).simulateScript;
+    // A comparison has one signal for all runs, on which their listeners would pile up.
+    const stop = linkedAbort(components.signal);
+    return run({ ...components, signal: stop.signal }, scenario, folder).finally(() => stop.abort());
   });
 }
 

@@ -54,7 +54,9 @@ test('under every kind of fault, a script ends with one model, and its real spee
   expect(await readResult('first', 'report.html')).toMatch(/steps of 1000 ms.*coding time.*charged/s);
 });
 
-test('the only peer resumes from its checkpoint, and a fault after the end is reported', async () => {
+test('the only peer resumes from its checkpoint, and a fault after the end is reported', {
+  tags: 'integration',
+}, async () => {
   const faults = [
     { kind: 'crash', atMs: 90_500, peer: 0 },
     { kind: 'start', atMs: 95_000, peer: 0 },
@@ -65,7 +67,7 @@ test('the only peer resumes from its checkpoint, and a fault after the end is re
   expect(ran.stderr).toMatch(/resumed from \S+ at step [5-9]\d.*the run ended before 1 fault/s);
 });
 
-test('without a step time, the script is timed first', async () => {
+test('without a step time, the script is timed first', { tags: 'integration' }, async () => {
   const file = await workplace.write('timed.mjs', noisyLoop());
   const { stdout, stderr } = await workplace.run('exec', '--peers=1', '--uplink=1mbit', '--json', '--', node, file);
   const { simulation, peers } = JSON.parse(stdout);
@@ -73,7 +75,7 @@ test('without a step time, the script is timed first', async () => {
   expect(peers).toMatchObject([{ starts: 1, samples: 100 }]);
 });
 
-test('a run that one peer survives is a success', async () => {
+test('a run that one peer survives is a success', { tags: 'integration' }, async () => {
   const file = await writeScenario({ step: { ms: 1000 }, faults: [{ kind: 'crash', atMs: 9000, peer: 0 }] });
   expect(await workplace.run('run', file)).toMatchObject({ status: 0 });
 });
@@ -109,7 +111,9 @@ test.each([
   expect(ran).toMatchObject({ status, stderr: expect.stringMatching(message) });
 });
 
-test('an interrupt ends a script that hangs in a step, and still writes the report', async () => {
+test('an interrupt ends a script that hangs in a step, and still writes the report', {
+  tags: 'integration',
+}, async () => {
   const afterStep = "if (swarm.steps > 9) { fs.writeFileSync('hangs', ''); await delay(1e8); }";
   const file = await workplace.write('hanging.mjs', noisyLoop({ afterStep }));
   const running = workplace.start('exec', '--peers=2', '--step=1s', '--', node, file);
@@ -123,16 +127,19 @@ test('an interrupt ends a script that hangs in a step, and still writes the repo
   ]);
 });
 
-test('murmur compare plots one machine beside a swarm on each link', async () => {
+test('murmur compare plots one machine beside a swarm on each link', { tags: 'integration' }, async () => {
   const file = await workplace.write('compared.mjs', noisyLoop());
   const flags = ['--peers=2', '--links=50kbit,1gbit', '--steps=20ms', '--target=loss=0.2', '--out=compared', '--json'];
   const ran = await workplace.run('compare', ...flags, '--', node, file);
   expect(ran.status, ran.stderr).toBe(0);
   const { systems, simulation, verdict } = JSON.parse(ran.stdout);
   expect(systems).toMatchObject(['one machine', '2 peers at 50kbit', '2 peers at 1gbit'].map((name) => ({ name })));
-  const alone = JSON.parse(await read(systems[0].runs[0].reportFile.replace('report.html', 'summary.json')));
+  const summaryOf = async (index: number) =>
+    JSON.parse(await read(systems[index].runs[0].reportFile.replace('report.html', 'summary.json')));
+  const [alone, slow, fast] = await Promise.all([0, 1, 2].map(summaryOf));
   expect(1000 * systems[0].timeToTargetSeconds).toBeCloseTo(alone.samplesToTarget * simulation.stepMs, 1);
-  expect(systems[1].runs[0].bytesToTarget).toBeLessThan(systems[2].runs[0].bytesToTarget);
+  expect([slow, fast].map((run) => run.simulation.links.uplinkMbits)).toEqual([0.05, 1000]);
+  expect(slow.peers[0].bytesSent).toBeLessThan(fast.peers[0].bytesSent);
   expect(ran.stderr).toContain(verdict);
   expect(await readResult('compared', 'compare.html')).toMatch(/Time to target.*<svg.*2 peers at 50kbit/s);
 });

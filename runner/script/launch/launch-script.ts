@@ -71,6 +71,7 @@ class ScriptLaunch {
   #isTraining = false;
   #isStopping = false;
   #hasSharedModel = false;
+  #hasSuccessfulCopy = false;
   #failure: Error | null = null;
 
   constructor(components: ScriptComponents, init: ScriptLaunchInit, results: RunFolder) {
@@ -155,6 +156,12 @@ class ScriptLaunch {
     return this.#isTraining && !this.#isStopping && !this.#hasSharedModel;
   }
 
+  /** If all hosts are lost before any copy has succeeded, the fault may be in this machine's own connection. */
+  get #waitsForLostHosts(): boolean {
+    const hasReachableCopy = [...this.#running].some(({ isLost }) => !isLost);
+    return this.#isTraining && !this.#isStopping && (hasReachableCopy || !this.#hasSuccessfulCopy);
+  }
+
   async #runAttempt(index: number, restarts: number, outputFile: string): Promise<ProcessEnd | null> {
     const folder = this.#folders.get(this.#init.hosts[index]!)!;
     const copy = new RemoteCopy(folder, {
@@ -162,13 +169,13 @@ class ScriptLaunch {
       index,
       outputFile,
       attempt: this.#attemptOf(index, restarts, folder),
-      isWanted: () =>
-        this.#isActive || (this.#isTraining && !this.#isStopping && [...this.#running].some(({ isLost }) => !isLost)),
+      isWanted: () => this.#waitsForLostHosts,
       onEvent: (event) => this.#record(index, event),
     });
     this.#running.add(copy);
     const exit = await copy.ended;
     this.#running.delete(copy);
+    this.#hasSuccessfulCopy ||= exit?.code === 0;
     if (exit !== null)
       this.#results.log({ atMs: systemClock.nowMs(), peer: 'runner', type: 'peer-exited', index, ...exit });
     return exit;
