@@ -52,7 +52,7 @@ test('the built entry point loads no TensorFlow.js and no data reader', async ()
   expect(foreign).toEqual([]);
 });
 
-test('the linear regression example finds the true weights on every peer', async () => {
+test('the linear regression example finds the true weights on every peer', { tags: 'integration' }, async () => {
   const { stdout } = await node('--import', 'tsx', 'examples/custom-learner.ts');
   expect(stdout).toBe('2 -3 0.5 1 -1 4 0 1.5\n'.repeat(4));
 });
@@ -78,7 +78,9 @@ test('with no exchange setting, a custom learner trains with the adaptive strate
   expect(second!.tensors).toEqual(first!.tensors);
 });
 
-test('the steps in a tensor with a shape are summed, and those in a vector are averaged', async () => {
+test('the steps in a tensor with a shape are summed, and those in a vector are averaged', {
+  tags: 'integration',
+}, async () => {
   const [side, steps] = [200, 80];
   const [result] = await simulate({
     tensors: { matrix: new Float32Array(side * side), vector: new Float32Array(side * side) },

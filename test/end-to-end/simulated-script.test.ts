@@ -129,19 +129,19 @@ test('an interrupt ends a script that hangs in a step, and still writes the repo
 
 test('murmur compare plots one machine beside a swarm on each link', { tags: 'integration' }, async () => {
   const file = await workplace.write('compared.mjs', noisyLoop());
-  const flags = ['--peers=2', '--links=50kbit,1gbit', '--steps=20ms', '--target=loss=0.2', '--out=compared', '--json'];
+  const flags = ['--peers=2', '--links=10kbit,1gbit', '--steps=20ms', '--target=loss=0.2', '--out=compared', '--json'];
   const ran = await workplace.run('compare', ...flags, '--', node, file);
   expect(ran.status, ran.stderr).toBe(0);
   const { systems, simulation, verdict } = JSON.parse(ran.stdout);
-  expect(systems).toMatchObject(['one machine', '2 peers at 50kbit', '2 peers at 1gbit'].map((name) => ({ name })));
+  expect(systems).toMatchObject(['one machine', '2 peers at 10kbit', '2 peers at 1gbit'].map((name) => ({ name })));
   const summaryOf = async (index: number) =>
     JSON.parse(await read(systems[index].runs[0].reportFile.replace('report.html', 'summary.json')));
   const [alone, slow, fast] = await Promise.all([0, 1, 2].map(summaryOf));
   expect(1000 * systems[0].timeToTargetSeconds).toBeCloseTo(alone.samplesToTarget * simulation.stepMs, 1);
-  expect([slow, fast].map((run) => run.simulation.links.uplinkMbits)).toEqual([0.05, 1000]);
-  expect(slow.peers[0].bytesSent).toBeLessThan(fast.peers[0].bytesSent);
+  expect([slow, fast].map((run) => run.simulation.links.uplinkMbits)).toEqual([0.01, 1000]);
+  expect(slow.peers[0].bytesSent / slow.trainingSeconds).toBeLessThan(fast.peers[0].bytesSent / fast.trainingSeconds);
   expect(ran.stderr).toContain(verdict);
-  expect(await readResult('compared', 'compare.html')).toMatch(/Time to target.*<svg.*2 peers at 50kbit/s);
+  expect(await readResult('compared', 'compare.html')).toMatch(/Time to target.*<svg.*2 peers at 10kbit/s);
 });
 
 test.each([

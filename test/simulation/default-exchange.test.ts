@@ -176,7 +176,9 @@ test.each([
   }
 });
 
-test('a dense peer and two compressed ones end with one shared model and files of their own', async () => {
+test('a dense peer and two compressed ones end with one shared model and files of their own', {
+  tags: 'integration',
+}, async () => {
   const compression = {
     enabled: true,
     density: [1, 0.5, 0.2],
