@@ -1,6 +1,11 @@
 import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import { type ComparisonSettings, prepareComparison, runComparison } from '../runner/trainer/run-comparison.ts';
+import {
+  type ComparisonSettings,
+  exchangingStrategies,
+  prepareComparison,
+  runComparison,
+} from '../runner/trainer/run-comparison.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { parsePeers } from './flags.ts';
@@ -22,6 +27,7 @@ export const compareCommand = takesOverrides(
         '<name|file...>',
         'built-in scenarios (see murmur list) or their files, or -- and the command of a training script',
       ),
+    exchangingStrategies,
   ),
 )
   .option('--tune', "tune each strategy's learning rate first, with the same number of runs for each")

@@ -38,7 +38,7 @@ export interface ScriptCompareFlags extends SimulationFlags {
 }
 
 /** Adds the flags that both packages have. */
-export function takesComparison(command: Command): Command {
+export function takesComparison(command: Command, strategies: readonly string[] = [OWN_STRATEGY]): Command {
   return takesSimulation(
     command
       .option('--peers <n>', 'number of peers; for a script also a list, such as 2,4,8', (text) =>
@@ -55,7 +55,7 @@ export function takesComparison(command: Command): Command {
       )
       .option(
         '--strategies <names>',
-        "the built-in trainer's strategies to compare, such as partial,dense (default: all)",
+        `strategies to compare; a script has only ${OWN_STRATEGY} (default: ${strategies.join(', ')})`,
         parseList,
       )
       .option('--external <names>', 'Python baselines for the built-in trainer, such as ddp,hivemind', parseList)

@@ -11,6 +11,7 @@ BENCHMARK = Path(__file__).parents[2] / "benchmarks/slow_link"
 @pytest.fixture
 def speed_up(monkeypatch):
     monkeypatch.syspath_prepend(BENCHMARK)
+    monkeypatch.setenv("PYTHONPATH", str(BENCHMARK.parents[1] / "src"))
     import speed_up
 
     return speed_up
