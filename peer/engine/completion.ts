@@ -19,9 +19,9 @@ export interface FinishOptions {
   /** Cuts every wait short. With `afterTraining`, `finish` then throws the signal's reason. */
   readonly signal: AbortSignal;
   /** Also ends the wait for peers that are cut off. */
-  readonly overtime?: AbortSignal /** How long another peer may stay busy before it can finish. Draining lasts at least as long. */;
+  readonly overtime?: AbortSignal;
+  /** How long another peer may stay busy before it can finish. Draining lasts at least as long. */
   readonly busyMs?: number;
-
   /**
    * Set this if the peers stop training at different times. This peer then waits for as long as any other trains, and
    * calls the function once none does. It may publish more.
@@ -67,7 +67,7 @@ export class Completion {
     this.#begin(reason);
     const companions = node.members.live();
     const isCovered = await (afterTraining === undefined
-      ? this.#stopNow(signal, busyMs, overtime)
+      ? this.#stopNow(signal, busyMs, reason === 'target', overtime)
       : this.#stopAfterOthers(signal, afterTraining));
     // The updates of a peer that joins from now on would reach only some of the finishing peers.
     rounds.stop();
@@ -110,14 +110,14 @@ export class Completion {
   }
 
   /** Returns whether all live peers came to have the same updates. */
-  async #stopNow(signal: AbortSignal, busyMs: number, overtime?: AbortSignal): Promise<boolean> {
+  async #stopNow(signal: AbortSignal, busyMs: number, mayResume: boolean, overtime?: AbortSignal): Promise<boolean> {
     const { node, clock } = this.#components;
     const busyUntilMs = clock.nowMs() + busyMs;
     this.isStopped = true;
     node.enter('finishing');
     const end = overtime === undefined ? signal : AbortSignal.any([signal, overtime]);
     for (;;) {
-      const isCovered = await this.#drain({ alone: false, awaits: () => true, signal });
+      const isCovered = await this.#drain({ alone: false, awaits: () => true, mayResume, signal });
       if (!isCovered && !end.aborted && clock.nowMs() < busyUntilMs) continue;
       if (!(await node.split.awaitReunion(end))) return isCovered;
     }
@@ -178,11 +178,16 @@ export class Completion {
    * Returns whether the awaited peers came to have the same updates. After a partition, that can take long, so the wait
    * goes on past its timeout if they have all stopped training and updates are still moving.
    */
-  async #drain(init: { alone: boolean; awaits: (member: Member) => boolean; signal?: AbortSignal }): Promise<boolean> {
+  async #drain(init: {
+    alone: boolean;
+    awaits: (member: Member) => boolean;
+    mayResume?: boolean;
+    signal?: AbortSignal;
+  }): Promise<boolean> {
     const { node, clock, rounds } = this.#components;
     const { members, exchange } = node;
     const { inbox, source } = exchange;
-    const { alone, awaits, signal } = init;
+    const { alone, awaits, mayResume = false, signal } = init;
     for (;;) {
       const { activity } = exchange;
       const isCovered = await shutDownGracefully(
@@ -192,6 +197,7 @@ export class Completion {
           published: () => exchange.published,
           alone,
           awaits,
+          mayResume,
           // Updates are also relayed in the direct topology if this peer has no connection to some live peer.
           relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
           waiting: () => rounds.hasUnapplied,

@@ -53,6 +53,8 @@ export interface GracefulShutdownInit {
   readonly alone: boolean;
   /** Whether other peers relay this peer's updates, so that delivering them to its subscribers is enough. */
   readonly relayed: boolean;
+  /** Whether a peer that has drained may return to training, because the final model misses the target. */
+  readonly mayResume?: boolean;
   /** Returns whether to wait for a live peer. By default, all are awaited. */
   readonly awaits?: (member: Member) => boolean;
   /** Returns whether any received update has not been applied yet. */
@@ -83,12 +85,20 @@ export async function shutDownGracefully(
    * resumed training needs no further wait.
    */
   const announced = new Set<string>();
+  const firstOrigins = new Set(members.live().map(({ status }) => status?.origin));
+  /** The first status of a new origin can overtake the last one of the old origin, which had the matching digest. */
+  const hasResumed = ({ status, past: [last] }: Member) =>
+    (status?.state === 'ready' || status?.state === 'training') &&
+    Boolean(last?.applied) &&
+    firstOrigins.has(last!.origin) &&
+    inbox.taken.get(last!.origin) >= last!.published;
   const covered = (member: Member) => {
     const { name, status, past } = member;
     if (init.published() === 0 && inbox.arrived.isEmpty()) return true;
     const applied = status?.applied;
     const before = applied ? undefined : past[0]?.applied?.digest;
     if (before !== undefined && announced.has(before)) return true;
+    if (init.mayResume && hasResumed(member)) return true;
     // Compare the update counts first, because that is cheaper than computing a digest.
     if (applied?.updates === inbox.taken.total() && applied.digest === inbox.taken.digest()) return true;
     // A peer that has stopped needs the rest of the updates, even if its messages are queued behind its own.

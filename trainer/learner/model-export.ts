@@ -26,7 +26,8 @@ export interface ModelExportComponents {
   /** Indices of the samples in this peer's shard. */
   readonly shard: Uint32Array;
   /** Memory of the model's size, which any call may overwrite. */
-  readonly scratch: Float32Array /** Whether the saved model is always the shared weights, so that the two can use the same memory. */;
+  readonly scratch: Float32Array;
+  /** Whether the saved model is always the shared weights, so that the two can use the same memory. */
   readonly isLossless: boolean;
 }
 
