@@ -8,7 +8,7 @@ import { tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 import type { EntrySums, SparseUpdate, UpdateQueue } from './update-queue.ts';
-import { releaseAll, sumEntries } from './update-queue.ts';
+import { partOf, releaseAll, sumEntries } from './update-queue.ts';
 
 /** A job takes at least this many entries, if its tensor has them. */
 const JOB_ENTRIES = 2 ** 16;
@@ -102,24 +102,16 @@ function removeGroups(
     for (const part of queue.filledParts(slice)) {
       if (at + part.count > capacity) return { groups, next: part.low };
       const updates = queue.remove(part);
-      if (updates.length === 0) continue;
       if (group === undefined || group.room >= JOB_ENTRIES) {
         group = { tensor: tensorIndexAt(layout, slice.low), blocks: [], at, room: 0 };
         groups.push(group);
       }
       group.blocks.push(updates);
-      group.room += Math.min(
-        part.count,
-        updates.reduce((sum, { values }) => sum + values.length, 0),
-      );
+      group.room += part.count;
       at = group.at + group.room;
     }
   }
   return { groups, next: null };
-}
-
-function partOf({ positions, values }: EntrySums, from: number, to?: number): EntrySums {
-  return { positions: positions.subarray(from, to), values: values.subarray(from, to) };
 }
 
 /**

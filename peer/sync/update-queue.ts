@@ -1,17 +1,19 @@
-import { entriesBefore } from '../../src/codecs/gaps.ts';
+import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
 import { findNonzero, shiftEntries } from '../../src/compute/simd/vectors.ts';
-import type { Range } from '../../src/sum/delta.ts';
+import { chunksOf, intersects, type Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
 import type { LeasedDelta } from '../replica/delta-memory.ts';
 
 /** The queue holds at most this fraction of the model's entries, or the minimum, at 8 bytes each. */
 const MAX_SHARE = 1 / 8;
 const MIN_CAPACITY = 2 ** 22;
-/** Entries are stored and merged in blocks of this many positions, whose sums fit in the level 2 cache. */
-export const BLOCK_POSITIONS = 2 ** 16;
+/** Entries are stored in blocks of this many positions. */
+export const BLOCK_POSITIONS = 2 ** 20;
+/** They are merged in strips of this many positions, whose sums fit in the level 2 cache. */
+export const STRIP_POSITIONS = 2 ** 16;
 
-const sums = new Float32Array(BLOCK_POSITIONS);
-const occupied = new Int32Array(BLOCK_POSITIONS / 32);
+const sums = new Float32Array(STRIP_POSITIONS);
+const occupied = new Int32Array(STRIP_POSITIONS / 32);
 
 /** A top-k update, or a part of one. */
 export interface SparseUpdate extends LeasedDelta {
@@ -47,14 +49,19 @@ export class UpdateQueue {
     }
   }
 
-  /** Yields the parts of a range that may have entries, each within one block and with a bound on their number. */
+  /**
+   * Yields the parts of a range that have entries, each within one block. `count` bounds the number of distinct positions,
+   * and is at most `STRIP_POSITIONS`.
+   */
   *filledParts({ low, high }: Range): Generator<Range & { readonly count: number }> {
     for (let block = blockOf(low); low < high && block * BLOCK_POSITIONS < high; block++) {
       const updates = this.#blocks[block]!;
       if (updates.length === 0) continue;
       const part = { low: Math.max(low, block * BLOCK_POSITIONS), high: Math.min(high, (block + 1) * BLOCK_POSITIONS) };
-      const entries = updates.reduce((sum, { values }) => sum + values.length, 0);
-      yield { ...part, count: Math.min(part.high - part.low, entries) };
+      for (const piece of countIn(updates, part) > STRIP_POSITIONS ? chunksOf(part, STRIP_POSITIONS) : [part]) {
+        const count = Math.min(piece.high - piece.low, countIn(updates, piece));
+        if (count > 0) yield { ...piece, count };
+      }
     }
   }
 
@@ -99,11 +106,13 @@ export class UpdateQueue {
     const kept: SparseUpdate[] = [];
     const removed: SparseUpdate[] = [];
     for (const update of this.#blocks[blockOf(low)]!) {
-      const { positions, offset } = update;
-      if (offset + positions[0]! >= low && offset + positions.at(-1)! < high) removed.push(update);
+      const extent = extentOf(update);
+      if (extent.low >= low && extent.high <= high) removed.push(update);
+      else if (!intersects(extent, { low, high })) kept.push(update);
       else {
-        const [before, rest] = splitAt(update, low);
-        const [inside, after] = splitAt(rest, high);
+        const before = entriesIn(update, { low: extent.low, high: low });
+        const inside = entriesIn(update, { low, high });
+        const after = entriesIn(update, { low: high, high: extent.high });
         kept.push(...[before, after].filter(({ values }) => values.length > 0));
         if (inside.values.length > 0) removed.push(inside);
         for (const { values, lease } of [before, inside, after]) if (values.length > 0) lease?.retain();
@@ -124,17 +133,37 @@ export function releaseAll(updates: readonly SparseUpdate[]): void {
 export function sumEntries(updates: readonly SparseUpdate[], origin: number, into: EntrySums): number {
   const [first] = updates;
   if (first === undefined) return 0;
-  if (updates.length > 1)
-    return merge(updates, blockOf(first.offset + first.positions[0]!) * BLOCK_POSITIONS, origin, into);
-  shiftEntries(into, first, first.offset - origin);
-  return first.values.length;
+  if (updates.length === 1) return copyEntries(first, origin, into);
+  const extent = updates
+    .map(extentOf)
+    .reduce((a, b) => ({ low: Math.min(a.low, b.low), high: Math.max(a.high, b.high) }));
+  let count = 0;
+  for (const strip of chunksOf(extent, STRIP_POSITIONS)) {
+    const parts = updates.map((update) => entriesIn(update, strip)).filter(({ values }) => values.length > 0);
+    if (parts.length === 1) count += copyEntries(parts[0]!, origin, partOf(into, count));
+    else if (parts.length > 1) count += merge(parts, strip.low, origin, partOf(into, count));
+  }
+  return count;
+}
+
+export function partOf({ positions, values }: EntrySums, from: number, to?: number): EntrySums {
+  return { positions: positions.subarray(from, to), values: values.subarray(from, to) };
+}
+
+function copyEntries(update: SparseUpdate, origin: number, into: EntrySums): number {
+  shiftEntries(into, update, update.offset - origin);
+  return update.values.length;
+}
+
+function countIn(updates: readonly SparseUpdate[], { low, high }: Range): number {
+  return updates.reduce((sum, update) => sum + entriesBefore(update, high) - entriesBefore(update, low), 0);
 }
 
 function blockOf(position: number): number {
   return Math.floor(position / BLOCK_POSITIONS);
 }
 
-/** Adds up updates of the block that begins at `first`. */
+/** Adds up updates of the strip that begins at `first`. */
 function merge(updates: readonly SparseUpdate[], first: number, origin: number, into: EntrySums): number {
   for (const { positions, offset, values } of updates) {
     const shift = offset - first;
@@ -171,11 +200,8 @@ function* splitByBlock({ positions, offset, values, lease }: LeasedDelta): Gener
   }
 }
 
-/** Returns the entries below a position, and the others. */
-function splitAt({ positions, offset, values, lease }: SparseUpdate, position: number): [SparseUpdate, SparseUpdate] {
-  const count = countBelow(positions, position - offset);
-  return [
-    { positions: positions.subarray(0, count), offset, values: values.subarray(0, count), lease },
-    { positions: positions.subarray(count), offset, values: values.subarray(count), lease },
-  ];
+function entriesIn(update: SparseUpdate, { low, high }: Range): SparseUpdate {
+  const { positions, offset, values, lease } = update;
+  const [from, to] = [entriesBefore(update, low), entriesBefore(update, high)];
+  return { positions: positions.subarray(from, to), offset, values: values.subarray(from, to), lease };
 }

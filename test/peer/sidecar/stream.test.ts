@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createChunk, entriesIn } from '../../../peer/sync/loop-weights.ts';
-import { BLOCK_POSITIONS, UpdateQueue } from '../../../peer/sync/update-queue.ts';
+import { BLOCK_POSITIONS, STRIP_POSITIONS, UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
@@ -281,3 +281,25 @@ scenario(
     expect(Math.max(...shared.map((value, at) => Math.abs(value - Math.sin(at))))).toBeLessThan(0.1);
   },
 );
+
+test.each([
+  ['sparse', [997, 31, 62]],
+  ['crowded', [3, 7, 997]],
+])('the queue sums %s updates across strips and blocks, in parts that fit a chunk', (_, strides) => {
+  const size = BLOCK_POSITIONS + 3 * STRIP_POSITIONS;
+  const queue = new UpdateQueue(size);
+  const expected = new Float32Array(size);
+  for (const [index, stride] of strides.entries()) {
+    const offset = 100_000 * index;
+    const positions = Uint32Array.from({ length: (size - offset) / stride }, (_, k) => k * stride);
+    queue.add({ offset, positions, values: new Int32Array(positions.length).fill(stride) });
+    for (const position of positions) expected[offset + position]! += stride;
+  }
+  for (const { count } of queue.filledParts({ low: 0, high: size })) expect(count).toBeLessThanOrEqual(STRIP_POSITIONS);
+  const sums = new Float32Array(size);
+  for (const low of [300_001, 0])
+    queue.drain({ low, high: size }, (position, sum) => {
+      sums[position] = sum;
+    });
+  expect(sums.findIndex((sum, position) => sum !== expected[position])).toBe(-1);
+});
