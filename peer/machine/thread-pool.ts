@@ -1,21 +1,39 @@
-import { type MessagePort, Worker } from 'node:worker_threads';
+import { once } from 'node:events';
+import { BroadcastChannel, type MessagePort, Worker, workerData } from 'node:worker_threads';
 import { inlinePool, type Job, type JobPool, type Steps } from '../../src/compute/job-pool.ts';
 import { batchesOf } from '../../src/support/batches.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import { packViews, unpackViews } from './shared-views.ts';
-import { failureOutcome, type Outcome, serve, ThreadCalls, unwrapOutcome } from './thread-calls.ts';
+import { failureOutcome, type Outcome, unwrapOutcome } from './thread-calls.ts';
 
 /** Other work waits for a whole batch, and threads idle at its end. This many jobs per thread keep both short. */
 const BATCH_JOBS = 8;
 /** The heap of a thread holds little but code. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 32 };
 
-/** Every thread gets all inputs, and takes the next one from the shared counter. */
+/** All threads read every batch from one channel. Jobs are numbered in order, and `next` is the first that none has taken. */
+interface JobQueue {
+  readonly channel: string;
+  readonly next: BigInt64Array;
+}
+
 interface Batch {
+  /** The number of its first job. */
+  readonly first: number;
   readonly name: string;
   readonly inputs: readonly unknown[];
-  readonly counter: Int32Array | null;
+}
+
+/** The outcomes of the jobs that one thread has taken from a batch. */
+type Answer = readonly [first: number, outcomes: [index: number, Outcome][]];
+
+interface RunningBatch {
+  /** While they are reachable, their memory stays mapped. */
+  readonly inputs: readonly unknown[];
+  readonly outcomes: Map<number, Outcome>;
+  readonly resolve: (outcomes: Outcome[]) => void;
+  readonly reject: (error: unknown) => void;
 }
 
 /** Calls of one job that have not been sent yet. */
@@ -24,46 +42,50 @@ interface Gathered {
   readonly outcomes: Promise<Outcome[]>;
 }
 
-interface Thread {
-  readonly worker: Worker;
-  readonly calls: ThreadCalls;
-  pending: number;
-}
+let pools = 0;
 
 /**
  * Starts threads whose script calls `serveJobs`. Idle ones do not keep the process alive. Under a limit on the user's
  * processes, the pool gets as many as the system allows.
  */
 export async function startThreadPool(script: URL, count: number): Promise<JobPool> {
-  const threads = await Promise.all(Array.from({ length: count }, () => startThread(script)));
+  const next = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
+  const queue = { channel: `pool-${pools++}`, next };
+  const threads = await Promise.all(Array.from({ length: count }, () => startThread(script, queue)));
   const started = threads.filter((thread) => thread !== null);
-  return started.length === 0 ? inlinePool : new ThreadPool(started);
+  return started.length === 0 ? inlinePool : new ThreadPool(started, queue.channel);
 }
 
 export function serveJobs(port: MessagePort, jobs: readonly Job<never, unknown>[]): void {
-  const run = async ({ name, inputs, counter }: Batch) => {
+  const queue: JobQueue = workerData;
+  new BroadcastChannel(queue.channel).onmessage = (event) => {
+    const { first, name, inputs }: Batch = event.data;
     const job = jobs.find((each) => each.name === name)!;
     const outcomes = new Map<number, Outcome>();
-    const next = () => (counter === null ? outcomes.size : Atomics.add(counter, 0, 1));
-    for (let index = next(); index < inputs.length; index = next()) {
+    for (const number of takeJobs(queue, first + inputs.length)) {
+      const index = number - first;
       try {
         outcomes.set(index, { value: packViews(job.run(unpackViews(inputs[index]) as never)) });
       } catch (error) {
         outcomes.set(index, failureOutcome(error));
       }
     }
-    return outcomes;
+    if (outcomes.size > 0) port.postMessage([first, [...outcomes]] satisfies Answer);
   };
-  serve(port, { run, start: async () => {} });
+  port.postMessage('ready');
 }
 
-async function startThread(script: URL): Promise<Thread | null> {
+/** Claims the jobs before `end` for this thread, one at a time. */
+function* takeJobs({ next }: JobQueue, end: number): Generator<number> {
+  for (let number = Atomics.load(next, 0); number < end; number = Atomics.load(next, 0))
+    if (Atomics.compareExchange(next, 0, number, number + 1n) === number) yield Number(number);
+}
+
+async function startThread(script: URL, queue: JobQueue): Promise<Worker | null> {
   try {
-    const worker = new Worker(script, { resourceLimits: RESOURCE_LIMITS });
-    const calls = new ThreadCalls(worker);
-    await calls.call('start');
-    worker.unref();
-    return { worker, calls, pending: 0 };
+    const worker = new Worker(script, { resourceLimits: RESOURCE_LIMITS, workerData: queue });
+    await once(worker, 'message');
+    return worker;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ERR_WORKER_INIT_FAILED') return null;
     throw error;
@@ -75,13 +97,24 @@ function outputOf<Output>(outcome: Outcome): Output {
 }
 
 class ThreadPool implements JobPool {
-  readonly #threads: readonly Thread[];
+  readonly #threads: readonly Worker[];
   readonly #mutex = new Mutex();
   readonly #gathering = new Map<string, Gathered>();
-  readonly #freeCounters: Int32Array[] = [];
+  readonly #running = new Map<number, RunningBatch>();
+  readonly #channel: BroadcastChannel;
+  #jobs = 0;
+  #failure: unknown = null;
 
-  constructor(threads: readonly Thread[]) {
+  constructor(threads: readonly Worker[], channel: string) {
     this.#threads = threads;
+    this.#channel = new BroadcastChannel(channel).unref();
+    for (const thread of threads) {
+      thread
+        .on('message', (answer) => this.#receive(answer))
+        .on('error', (error) => this.#fail(error))
+        .on('exit', (code) => this.#fail(new Error(`a worker thread exited with status ${code}`)))
+        .unref();
+    }
   }
 
   get threads(): number {
@@ -135,22 +168,26 @@ class ThreadPool implements JobPool {
   }
 
   async #run(name: string, inputs: readonly unknown[]): Promise<Outcome[]> {
-    const counter = this.#freeCounters.pop() ?? new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-    const batch = { name, inputs: inputs.map(packViews), counter: inputs.length > 1 ? counter.fill(0) : null };
-    const threads = this.#threads.toSorted((a, b) => a.pending - b.pending).slice(0, inputs.length);
-    const answers = await Promise.all(threads.map((thread) => this.#send(thread, batch)));
-    this.#freeCounters.push(counter);
-    const outcomes = new Map(answers.flatMap((each) => [...each]));
-    // The inputs stay reachable until here, and so their memory stays mapped.
-    return inputs.map((_, index) => outcomes.get(index)!);
+    if (this.#failure !== null) throw this.#failure;
+    const first = this.#jobs;
+    this.#channel.postMessage({ first, name, inputs: inputs.map(packViews) } satisfies Batch);
+    this.#jobs += inputs.length;
+    this.#channel.ref();
+    return new Promise((resolve, reject) => this.#running.set(first, { inputs, outcomes: new Map(), resolve, reject }));
   }
 
-  async #send(thread: Thread, batch: Batch): Promise<Map<number, Outcome>> {
-    if (thread.pending++ === 0) thread.worker.ref();
-    try {
-      return await thread.calls.call('run', batch);
-    } finally {
-      if (--thread.pending === 0) thread.worker.unref();
-    }
+  #receive([first, answered]: Answer): void {
+    const { inputs, outcomes, resolve } = this.#running.get(first)!;
+    for (const [index, outcome] of answered) outcomes.set(index, outcome);
+    if (outcomes.size < inputs.length) return;
+    this.#running.delete(first);
+    if (this.#running.size === 0) this.#channel.unref();
+    resolve(inputs.map((_, index) => outcomes.get(index)!));
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= error;
+    this.#channel.unref();
+    for (const { reject } of this.#running.values()) reject(this.#failure);
   }
 }

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startThreadPool } from '../../../peer/machine/thread-pool.ts';
 import { usableCores } from '../../../peer/machine/usable-cores.ts';
 import { digestJob } from '../../../peer/sync/region.ts';
+import { addJob } from '../../../peer/sync/update-adder.ts';
 import { poolThreadsFor, startSidecarPool } from '../../../runner/sidecar/sidecar-pool.ts';
 import { inlinePool } from '../../../src/compute/job-pool.ts';
 import { ReplayedSidecar } from '../../benchmarks/sidecar-replay.ts';
@@ -76,4 +77,26 @@ test.each([
   mkdirSync(join(folder, 'cpu'));
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), `${text}\n`);
   expect(usableCores(folder)).toBe(cores);
+});
+
+test('each job of overlapping batches runs once, and a failed one does not affect the others', async () => {
+  const pool = await startThreadPool(WORKER, 3);
+  const sum = new Int32Array(pool.allocate(4 * 500));
+  const calls = [];
+  for (let offset = 0; offset < sum.length; offset++) {
+    const delta = { positions: null, offset, values: Int32Array.of(1) };
+    calls.push(pool.call(addJob, { delta, sum, residual: null, unit: 1, hashSeed: 0, grids: [] }));
+    if (offset === 250) calls.push(expect(pool.call(addJob, null as never)).rejects.toThrow(/TypeError/));
+    if (offset % 7 < 2) await Promise.resolve();
+  }
+  await Promise.all(calls);
+  expect(new Set(sum)).toEqual(new Set([1]));
+});
+
+test('the exit of a thread fails the running jobs and all later ones', async () => {
+  const script = `import { parentPort, workerData } from 'node:worker_threads';
+    new BroadcastChannel(workerData.channel).onmessage = () => process.exit(3);
+    parentPort.postMessage('ready');`;
+  const pool = await startThreadPool(new URL(`data:text/javascript,${encodeURIComponent(script)}`), 1);
+  for (let call = 0; call < 2; call++) await expect(pool.call(digestJob, [])).rejects.toThrow(/status 3/);
 });
