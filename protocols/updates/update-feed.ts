@@ -1,5 +1,6 @@
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
+import { batchesOf } from '../../src/support/batches.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Channel, Network } from '../network.ts';
@@ -19,6 +20,9 @@ import {
 } from './messages.ts';
 import { type Scope, scopeTest } from './scope.ts';
 import { aliasOf } from './short-vector.ts';
+
+/** This many updates of a message are decoded in parallel. */
+const PREPARED_UPDATES = 4;
 
 export interface UpdateFeedInit {
   readonly source: PeerName;
@@ -101,6 +105,7 @@ export class UpdateFeed {
     const channel = await this.#open(signal);
     if (channel === null) return;
     this.#channel = channel;
+    const { prepare } = this.#init;
     let cancel = () => {};
     const close = () => {
       cancel();
@@ -120,9 +125,9 @@ export class UpdateFeed {
           continue;
         }
         if (this.#init.sendsReceipts && !signal.aborted) this.#confirm(message.updates.length);
-        for (const update of message.updates) {
-          if (this.#init.prepare !== undefined) await this.#init.prepare(update.frame);
-          this.#receive(update, signal);
+        for (const updates of batchesOf(message.updates, PREPARED_UPDATES)) {
+          if (prepare !== undefined) await Promise.all(updates.map(({ frame }) => prepare(frame)));
+          for (const update of updates) this.#receive(update, signal);
         }
         if (!signal.aborted) this.#init.onReceived?.();
       }

@@ -10,6 +10,7 @@ import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import { LearningRule } from '../../peer/sync/rule/learning-rule.ts';
 import { StreamedReplica } from '../../peer/sync/streamed-replica.ts';
 import type { EntrySums } from '../../peer/sync/update-queue.ts';
+import { MAX_BATCH_BYTES } from '../../protocols/updates/constants.ts';
 import { allocateFloats, inlinePool } from '../../src/compute/job-pool.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { Identity } from '../../src/sum/identity.ts';
@@ -133,12 +134,13 @@ export class ReplayedSidecar {
     return frames;
   }
 
-  /** Like a feed, decodes one frame at a time while the sync goes on. */
+  /** Like a feed, decodes one message at a time while the sync goes on. */
   async #validate(frames: readonly ArrivedFrame[]): Promise<ArrivedFrame[]> {
     const entries: ArrivedFrame[] = [];
-    for (const { origin, bytes } of frames) {
-      await this.replica.prepareFrame?.(bytes);
-      entries.push(this.replica.read(origin, bytes, Date.now()).entry);
+    const framesPerMessage = Math.max(1, Math.floor(MAX_BATCH_BYTES / frames[0]!.bytes.length));
+    for (const message of batchesOf(frames, framesPerMessage)) {
+      await Promise.all(message.map(({ bytes }) => this.replica.prepareFrame?.(bytes)));
+      for (const { origin, bytes } of message) entries.push(this.replica.read(origin, bytes, Date.now()).entry);
     }
     return entries;
   }
