@@ -5,15 +5,20 @@ import { NoSkips } from './test/run/no-skips.ts';
 import { filesOutside, SELECTED, TAGS } from './test/run/suites.ts';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
 
-// `npm test` runs the project `virtual-time` beside all other tests, so that no core stays idle.
+/**
+ * The larger suites leave idle time, which `npm test` fills with the project `virtual-time`. The core suite has little,
+ * so its simulations run in the shared workers, which have compiled the engine already.
+ */
+const isCoreOnly = SELECTED?.join() === 'core';
 
 /** Tests that wait for timeouts or slow links, and leave the processor idle meanwhile. */
 const waiting = ['test/end-to-end/{homes,lan,launch-lost-host}.test.ts'];
 
 /** Long simulations, whose results do not depend on their speed. */
-const onVirtualTime = ['test/simulation/**/!(planted-bugs).test.ts', 'test/peer/forwarding/*.test.ts'];
+const simulations = ['test/simulation/**/!(planted-bugs).test.ts', 'test/peer/forwarding/*.test.ts'];
+const onVirtualTime = isCoreOnly ? [] : simulations;
 
-/** Tests of real sockets and processes. Two run at a time, after the other tests of their priority. */
+/** Tests of real sockets and processes. Two run at a time. */
 const onRealTime = [
   'test/end-to-end/*.test.ts',
   'test/bin/slurm.test.ts',
@@ -28,7 +33,8 @@ const onRealTime = [
  * each file would take longer than the tests.
  */
 const sharing = [
-  'test/{bin,docs,examples,protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
+  ...simulations,
+  'test/{api,bin,docs,examples,protocols,scenarios,runner,studies,benchmarks}/**/*.test.ts',
   'test/contract/!(compute|layer).test.ts',
   'test/peer/*/**/*.test.ts',
   'test/{src,trainer}/!(compute|optimizers|inference|learner)/**/*.test.ts',
@@ -64,7 +70,7 @@ export default defineConfig({
           name: 'isolated',
           include: ['test/**/*.test.ts'],
           exclude: [...skipped, ...waiting, ...onVirtualTime, ...onRealTime, ...sharing],
-          sequence: { groupOrder: 0 },
+          sequence: { groupOrder: 1 },
         },
       },
       {
@@ -74,7 +80,7 @@ export default defineConfig({
           include: sharing,
           exclude: [...skipped, ...onVirtualTime, ...onRealTime],
           isolate: false,
-          sequence: { groupOrder: 0 },
+          sequence: { groupOrder: 1 },
         },
       },
       {
@@ -84,10 +90,11 @@ export default defineConfig({
           include: onRealTime,
           exclude: [...skipped, ...waiting],
           maxWorkers: 2,
-          sequence: { groupOrder: 1 },
+          // These tests often wait, so they run while pytest can use that time.
+          sequence: { groupOrder: isCoreOnly ? 0 : 2 },
         },
       },
-      { test: { ...common, name: 'waiting', include: waiting, maxWorkers: 1, sequence: { groupOrder: 2 } } },
+      { test: { ...common, name: 'waiting', include: waiting, maxWorkers: 1, sequence: { groupOrder: 3 } } },
       {
         test: {
           ...common,
@@ -97,7 +104,7 @@ export default defineConfig({
           setupFiles: [...common.setupFiles, ...backgroundSetup],
           testTimeout: STARVED_TIMEOUT_MS,
           hookTimeout: STARVED_TIMEOUT_MS,
-          sequence: { groupOrder: 3 },
+          sequence: { groupOrder: 4 },
         },
       },
     ],
