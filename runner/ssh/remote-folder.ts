@@ -38,7 +38,10 @@ export class RemoteFolder {
     this.path = path;
   }
 
-  /** Creates a temporary folder with verified copies of `files`, over one connection. Throws PEER_FAILED. */
+  /**
+   * Creates a temporary folder with verified copies of `files`, over one connection. If that fails, a folder that existed
+   * already keeps its files, which may include checkpoints. Throws PEER_FAILED.
+   */
   static async create(host: RemoteHost, name: string, files: ReadonlyMap<string, Uint8Array>): Promise<RemoteFolder> {
     let offset = 1;
     const unpack = [...files].map(([file, content]) => {
@@ -50,11 +53,12 @@ export class RemoteFolder {
     const script = `${DIGEST}
       folder=\${TMPDIR:-/tmp}/${name};
       umask 077;
+      existed=false; [ -d "$folder" ] && existed=true;
       mkdir -p "$folder" && cd "$folder" && folder=$PWD || exit;
-      fail() { echo "$1" >&2; rm -rf "$folder"; exit 1; };
+      fail() { echo "$1" >&2; rm -f upload unverified; $existed || rm -rf "$folder"; exit 1; };
       unpack() {
-        tail -c +$2 upload 2>/dev/null | head -c $3 >"$1";
-        [ "$(digest "$1")" = $4 ] || fail "$1 did not arrive intact in $folder (is the disk full?)";
+        tail -c +$2 upload 2>/dev/null | head -c $3 >unverified;
+        [ "$(digest unverified)" = $4 ] && mv unverified "$1" || fail "$1 did not arrive intact in $folder (is the disk full?)";
       };
       for tool in base64 fold awk; do command -v $tool || fail "$tool is not installed"; done;
       [ -n "$(digest /dev/null)" ] || fail "none of sha256sum, shasum and openssl is installed";

@@ -126,3 +126,11 @@ test('node is found beside the murmur command', async () => {
   const [path] = await outputOf(folder, `${findNodeBeside(command)} ${command}`);
   expect(path!.split(':')[0]).toBe(bin);
 });
+
+test('a failed second upload keeps the files and checkpoints of the first', async () => {
+  await upload(LOGIN);
+  await writeFile(join(remote, 'checkpoint'), '');
+  await expect(upload(`head -c 100000 | ${LOGIN}`)).rejects.toThrow(/model did not arrive intact/);
+  expect((await readdir(remote)).sort()).toEqual(['checkpoint', 'key', 'model']);
+  expect(model.equals(await readFile(join(remote, 'model')))).toBe(true);
+});
