@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, renameSync } from 'node:fs';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Hosts } from '../../runner/local/hosts.ts';
@@ -91,4 +91,28 @@ describeOnHosts('murmur launch of a script', () => {
     expect([status, stdout.match(/second run at step 0/g)?.length], stdout + stderr).toEqual([1, 2]);
     expect(stderr).toMatch(/checkpoints of root@10.0.0.2:2222 remain.*\[0\] exited with status 9/s);
   });
+
+  test.runIf(hasSsh)(
+    'restarts on a wiped host, and finishes without one that never returns',
+    { tags: 'long', timeout: 600_000 },
+    async () => {
+      const remove = (name: string) => rm(workplace.path(name), { recursive: true, force: true });
+      for (const name of ['enough', 'trains-1', 'second/tmp']) await remove(name);
+      const running = launch('--timeout=8', '--json', '--', process.execPath, 'my loop.mjs');
+      await until(() => exists('trains-1'));
+      const attempt = workplace.path(`second/tmp/${(await leftOn('second'))[0]}/1-0`);
+      const [parent, group] = await Promise.all(
+        ['parent', 'pid'].map((name) => readFile(`${attempt}/${name}`, 'utf8')),
+      );
+      renameSync(workplace.path('second/tmp'), workplace.path('second/wiped'));
+      for (const pid of [Number(parent), -Number(group)]) process.kill(pid, 'SIGKILL');
+      await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
+      cutOff(hosts, 'second');
+      await until(() => running.stderr.includes('lost root@10.0.0.3'));
+      await workplace.write('enough', '');
+      const { stdout, stderr } = await running.ended;
+      expect(JSON.parse(stdout).peers, stderr).toMatchObject([{ starts: 1, ending: 'finished' }, { starts: 2 }]);
+      expect(stderr).toContain('gave up on root@10.0.0.3');
+    },
+  );
 });

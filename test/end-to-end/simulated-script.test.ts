@@ -99,6 +99,13 @@ test.each([
   ['never joins', '', [], 2, /exited without joining.*must call murmuration.join/],
   ['hangs before it joins', 'setInterval(() => {}, 99)', ['--timeout=1'], 1, /has not joined the swarm after 1 s/],
   [
+    'hangs in a step',
+    noisyLoop({ afterStep: 'await delay(1e8);' }),
+    ['--peers=1', '--timeout=15'],
+    1,
+    /has not taken a step or finished after 15 s/,
+  ],
+  [
     'is too large',
     `const kept = Buffer.alloc(2 ** 29, 1); ${noisyLoop()} kept.at(0)`,
     ['--peers=1024'],

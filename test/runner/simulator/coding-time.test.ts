@@ -1,8 +1,12 @@
 import { expect, test } from 'vitest';
 import { joinOn } from '../../../api/swarm/simulate-loop.ts';
+import type { Sidecar } from '../../../peer/sidecar/sidecar.ts';
+import { CodingTime, syncWorkMs } from '../../../runner/simulator/coding-time.ts';
 import { VirtualLoops } from '../../../runner/simulator/virtual-loops.ts';
 import type { Coding } from '../../../scenarios/simulation.ts';
+import { sleep } from '../../../src/support/clock.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 
 /** Returns the virtual time of 24 steps of 1 ms, for two loops with 65,536 parameters. */
 async function trainingMs(coding: Coding): Promise<number> {
@@ -25,3 +29,24 @@ async function trainingMs(coding: Coding): Promise<number> {
 test('charged coding holds up a loop with fast steps, and free coding does not', async () => {
   expect(await trainingMs('blocking')).toBeGreaterThan(1.1 * (await trainingMs('free')));
 });
+
+test.each([
+  ['overlapped', true, 0.75],
+  ['overlapped', false, 1],
+  ['blocking', true, 1],
+] as const)(
+  'with %s coding (in the background: %s), a loop waits for %d of the work',
+  async (kind, isInBackground, share) => {
+    const clock = new VirtualClock(0);
+    const coding = new CodingTime(clock, kind, 1e8);
+    const sidecar = { activity: { peersInReach: 2, estimate: { plan: { passRounds: 12, rate: 0.02 } } } } as Sidecar;
+    const workMs = syncWorkMs(sidecar, 1e8, coding.costs!);
+    const round = async () => {
+      coding.charge(sidecar, isInBackground);
+      await coding.beforeStep();
+      await sleep(clock, workMs / 4);
+      return coding.beforeSync();
+    };
+    expect((await clock.run(round())) / workMs).toBeCloseTo(share);
+  },
+);
