@@ -7,6 +7,7 @@ import {
 } from '../peer/planner/estimate.ts';
 import { estimateLoop } from '../runner/sidecar/estimate-loop.ts';
 import { formatBytes } from '../src/support/format.ts';
+import { BYTES_PER_MBIT } from '../src/support/units.ts';
 import { parseCores, parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
 import { printNotice } from './output.ts';
 
@@ -36,7 +37,7 @@ export const estimateCommand = new Command('estimate')
   .action(({ parameters, step, uplink, peers, cores }: EstimateFlags) => {
     const estimate = estimateLoop({ parameters, stepMs: step, uplinkBytesPerSecond: uplink, peers, cores });
     const { bits, plan, speedUp } = describeEstimate(estimate);
-    const setup = `${peers} peers, with steps of ${step / 1000} s and uplinks of ${uplink / 125_000} Mbit/s`;
+    const setup = `${peers} peers, with steps of ${step / 1000} s and uplinks of ${uplink / BYTES_PER_MBIT} Mbit/s`;
     const threads = estimate.threads === 0 ? 'one slow core' : `a pool of ${estimate.threads} threads`;
     process.stdout.write(`This is an estimate for ${setup}.
 It scales figures that were measured on smaller models.

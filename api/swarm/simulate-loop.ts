@@ -9,11 +9,12 @@ import { VirtualLoops } from '../../runner/simulator/virtual-loops.ts';
 import { check } from '../../scenarios/check.ts';
 import { machinesOf, simulationSchema } from '../../scenarios/simulation.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 import type { JoinOptions, SidecarHost } from './join-swarm.ts';
 import { joinThrough } from './join-swarm.ts';
 import type { SimulateOptions } from './simulate.ts';
-import { BYTES_PER_MBIT, resolveSimulation } from './simulate.ts';
+import { resolveSimulation } from './simulate.ts';
 import type { Swarm } from './swarm-handle.ts';
 
 const RELAY = 'relay';

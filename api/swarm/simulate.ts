@@ -2,9 +2,8 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
+import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
-
-export const BYTES_PER_MBIT = 125_000;
 
 export interface SimulateOptions {
   /** Virtual time of one optimizer step. Defaults to 5 ms. */

@@ -2,9 +2,8 @@ import { type Command, Option } from 'commander';
 import type { ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
 import { CODINGS } from '../../scenarios/simulation.ts';
+import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { parseHangTimeout, parseLatency } from '../flags.ts';
-
-const BYTES_PER_MBIT = 125_000;
 
 export interface SimulationFlags {
   /** In milliseconds, like `latency`. */

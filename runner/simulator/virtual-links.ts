@@ -1,9 +1,9 @@
 import type { BandwidthSettings, Links, PathSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import type { Simulation } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { peerIndex } from './virtual-peer.ts';
 
-const BYTES_PER_MBIT = 125_000;
 const UNLIMITED: BandwidthSettings = {};
 
 /** Builds the simulator's links from a scenario's settings. Lists and tables are assigned to peers round-robin. */

@@ -1,5 +1,5 @@
-import { BYTES_PER_MBIT } from '../../api/swarm/simulate.ts';
 import { formatBytes } from '../../src/support/format.ts';
+import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { simulateNoisyLearners, simulateNoisyLoops } from './noise-swarms.ts';

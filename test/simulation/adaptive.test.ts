@@ -1,8 +1,10 @@
 /** @module-tag long */
+
 import { expect, test } from 'vitest';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 
@@ -10,7 +12,6 @@ const { dataset, samples } = digits({ train: 1000, test: 100 }, 100);
 const PEERS = 3;
 const BATCH_SIZE = 8;
 const STEP_MS = 100;
-const BYTES_PER_MBIT = 125_000;
 
 const linkOf = (mbits: number, latencyMs = 1) => ({ latencyMs, bytesPerSecond: BYTES_PER_MBIT * mbits });
 /** The sample limit at which peers that never pause train for this long. */

@@ -161,7 +161,7 @@ export class ScriptSimulator {
     return ended;
   }
 
-  /** Serves one `join` until the script leaves. If a request fails, returns the line that tells the script. */
+  /** Serves one `join` until the script leaves. If a request fails, returns the error response. */
   async #serve(
     machine: LoopMachine,
     power: AbortSignal,

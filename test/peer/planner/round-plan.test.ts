@@ -3,11 +3,11 @@ import { expect, test } from 'vitest';
 import type { PlanningConditions } from '../../../peer/planner/round-plan.ts';
 import { planStream } from '../../../peer/planner/stream-plan.ts';
 import { MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
+import { BYTES_PER_MBIT } from '../../../src/support/units.ts';
 
 const PARAMETERS = 100_000;
 const RECEIVERS = 3;
 const STEP_MS = 100;
-const BYTES_PER_MBIT = 125_000;
 
 /** Plans a round for one of four peers with this uplink. */
 function planOn(mbits: number, latencyMs = 1, more: Partial<PlanningConditions> = {}) {

@@ -1,0 +1,1 @@
+export const BYTES_PER_MBIT = 125_000;
