@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { BroadcastChannel, type MessagePort, Worker, workerData } from 'node:worker_threads';
 import { inlinePool, type Job, type JobPool, type Steps } from '../../src/compute/job-pool.ts';
@@ -42,15 +43,13 @@ interface Gathered {
   readonly outcomes: Promise<Outcome[]>;
 }
 
-let pools = 0;
-
 /**
  * Starts threads whose script calls `serveJobs`. Idle ones do not keep the process alive. Under a limit on the user's
  * processes, the pool gets as many as the system allows.
  */
 export async function startThreadPool(script: URL, count: number): Promise<JobPool> {
   const next = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
-  const queue = { channel: `pool-${pools++}`, next };
+  const queue = { channel: randomUUID(), next };
   const threads = await Promise.all(Array.from({ length: count }, () => startThread(script, queue)));
   const started = threads.filter((thread) => thread !== null);
   return started.length === 0 ? inlinePool : new ThreadPool(started, queue.channel);
