@@ -27,7 +27,7 @@ type Result = Readonly<Record<'rate' | 'senders' | 'threads' | 'perSecond' | 'sp
 export const sidecarSpeed: Benchmark = {
   name: 'sidecar-speed',
   page: DETAILS_PAGE,
-  minutes: 9,
+  minutes: 13,
   async run({ out, cachedOnly }) {
     const file = join(out, 'replays.jsonl');
     if (!cachedOnly && !existsSync(file)) {
