@@ -33,8 +33,6 @@ const entries = [
   'runner/sidecar/pool-worker.ts',
   'api/index.ts',
   'api/swarm.ts',
-  'test/benchmarks/main.ts',
-  'test/benchmarks/suite/simulation-process.ts',
   'test/campaign/main.ts',
   'test/soak/main.ts',
   'test/soak/soak-loop.ts',
@@ -42,9 +40,13 @@ const entries = [
     (name) => `runner/trainer/simulator/${name}.ts`,
   ),
   ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),
-  ...['compression', 'controller', 'lookahead', 'memory', 'poison', 'prototype', 'scale'].map(
-    (name) => `test/studies/${name}.ts`,
-  ),
+];
+
+/** With `--benchmarks`, these are bundled too, so that they measure the code as users run it. */
+const benchmarkEntries = [
+  'benchmarks/main.ts',
+  'benchmarks/suite/simulation-process.ts',
+  ...['controller', 'lookahead', 'poison'].map((name) => `benchmarks/studies/${name}.ts`),
 ];
 
 /** Packages that stay unbundled, because they read files next to their code or are platform-specific. */
@@ -154,7 +156,7 @@ function urlPath(path: string): string {
 }
 
 const { outputFiles, metafile } = await build({
-  entryPoints: entries,
+  entryPoints: process.argv.includes('--benchmarks') ? [...entries, ...benchmarkEntries] : entries,
   outbase: '.',
   outdir: made,
   bundle: true,

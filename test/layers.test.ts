@@ -75,7 +75,7 @@ const pathsIn = (folder: string) =>
     .sort();
 
 const sources = layers.flatMap(pathsIn).map(readSource);
-const tests = pathsIn('test').map(readSource);
+const tests = ['test', 'benchmarks'].flatMap(pathsIn).map(readSource);
 const layerOf = (path: string) => layers.indexOf(path.split('/')[0]!);
 
 describe('layers', () => {
@@ -138,7 +138,7 @@ describe('layers', () => {
 
   test('leave benchmarks, campaigns and studies out of the package', () => {
     const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { files: string[] };
-    expect(files).toContain('!dist/test');
+    expect(files).toEqual(expect.arrayContaining(['!dist/test', '!dist/benchmarks']));
   });
 
   test('have no import cycles', () => {

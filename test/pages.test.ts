@@ -20,15 +20,14 @@ const folders = [
   'runner',
   'api',
   'examples',
+  'benchmarks',
 ];
 
 const read = (path: string) => readFileSync(join(checkout, path), 'utf8');
 const below = (folder: string) =>
   readdirSync(join(checkout, folder), { recursive: true, encoding: 'utf8' }).map((path) => join(folder, path));
 
-const pages = [...readdirSync(checkout), ...folders.flatMap(below), 'test/benchmarks/README.md'].filter((path) =>
-  path.endsWith('.md'),
-);
+const pages = [...readdirSync(checkout), ...folders.flatMap(below)].filter((path) => path.endsWith('.md'));
 
 /** Returns a page without its code blocks. */
 const prose = (page: string) => read(page).replaceAll(/^```.*?^```/gms, '');

@@ -2,7 +2,7 @@
 
 Usage: python rivals.py JOB RANK
 
-test/benchmarks/rival-run.ts writes the JSON file JOB, starts the processes, reads the JSON line of rank 0 and kills
+benchmarks/rival-run.ts writes the JSON file JOB, starts the processes, reads the JSON line of rank 0 and kills
 them. Rank 0 keeps copies of its model in memory and evaluates them after training, so that evaluation takes no time.
 """
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { MANUAL_PAGE } from './benchmark.ts';
-import { benchmarks } from './benchmarks.ts';
-import { withBlock } from './blocks.ts';
-import { jsonLines } from './commands.ts';
+import { MANUAL_PAGE } from '../../benchmarks/benchmark.ts';
+import { benchmarks } from '../../benchmarks/benchmarks.ts';
+import { withBlock } from '../../benchmarks/blocks.ts';
+import { jsonLines } from '../../benchmarks/commands.ts';
 
 test.each(benchmarks.filter(({ page }) => page !== null))(
   'the docs have a block for $name',

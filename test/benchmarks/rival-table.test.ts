@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatRivals, type Trial } from './rival-table.ts';
+import { formatRivals, type Trial } from '../../benchmarks/rival-table.ts';
 
 const trial = (system: Trial['system'], seconds: number, loss: number, settings = {}): Trial => ({
   system,

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Command, Option } from 'commander';
+import { markdownTable, withBlock } from '../../benchmarks/blocks.ts';
 import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
@@ -8,7 +9,6 @@ import { scenarioSchema } from '../../scenarios/schema.ts';
 import { scriptScenarioSchema } from '../../scenarios/script-scenario.ts';
 import { type Failure, MurmurError } from '../../src/support/errors.ts';
 import { zooNames } from '../../trainer/models/zoo.ts';
-import { markdownTable, withBlock } from '../benchmarks/blocks.ts';
 import { declarationOf, reExportsOf } from './declarations.ts';
 import { pythonSections } from './python-declarations.ts';
 

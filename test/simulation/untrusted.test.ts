@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type PoisonedSwarm, runPoisoned } from '../studies/poisoned-swarm.ts';
+import { type PoisonedSwarm, runPoisoned } from '../../benchmarks/studies/poisoned-swarm.ts';
 
 const swarm: PoisonedSwarm = {
   peers: 7,

@@ -6,10 +6,10 @@ import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke } from '..
 import { bytes, runTime } from '../quantity.ts';
 
 /** Selects one value of a footprint. Returns undefined if the peer did not report it. */
-export type FootprintValue = (footprint: Footprint) => number | undefined;
+type FootprintValue = (footprint: Footprint) => number | undefined;
 
 /** The time series of one footprint value for one peer, in seconds since the start of the run. */
-export function footprintSeries(run: PlottedRun, { history }: PeerMetrics, value: FootprintValue): Point[] {
+function footprintSeries(run: PlottedRun, { history }: PeerMetrics, value: FootprintValue): Point[] {
   return history.points.flatMap(({ atMs, footprint }) => {
     const y = footprint === null ? undefined : value(footprint);
     return y === undefined ? [] : [{ x: secondsInto(run, atMs), y }];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { comparisonsOf } from './results.ts';
-import { rivalTable, speedUpTable } from './speed-up-table.ts';
+import { comparisonsOf } from '../../../benchmarks/speed-up/results.ts';
+import { rivalTable, speedUpTable } from '../../../benchmarks/speed-up/speed-up-table.ts';
 
 test('the mean is geometric, and a speed-up below the measured range counts as its lower end', () => {
   const swarm = { system: 'swarm', limit: 0.05, bits: 0.04, closing_bits: 0.01 } as const;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { CellResult } from './cells.ts';
-import { outcomeTable } from './outcome-table.ts';
-import { outcomesOf } from './outcomes.ts';
-import { workloads } from './workloads.ts';
+import type { CellResult } from '../../../benchmarks/suite/cells.ts';
+import { outcomeTable } from '../../../benchmarks/suite/outcome-table.ts';
+import { outcomesOf } from '../../../benchmarks/suite/outcomes.ts';
+import { workloads } from '../../../benchmarks/suite/workloads.ts';
 
 const named = (name: string) => workloads.find((workload) => workload.name === name)!;
 

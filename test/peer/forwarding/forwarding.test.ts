@@ -1,8 +1,8 @@
 /** @module-tag integration */
 import { expect, test } from 'vitest';
+import { simulateNoisyLearners, simulateNoisyLoops } from '../../../benchmarks/noise-swarms.ts';
+import { mean } from '../../../benchmarks/suite/mean.ts';
 import type { BandwidthSettings } from '../../../protocols/transports/simulated/link-settings.ts';
-import { simulateNoisyLearners, simulateNoisyLoops } from '../../benchmarks/noise-swarms.ts';
-import { mean } from '../../benchmarks/suite/mean.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
 

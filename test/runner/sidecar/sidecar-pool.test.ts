@@ -2,13 +2,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
 import { startThreadPool } from '../../../peer/machine/thread-pool.ts';
 import { usableCores } from '../../../peer/machine/usable-cores.ts';
 import { digestJob } from '../../../peer/sync/region.ts';
 import { addJob } from '../../../peer/sync/update-adder.ts';
 import { poolThreadsFor, startSidecarPool } from '../../../runner/sidecar/sidecar-pool.ts';
 import { inlinePool } from '../../../src/compute/job-pool.ts';
-import { ReplayedSidecar } from '../../benchmarks/sidecar-replay.ts';
 
 const WORKER = new URL('../../../dist/runner/sidecar/pool-worker.js', import.meta.url);
 

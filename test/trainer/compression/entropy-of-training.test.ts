@@ -1,6 +1,7 @@
 /** @module-tag long */
 import { existsSync } from 'node:fs';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { datasetPath } from '../../../benchmarks/local-datasets.ts';
 import { adaptiveSignsCodec } from '../../../src/codecs/adaptive-signs.ts';
 import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { TopKSelector } from '../../../src/codecs/top-k.ts';
@@ -16,7 +17,6 @@ import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { Minibatches } from '../../../trainer/data/sampling/minibatches.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
-import { datasetPath } from '../../benchmarks/local-datasets.ts';
 import { entropyBytes } from '../../support/coded-tensors.ts';
 import { openData } from '../../support/open-data.ts';
 

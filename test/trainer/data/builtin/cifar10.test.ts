@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { datasetPath } from '../../../../benchmarks/local-datasets.ts';
 import { MAX_BATCH_BYTES, RECORD_BYTES } from '../../../../trainer/data/builtin/cifar10.ts';
 import { sampleSize } from '../../../../trainer/data/dataset.ts';
-import { datasetPath } from '../../../benchmarks/local-datasets.ts';
 import { openData } from '../../../support/open-data.ts';
 
 const packed = datasetPath('cifar10');

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { datasetPath } from '../../../../benchmarks/local-datasets.ts';
 import { parseIdx } from '../../../../trainer/data/builtin/idx.ts';
 import type { IdxArrays } from '../../../../trainer/data/builtin/idx-files.ts';
 import { mnistDataset } from '../../../../trainer/data/builtin/mnist.ts';
-import { datasetPath } from '../../../benchmarks/local-datasets.ts';
 import { openData } from '../../../support/open-data.ts';
 import { idxBytes } from '../idx-bytes.ts';
 

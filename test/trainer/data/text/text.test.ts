@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { datasetPath } from '../../../../benchmarks/local-datasets.ts';
 import { nodeDisk } from '../../../../src/support/disk.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { VirtualClock } from '../../../../src/support/virtual-clock.ts';
@@ -10,7 +11,6 @@ import type { DataOptions } from '../../../../trainer/data/data-source.ts';
 import type { Dataset, Split } from '../../../../trainer/data/dataset.ts';
 import { fetchDataset, loadDataset } from '../../../../trainer/data/load.ts';
 import { tokenizerOf } from '../../../../trainer/data/text/tokens.ts';
-import { datasetPath } from '../../../benchmarks/local-datasets.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { smallTokenizer } from '../../../support/small-tokenizer.ts';
 

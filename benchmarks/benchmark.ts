@@ -1,0 +1,40 @@
+/** The pages that have a marked block for each benchmark. */
+export const MANUAL_PAGE = 'docs/benchmarks.md';
+export const DETAILS_PAGE = 'benchmarks/README.md';
+
+/** The paths of the data sets. Peers download a data set that has no path. */
+export interface Datasets {
+  readonly mnist: string | undefined;
+  readonly cifar: string | undefined;
+  /** The Tiny Shakespeare file, which is never downloaded. */
+  readonly text: string | undefined;
+}
+
+export interface BenchmarkOptions {
+  readonly datasets: Datasets;
+  /** The benchmark's own folder, in which it caches finished runs. */
+  readonly out: string;
+  /** A Python interpreter that has PyTorch, Transformers and PEFT. */
+  readonly python: string;
+  /** Restricts the cells that the suite runs, and the workloads of `speed-up`. */
+  readonly selection: {
+    readonly workloads: readonly string[] | undefined;
+    readonly seeds: readonly number[] | undefined;
+    readonly links: readonly number[] | undefined;
+  };
+  /** If true, nothing is measured, and the results come from the cached runs alone. */
+  readonly cachedOnly: boolean;
+}
+
+export interface Benchmark {
+  /** The name of the marked block that receives the results. */
+  readonly name: string;
+  /** The page with that block. Defaults to `MANUAL_PAGE`. With null, the results are only printed. */
+  readonly page?: string | null;
+  /** Approximate duration on two cores. */
+  readonly minutes: number;
+  /** Whether it runs only if it is named. */
+  readonly isOptional?: boolean;
+  /** Makes the runs that are not cached, and returns the results as Markdown. */
+  run(options: BenchmarkOptions): Promise<string>;
+}
