@@ -39,8 +39,11 @@ export class NoGpu extends MurmurError {
 }
 
 function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
-  // The tfjs-node packages call this function, which Node 22 deprecates and Node 24 removes.
-  Object.assign(util, { isNullOrUndefined: (value: unknown) => value === null || value === undefined });
+  // The tfjs-node packages call these functions, which Node 22 deprecates. Node 24 removes the second.
+  Object.assign(util, {
+    isArray: Array.isArray,
+    isNullOrUndefined: (value: unknown) => value === null || value === undefined,
+  });
   const problem = requireBuild(name, folder);
   if (problem === null) return name;
   if (name === 'tensorflow' && requireBuild('tensorflow-gpu', folder) === null) return 'tensorflow-gpu';
