@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, readCachedOutput } from './commands.ts';
@@ -17,9 +16,8 @@ const WORKLOADS = {
 /** The flags of one run of the script. */
 interface Run {
   readonly workload: keyof typeof WORKLOADS;
-  readonly system: 'swarm' | 'alone' | 'ddp' | 'simulated';
+  readonly system: 'swarm' | 'alone' | 'ddp';
   readonly steps: number;
-  readonly stepMs?: number;
 }
 
 interface Result {
@@ -40,16 +38,7 @@ export const largeModels: Benchmark = {
       await scoreRow('classes', 'classes split by peer, accuracy', options),
     ];
     if (!rows.every((row) => row !== null) || !scores.every((row) => row !== null)) return NOT_MEASURED;
-    const titles = [
-      'model',
-      'parameters',
-      'loss',
-      'two peers',
-      'one process',
-      'speed-up in steps',
-      'by the clock',
-      'simulated',
-    ];
+    const titles = ['model', 'parameters', 'loss', 'two peers', 'one process', 'speed-up in steps', 'by the clock'];
     return `${markdownTable([titles, ...rows])}\n\n${markdownTable([['equal steps', 'parameters', 'one process', 'DDP', 'two peers'], ...scores])}`;
   },
 };
@@ -60,13 +49,11 @@ async function clockRow(workload: Run['workload'], title: string, options: Bench
   // Two cores are busy during these runs, as they are during the swarm's.
   const running = run({ steps: 2 * steps });
   const short = await run({});
-  const simulated = short && (await run({ system: 'simulated', stepMs: (1000 * short.seconds) / steps }));
   const [long, swarm] = [await running, await run({ system: 'swarm' })];
-  if (!long || !short || !simulated || !swarm) return null;
+  if (!long || !short || !swarm) return null;
   const { length, seconds } = oneMachineTo(swarm.loss, short, long);
-  const predicted = (oneMachineTo(simulated.loss, short, long).length * short.seconds) / simulated.seconds;
   const times = [swarm.seconds, seconds].map((each) => `${each.toFixed(0)} s`);
-  const ratios = [length, seconds / swarm.seconds, predicted].map((each) => each.toFixed(2));
+  const ratios = [length, seconds / swarm.seconds].map((each) => each.toFixed(2));
   return [title, sizeOf(swarm), swarm.loss.toFixed(3), ...times, ...ratios];
 }
 
@@ -88,29 +75,13 @@ async function resultOf(
   run: Run,
   { datasets, out, python, cachedOnly }: BenchmarkOptions,
 ): Promise<Result | undefined> {
-  const { workload, system, steps, stepMs } = run;
+  const { workload, system, steps } = run;
   const { rate } = WORKLOADS[workload];
   const file = join(out, `${workload}-${system}-${steps}-${rate}.jsonl`);
   const data = workload === 'gpt' ? datasets.text : datasets.mnist;
   if (!cachedOnly && data !== undefined) {
-    const script = [
-      python,
-      SCRIPT,
-      workload,
-      data,
-      stepMs === undefined ? system : 'swarm',
-      `--steps=${steps}`,
-      `--rate=${rate}`,
-    ];
-    const flags = stepMs === undefined ? [] : [`--step=${stepMs.toFixed(1)}ms`, '--coding=blocking', '--json'];
-    await cacheOutput(
-      file,
-      system === 'alone' || system === 'ddp' ? script : [...execCommand(2, out, ...flags), ...script],
-    );
-  }
-  if (system === 'simulated') {
-    const [summary] = await readCachedOutput<OwnLoopSummary>(file);
-    return summary && { ...summary, seconds: summary.trainingSeconds!, loss: summary.peers[0]!.finalScores!['loss']! };
+    const script = [python, SCRIPT, workload, data, system, `--steps=${steps}`, `--rate=${rate}`];
+    await cacheOutput(file, system === 'alone' || system === 'ddp' ? script : [...execCommand(2, out), ...script]);
   }
   return (await readCachedOutput<Result>(file)).sort((a, b) => b.seconds - a.seconds)[0];
 }

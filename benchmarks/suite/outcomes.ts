@@ -60,7 +60,7 @@ function outcomeOf(workload: Workload, link: number, results: readonly CellResul
   const misses = {
     gain: gain === null ? sign * (synchronous - swarm) > noise : gain < threshold.gain,
     computeShare: computeShare < MIN_COMPUTE_SHARE,
-    time: allReduceSeconds === null || seconds > threshold.time * allReduceSeconds,
+    time: allReduceSeconds !== null && seconds > threshold.time * allReduceSeconds,
   };
   return {
     workload,

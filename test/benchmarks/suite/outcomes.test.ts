@@ -27,9 +27,9 @@ test('an outcome compares the mean over seeds with both references and with a ri
   );
 });
 
-test('the time does not pass if all-reduce never reaches the score of the swarm', () => {
+test('a swarm whose score all-reduce never reaches is no miss', () => {
   const [outcome] = outcomesOf(named('resnet'), runs('resnet', 1, [0.5, 0.6, 0.61]));
-  expect(outcome).toMatchObject({ allReduceSeconds: null, misses: { gain: false, time: true } });
+  expect(outcome).toMatchObject({ allReduceSeconds: null, misses: { gain: false, time: false } });
 });
 
 test.each([
