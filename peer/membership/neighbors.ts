@@ -15,8 +15,7 @@ const DIALS_PER_BUCKET = 2;
 const UPGRADE_RATE: Rate = { perSecond: 0.5, burst: 2 };
 /**
  * Preferred neighbors are dialed only after membership has been stable for this long, because they keep changing while
- * a swarm grows. Without the delay, 64 peers on two cores made 32 connections each and took 65 s to start instead of 38
- * s.
+ * a swarm grows. Dialing each of them would slow the start with connections that are never used.
  */
 export const STABLE_MS = 3_000;
 /** If membership never stabilizes, a preferred neighbor is dialed after this long anyway. */
