@@ -12,12 +12,13 @@ import { perceptron, prepared } from './small-swarm.ts';
 
 const base = {
   name: 'faulty-peer',
-  model: () => perceptron(64),
+  // Just large enough to be streamed.
+  model: () => perceptron(44),
   exchange: { density: 0.05 },
   target: { value: 1 },
-  limits: { samples: 80_000 },
+  limits: { samples: 48_000 },
 };
-const dataset = digitsDataset({ seed: 1, train: 24_000, test: 2_000 });
+const dataset = digitsDataset({ seed: 1, train: 12_000, test: 2_000 });
 const samples = evaluationSamples(dataset, 256, seededRandom(1));
 
 /** What a fault does to sample number `index`, whose values are `sample`. */

@@ -28,6 +28,7 @@ import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { LoopWorld } from './loop-world.ts';
 
 export const STEP_MS = 500;
+const TARGET_PERIOD = 7;
 const collected = new Float32Array(CHUNK_VALUES);
 
 export interface LoopInit {
@@ -173,7 +174,7 @@ export class SimulatedLoop {
   }
 
   static targetAt(index: number): number {
-    return (index % 7) / 7 - 0.5;
+    return (index % TARGET_PERIOD) / TARGET_PERIOD - 0.5;
   }
 
   /** The root mean square distance from the target. */
@@ -278,7 +279,10 @@ export class SimulatedLoop {
 
   #descend(): void {
     const { weights } = this;
-    for (let i = 0; i < weights.length; i++) weights[i]! += 0.2 * (SimulatedLoop.targetAt(i) - weights[i]!);
+    for (let first = 0; first < TARGET_PERIOD; first++) {
+      const target = SimulatedLoop.targetAt(first);
+      for (let i = first; i < weights.length; i += TARGET_PERIOD) weights[i]! += 0.2 * (target - weights[i]!);
+    }
   }
 
   /** Whether the sidecar had announced the next sync before the one that is pending, if any. */

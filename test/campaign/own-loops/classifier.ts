@@ -46,9 +46,9 @@ export class Classifier {
       const logits = this.#logits(weights, input);
       const odds = logits.map((logit) => Math.exp(logit - Math.max(...logits)));
       const total = odds.reduce((sum, each) => sum + each);
-      for (let i = 0; i < gradient.length; i++) {
-        const row = Math.floor(i / this.#features);
-        gradient[i]! += ((odds[row]! / total - Number(row === label)) * input[i % this.#features]!) / BATCH;
+      for (let row = 0; row < this.#classes; row++) {
+        const error = odds[row]! / total - Number(row === label);
+        for (let i = 0; i < input.length; i++) gradient[row * input.length + i]! += (error * input[i]!) / BATCH;
       }
     }
     return gradient;
@@ -57,14 +57,20 @@ export class Classifier {
   #draw(random: Random, scale = 1, skewedShard: number | null = null): { input: number[]; label: number } {
     const isOwn = skewedShard !== null && random.uniform() < SKEW;
     const label = isOwn ? skewedShard % this.#classes : random.below(this.#classes);
-    const center = this.#centers.subarray(label * this.#features, (label + 1) * this.#features);
-    return { label, input: Array.from(center, (mean) => scale * (mean + random.normal())) };
+    const input: number[] = [];
+    for (let i = 0; i < this.#features; i++)
+      input.push(scale * (this.#centers[label * this.#features + i]! + random.normal()));
+    return { label, input };
   }
 
   #logits(weights: Float32Array, input: readonly number[]): number[] {
-    return Array.from({ length: this.#classes }, (_, row) =>
-      input.reduce((sum, value, i) => sum + value * weights[row * this.#features + i]!, 0),
-    );
+    const logits: number[] = [];
+    for (let row = 0; row < this.#classes; row++) {
+      let sum = 0;
+      for (let i = 0; i < input.length; i++) sum += input[i]! * weights[row * input.length + i]!;
+      logits.push(sum);
+    }
+    return logits;
   }
 }
 
