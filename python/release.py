@@ -1,6 +1,6 @@
 """Builds the release files into `release/`, and tries the wheel and the npm archive outside the checkout.
 
-Run it after `npm install`, with a Python that has `requirements/core.txt`.
+Run it after `npm install`, with a Python that has `requirements/pytorch.txt`.
 """
 
 from __future__ import annotations
@@ -69,9 +69,12 @@ def try_archive(folder: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--all-platforms", action="store_true", help="also build the wheels of the other platforms")
-    platforms = [*TAGS, "any"] if parser.parse_args().all_platforms else [this_platform()]
+    parser.add_argument("--no-build", action="store_true", help="pack dist/ as it is")
+    options = parser.parse_args()
+    platforms = [*TAGS, "any"] if options.all_platforms else [this_platform()]
     OUTPUT.mkdir(exist_ok=True)
-    npm(ROOT, "run", "--silent", "build")
+    if not options.no_build:
+        npm(ROOT, "run", "--silent", "build")
     npm(ROOT, "pack", "--silent", f"--pack-destination={OUTPUT}")
     build("sdist")
     for platform in platforms:

@@ -1,4 +1,4 @@
-# This workflow has never run on GitHub. Its scripts have run only on Linux.
+# This workflow has never run on GitHub. Its tests have run only on Linux.
 name: test
 
 on: [push, pull_request]
@@ -7,17 +7,36 @@ permissions:
   contents: read
 
 jobs:
-  linux:
+  node:
+    name: npm test on Node ${{ matrix.node }}
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 22, 24]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 22 }
-      - uses: actions/setup-python@v5
-        with: { python-version: "3.11" }
-      # Network namespaces need root. The runner lacks the data sets of a few tests.
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/run --allow-skips
+        with: { node-version: "${{ matrix.node }}" }
+      - run: npm install && npm test
+
+  suite:
+    name: ${{ matrix.suite }}
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [slow --shard 1/2, slow --shard 2/2, datasets, native, webgpu, python, frameworks, registries, root]
+    runs-on: ubuntu-latest
+    # The packages are Debian's, and network namespaces need privileges.
+    container: { image: "node:22-bookworm", options: --privileged --init --shm-size 2g }
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/install-packages && apt-get install --yes python3-venv python3-dev
+      - if: matrix.suite == 'datasets' || matrix.suite == 'root'
+        run: .ci/download-datasets
+      - run: npm install && npm test -- ${{ matrix.suite }}
 
   smoke:
     name: smoke on ${{ matrix.os }} (never run)
@@ -34,5 +53,5 @@ jobs:
       - uses: actions/setup-python@v5
         with: { python-version: "3.11" }
       - run: npm install
-      - run: pip install -r python/requirements/core.txt -c python/requirements/constraints.txt
+      - run: pip install -r python/requirements/pytorch.txt -c python/requirements/constraints.txt
       - run: python python/release.py

@@ -8,18 +8,29 @@ from pathlib import Path
 import pytest
 import torch
 
+from journal import Journal
 from murmuration._core import live_swarms
 from support import PINNED_PLAN, processes, with_current_plan
 
 # Each of these takes seconds to import, so the fork server imports it once for all processes.
 PRELOADED = ["torch", "torch._dynamo", "pytest"]
-PRELOADED_IF_USED = ["torch.distributed.fsdp", "transformers.trainer", "transformers.models.gpt2.modeling_gpt2"]
+PRELOADED_IF_USED = [
+    "torch.distributed.fsdp",
+    "transformers.trainer",
+    "transformers.models.gpt2.modeling_gpt2",
+    "lightning",
+    "jax",
+    "optax",
+    "flax.nnx",
+]
 
 os.environ["HF_HUB_OFFLINE"] = "1"
 os.environ["CUDA_VISIBLE_DEVICES"] = ""
 os.environ["OMP_NUM_THREADS"] = "1"
 os.environ["KERAS_BACKEND"] = "jax"
 os.environ["XLA_FLAGS"] = "--xla_force_host_platform_device_count=2"
+# The models are so small that optimizing their steps would take longer than running them.
+os.environ["JAX_DISABLE_MOST_OPTIMIZATIONS"] = "1"
 # The tests start hundreds of peer processes, each of which would compile the same bundle.
 os.environ["NODE_COMPILE_CACHE"] = str(Path(__file__).parents[2] / "node_modules/.cache/compiled")
 torch.set_num_threads(1)
@@ -68,6 +79,11 @@ def pytest_addoption(parser):
     parser.addoption("--allow-skips", action="store_true", help="skip the tests that this machine cannot run")
 
 
+def pytest_configure(config):
+    if path := os.environ.get("TEST_JOURNAL"):
+        config.pluginmanager.register(Journal(Path(path), is_worker=hasattr(config, "workerinput")))
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
     report = yield
@@ -79,8 +95,8 @@ def pytest_runtest_makereport(item):
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
     for item in items:
-        if item.path.parent.name == "integration":
-            item.add_marker("integration")
+        if item.path.parent.name == "frameworks":
+            item.add_marker("frameworks")
         if item.get_closest_marker("own_process") is not None and "own_process" not in item.fixturenames:
             item.fixturenames.append("own_process")
 

@@ -156,7 +156,7 @@ def llama(seed=0):
 @pytest.mark.parametrize(
     ("dtype", "options"), [(torch.float32, {"bits": 4}), (torch.bfloat16, {"bits": 8, "sparsity": "2:4"})]
 )
-@pytest.mark.integration
+@pytest.mark.frameworks
 def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dtype, options):
     from safetensors.torch import load_file
     from transformers import AutoModelForCausalLM
@@ -178,7 +178,7 @@ def test_an_export_loads_in_compressed_tensors_without_further_loss(tmp_path, dt
     )
 
 
-@pytest.mark.integration
+@pytest.mark.frameworks
 @pytest.mark.parametrize("kind", ["t5", "mixtral"])
 def test_an_export_keeps_the_config_and_lists_the_spared_layers(kind, tmp_path):
     import transformers
@@ -218,7 +218,7 @@ def run_trainer(send, folder):
     send((zeros(model.model.layers[0].mlp.up_proj.weight), zeros(model.lm_head.weight), callback.summary["warnings"]))
 
 
-@pytest.mark.integration
+@pytest.mark.frameworks
 def test_a_callback_takes_the_same_options(tmp_path):
     with in_process(run_trainer, tmp_path, context=FORK) as (_, receive):
         assert receive() == (0.5, 0, [])

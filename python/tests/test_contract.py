@@ -44,12 +44,12 @@ def runs_of(shard, all_places, folder):
 @pytest.fixture(
     scope="module",
     params=[
-        pytest.param(("mlx", "mlx"), marks=pytest.mark.integration),
+        pytest.param(("mlx", "mlx"), marks=pytest.mark.frameworks),
         ("pytorch", "pytorch"),
-        pytest.param(("jax", "jax"), marks=pytest.mark.integration),
-        pytest.param(("keras-jax", "keras-torch"), marks=pytest.mark.integration),
-        pytest.param(("keras-torch", "keras-jax"), marks=pytest.mark.integration),
-        pytest.param(("ultralytics", "ultralytics"), marks=pytest.mark.integration),
+        pytest.param(("jax", "jax"), marks=pytest.mark.frameworks),
+        pytest.param(("keras-jax", "keras-torch"), marks=pytest.mark.frameworks),
+        pytest.param(("keras-torch", "keras-jax"), marks=pytest.mark.frameworks),
+        pytest.param(("ultralytics", "ultralytics"), marks=pytest.mark.frameworks),
     ],
     ids="+".join,
 )

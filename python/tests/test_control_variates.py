@@ -204,7 +204,7 @@ def pull_apart(send, place, loop):
     send((swarm.finish(), np.median(norms[-60:])))
 
 
-@pytest.mark.integration
+@pytest.mark.frameworks
 @pytest.mark.parametrize("other", [jax_loop, mlx_loop, uncorrected_loop])
 def test_peers_with_opposite_data_follow_their_mean_gradient_or_warn(other):
     with contextlib.ExitStack() as stack:
@@ -214,7 +214,6 @@ def test_peers_with_opposite_data_follow_their_mean_gradient_or_warn(other):
     assert ("GRADIENTS_UNCORRECTED" in summaries[1]["warnings"]) == (max(norms) > 0.5) == (other is uncorrected_loop)
 
 
-@pytest.mark.integration
 def test_pytorch_loops_that_cannot_be_corrected_warn():
     with contextlib.ExitStack() as stack:
         loops = zip(places(2), [lbfgs_loop, manual_loop])
@@ -251,7 +250,7 @@ def pull_apart_in_keras(send, place, backend, bypasses=False):
     send((callback.summary, np.median(norms[-60:]), "_backend_apply_gradients" in vars(sgd)))
 
 
-@pytest.mark.integration
+@pytest.mark.frameworks
 def test_keras_corrects_its_gradients_on_both_backends_under_a_loss_scale():
     with contextlib.ExitStack() as stack:
         peers = [
@@ -264,7 +263,7 @@ def test_keras_corrects_its_gradients_on_both_backends_under_a_loss_scale():
     assert not any("GRADIENTS_UNCORRECTED" in each["warnings"] for each in summaries)
 
 
-@pytest.mark.integration
+@pytest.mark.frameworks
 def test_keras_warns_if_the_gradients_bypass_its_hook():
     with contextlib.ExitStack() as stack:
         peers = [stack.enter_context(in_process(pull_apart_in_keras, each, "torch", True)) for each in places(2)]

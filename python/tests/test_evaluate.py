@@ -130,7 +130,6 @@ def overfit(wrapper, place):
 
 
 @pytest.mark.parametrize("wrapper", ["ddp", "fsdp"])
-@pytest.mark.integration
 def test_all_ranks_of_a_site_get_the_scores_and_the_best_model(wrapper, tmp_path):
     plain, group = places(2)
     with site(2, tmp_path, overfit, wrapper, group) as results:

@@ -148,7 +148,6 @@ def train_without_streams(send, options, folder):
     send(train(simulated_gpu.install(has_streams=False), options, ["sim:0"], folder))
 
 
-@pytest.mark.integration
 def test_two_peers_without_streams_learn_each_others_rows_and_change_nothing_else(tmp_path):
     with contextlib.ExitStack() as stack:
         processes = [stack.enter_context(in_process(train_without_streams, each, tmp_path)) for each in places(2)]
@@ -302,7 +301,6 @@ def count_launches(send, dtype, gpus):
 
 
 @pytest.mark.parametrize(("dtype", "gpus"), [(torch.float32, 1), (torch.bfloat16, 2)])
-@pytest.mark.integration
 def test_a_step_of_a_billion_parameters_has_few_launches_however_many_peers_send(dtype, gpus):
     # Fake tensors register a CUDA device for good. Autograd would start a thread for it, and then fail in forked tests.
     with in_process(count_launches, dtype, gpus) as (_, receive):
@@ -336,18 +334,15 @@ def doctor(device, folder, planted=""):
     return result.returncode, {each["check"]: each["state"] for each in json.loads(result.stdout)["findings"]}
 
 
-@pytest.mark.integration
 def test_the_doctor_passes_on_the_cpu(tmp_path):
     checks = ["software", "device", "copies", "training", "slowdown"]
     assert doctor("cpu", tmp_path) == (0, dict.fromkeys(checks, "good"))
 
 
-@pytest.mark.integration
 def test_the_doctor_names_a_missing_device(tmp_path):
     assert doctor("cuda", tmp_path) == (1, {"software": "good", "device": "bad"})
 
 
-@pytest.mark.integration
 def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal(tmp_path):
     planted = """
 import sys

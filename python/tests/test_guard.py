@@ -65,7 +65,6 @@ def test_a_regression_reaches_a_large_intercept():
     assert models[0].bias.item() == pytest.approx(500, abs=0.5)
 
 
-@pytest.mark.integration
 def test_untrusted_peers_expel_one_that_climbs_the_loss():
     models = [mlp() for _ in range(4)]
     optimizers = [torch.optim.Adam(model.parameters(), lr=3e-3, maximize=model is models[3]) for model in models]

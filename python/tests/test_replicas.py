@@ -57,7 +57,7 @@ def fit_keras_as_rank(send, rank, store):
     send(str(caught.value))
 
 
-@pytest.mark.integration
+@pytest.mark.frameworks
 def test_keras_refuses_a_process_group(tmp_path):
     assert all("make each process a peer" in each for each in on_two_ranks(fit_keras_as_rank, tmp_path / "store"))
 
@@ -78,7 +78,7 @@ def fit_keras_on_two_hosts(send, rank, port):
     jax.distributed.shutdown()
 
 
-@pytest.mark.integration
+@pytest.mark.frameworks
 def test_keras_refuses_jax_on_several_hosts():
     assert all("make each process a peer" in each for each in on_two_ranks(fit_keras_on_two_hosts, free_port()))
 
@@ -98,7 +98,7 @@ def join_from_own_host(send, rank, store):
     return send(str(caught.value))
 
 
-@pytest.mark.integration
+@pytest.mark.root
 def test_machines_whose_names_resolve_to_loopback_are_told_to_name_an_interface(tmp_path):
     messages = on_two_ranks(join_from_own_host, tmp_path / "store")
     if None in messages:

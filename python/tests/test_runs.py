@@ -98,7 +98,6 @@ with tqdm.tqdm(total=1, bar_format="BAR") as bar, murmuration.join(torch.nn.Line
 """
 
 
-@pytest.mark.integration
 def test_a_script_prints_its_lines_above_the_progress_bar():
     env = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
     result = subprocess.run([sys.executable, "-c", SCRIPT], env=env, capture_output=True, timeout=TIMEOUT, check=True)

@@ -23,8 +23,6 @@ from murmuration._torch.weights import TorchWeights
 from support import assert_agree, assert_same_bits, free_port, in_process, places, streamed
 
 SYMBOLS, WIDTH = 13, 16
-pytestmark = pytest.mark.integration
-
 STEPS = 30
 
 
@@ -173,6 +171,7 @@ def fit_with_lightning(options, folder):
 
 
 @streamed
+@pytest.mark.frameworks
 def test_lightnings_model_parallel_strategy_is_one_peer(tmp_path):
     plain, group = places(2)
     model = nn.ModuleDict({"model": Tiny()})

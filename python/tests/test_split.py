@@ -218,7 +218,6 @@ def test_a_cycling_loader_keeps_the_batches_of_a_custom_sampler():
     assert all(torch.equal(batch[::2] + 1, batch[1::2]) for batch in batches)
 
 
-@pytest.mark.integration
 def test_a_split_stream_works_in_workers_that_are_spawned_as_on_macos_and_windows():
     loader = split(
         DataLoader(Stream(), 4, num_workers=1, multiprocessing_context="spawn", persistent_workers=True), 0, 2, 0

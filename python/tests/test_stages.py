@@ -60,7 +60,6 @@ def test_a_partition_takes_one_request_with_only_the_touched_rows(requests):
 
 
 @pytest.mark.parametrize(("is_visible", "steps"), [(True, 60), (False, 170)])
-@pytest.mark.integration
 def test_an_edit_of_an_untouched_row_reaches_the_other_peer(is_visible, steps):
     edited = []
 
@@ -71,7 +70,6 @@ def test_an_edit_of_an_untouched_row_reaches_the_other_peer(is_visible, steps):
     assert all(table[10].min() > 0.2 for table in train_tables(steps, edit))
 
 
-@pytest.mark.integration
 def test_a_pool_works_without_the_addon_and_without_shared_memory(monkeypatch, tmp_path, requests):
     *program, script = node.command_of("sidecar.mjs")
     monkeypatch.setattr(node, "command_of", lambda _: [*program, "--no-addons", script])

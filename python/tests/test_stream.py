@@ -61,7 +61,6 @@ def test_a_peer_alone_trains_as_it_would_without_a_swarm():
 
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
-@pytest.mark.integration
 def test_a_peer_that_takes_no_steps_follows_the_other_and_publishes_no_rounding(dtype):
     models = [Large(dtype), Large(dtype)]
     before = [each.float().norm() for each in models[1].moved()]
@@ -126,7 +125,6 @@ def test_all_ranks_of_a_ddp_group_receive_the_stream(tmp_path):
 
 # The shorter run ends before its first pass over the model does.
 @pytest.mark.parametrize("steps", [4, STEPS])
-@pytest.mark.integration
 def test_weights_that_all_peers_load_at_the_end_are_final(steps):
     models = [Large(), Large()]
     swarms = join_all(models, [None, None])
@@ -184,7 +182,6 @@ def test_after_a_late_sync_the_loop_gets_its_updates_without_the_sidecar(monkeyp
     assert models[1][0].max() < 2.1
 
 
-@pytest.mark.integration
 def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
     *program, script = node.command_of("sidecar.mjs")
     cores = "import os from 'os'; import m from 'module'; os.availableParallelism = () => %d; m.syncBuiltinESMExports()"

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { type SimulatedJoin, simulateLoop } from '../../api/swarm.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -52,7 +53,7 @@ test('an error of the loop and a wrong option are passed on', async () => {
   );
 });
 
-test('untrusted loops expel a peer that climbs the loss', { tags: 'integration', timeout: 600_000 }, async () => {
+test('untrusted loops expel a peer that climbs the loss', async () => {
   const gainOf = (shard: number) => (shard === 4 ? -4 : 1);
   const run = (isUntrusted: boolean) => simulateLoop(descent(800, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
   expect(errorOf((await run(false))[0]!.w)).toBeGreaterThan(0.02);

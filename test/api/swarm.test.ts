@@ -52,14 +52,14 @@ test('the built entry point loads no TensorFlow.js and no data reader', async ()
   expect(foreign).toEqual([]);
 });
 
-test('the linear regression example finds the true weights on every peer', { tags: 'integration' }, async () => {
+test('the linear regression example finds the true weights on every peer', { tags: 'slow' }, async () => {
   const { stdout } = await node('--import', 'tsx', 'examples/custom-learner.ts');
   expect(stdout).toBe('2 -3 0.5 1 -1 4 0 1.5\n'.repeat(4));
 });
 
 test.each(['partial', 'all-reduce'])(
   'a custom learner trains with %s, to the same bits each time',
-  { tags: 'integration' },
+  { tags: 'slow' },
   async (strategy) => {
     const run = () => simulate({ ...definition, exchange: { ...definition.exchange, strategy } });
     const [first, second] = await run();
@@ -79,7 +79,7 @@ test('with no exchange setting, a custom learner trains with the adaptive strate
 });
 
 test('the steps in a tensor with a shape are summed, and those in a vector are averaged', {
-  tags: 'integration',
+  tags: 'slow',
 }, async () => {
   const [side, steps] = [200, 80];
   const [result] = await simulate({

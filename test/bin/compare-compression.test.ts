@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { formatBytes } from '../../src/support/format.ts';
 import { Workplace } from '../end-to-end/workplace.ts';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 
 import { expect, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';

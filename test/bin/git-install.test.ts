@@ -1,16 +1,16 @@
-/** @module-tag long */
+/** @module-tag registries */
 import { execFile } from 'node:child_process';
-import { cp, lstat, mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
+import { cp, lstat, mkdir, mkdtemp, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { expectApiToWork } from '../api/installed.ts';
+import { CHECKOUT, copySources } from '../support/checkout.ts';
+import { USER_ENV } from '../support/shell.ts';
 
 const run = promisify(execFile);
-const checkout = fileURLToPath(new URL('../..', import.meta.url));
-const SOURCE_FOLDERS = ['api', 'bin', 'peer', 'protocols', 'runner', 'scenarios', 'src', 'test', 'trainer'];
 /** The test installs all dependencies and builds the package. */
 const TIMEOUT_MS = 1_200_000;
 
@@ -20,11 +20,7 @@ let repository: string;
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-git-'));
   repository = join(folder, 'repository');
-  await mkdir(repository);
-  for (const entry of await readdir(checkout, { withFileTypes: true })) {
-    if (entry.name === '.git' || !(entry.isFile() || SOURCE_FOLDERS.includes(entry.name))) continue;
-    await cp(join(checkout, entry.name), join(repository, entry.name), { recursive: true });
-  }
+  await copySources(repository);
 });
 
 afterEach(() => rm(folder, { recursive: true }));
@@ -34,12 +30,8 @@ async function installGlobally(prefix: string): Promise<void> {
   await git('init');
   await git('add', '--all');
   await git('-c', 'user.name=Test', '-c', 'user.email=test@example.com', 'commit', '--no-gpg-sign', '-qm', 'Test');
-  // Under `npm test`, the variables of the calling npm would configure this one.
-  const inherited = Object.entries(process.env).filter(
-    ([name]) => !/^npm_(package|lifecycle|config_.*prefix)/.test(name),
-  );
   const env = {
-    ...Object.fromEntries(inherited),
+    ...USER_ENV,
     npm_config_prefer_offline: 'true',
     npm_config_allow_git: 'all',
     CXX: 'false',
@@ -59,7 +51,7 @@ test('npm install --global git+URL installs a command and a library that work', 
   expect((await lstat(join(prefix, 'lib/node_modules/murmuration'))).isDirectory()).toBe(true);
   // The image decoders load WebAssembly from the installed dependencies.
   for (const name of ['a', 'b', 'c', 'd', 'e']) {
-    await cp(join(checkout, 'test/trainer/data/images/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
+    await cp(join(CHECKOUT, 'test/trainer/data/images/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
   }
   const { stdout } = await run(join(prefix, 'bin/murmur'), ['data', 'images', '--json'], { cwd: folder });
   expect(JSON.parse(stdout)).toMatchObject({ kind: 'pictures', shape: [8, 16, 3] });
@@ -69,7 +61,7 @@ test('npm install --global git+URL installs a command and a library that work', 
 
 test('a failed build prints the commands that install from a clone', async () => {
   await rm(join(repository, 'tsconfig.build.json'));
-  await symlink(join(checkout, 'node_modules'), join(repository, 'node_modules'));
+  await symlink(join(CHECKOUT, 'node_modules'), join(repository, 'node_modules'));
   // This is where npm clones a git URL.
   const clone = join(folder, '_cacache/tmp/git-clone1');
   await mkdir(dirname(clone), { recursive: true });

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -33,7 +33,9 @@ test('a peer serves every metric that the dashboard shows', async () => {
   expect([...shown].filter((name) => !text.includes(`\n# TYPE ${name} `))).toEqual([]);
 });
 
-test('a real Prometheus configured with deploy/prometheus.yaml scrapes the metrics', async ({ skip }) => {
+test('a real Prometheus configured with deploy/prometheus.yaml scrapes the metrics', { tags: 'root' }, async ({
+  skip,
+}) => {
   skip(spawnSync('prometheus', ['--version']).status !== 0, 'prometheus is not installed');
   const { port } = await startPeer();
   const settings = deployed('prometheus.yaml').replace(/targets: .*/, `targets: ['127.0.0.1:${port}']`);

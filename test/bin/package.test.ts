@@ -45,7 +45,7 @@ test('the packed package bundles every dependency that is not pinned', async () 
 });
 
 test('a container installs the tested dependency versions from the packed package, and runs it', {
-  tags: 'long',
+  tags: 'registries',
   timeout: TIMEOUT_MS,
 }, async () => {
   await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder], { cwd: checkout });

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { mkdir } from 'node:fs/promises';
 import { encode } from 'fast-png';
 import Papa from 'papaparse';

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { cp } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -21,7 +22,7 @@ async function train(state: string, manifest = 'manifest.json') {
   return { ...(await peer.ended), peer };
 }
 
-test('a finished run continues with higher limits or another target', { tags: 'long' }, async () => {
+test('a finished run continues with higher limits or another target', async () => {
   await plan('small.mjs');
   await train('longer');
   await plan('small.mjs', 'limits.samples=6000', 'limits.seconds=7200', 'target.value=0.999');
@@ -31,7 +32,7 @@ test('a finished run continues with higher limits or another target', { tags: 'l
   expect(peer.event('finished')).toMatchObject({ report: { samples: 6016 } });
 });
 
-test('any other change is refused with the field and both values', { tags: 'long' }, async () => {
+test('any other change is refused with the field and both values', async () => {
   await plan('small.mjs');
   await train('changed');
   await plan('small.mjs', 'exchange.density=0.5');
@@ -40,7 +41,7 @@ test('any other change is refused with the field and both values', { tags: 'long
   expect(stderr).toContain('exchange.density is 0.5, but the checkpoint was written with 0.05');
 });
 
-test('a checkpoint or its state folder starts a run from the saved weights', { tags: 'long' }, async () => {
+test('a checkpoint or its state folder starts a run from the saved weights', async () => {
   await plan('small.mjs');
   await train('source');
   const saved = await weightsIn(workplace.path('source-models/0.mur'));

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { readdir, readFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';

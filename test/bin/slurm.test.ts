@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag root */
 import { execFile, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { chmod, mkdir } from 'node:fs/promises';

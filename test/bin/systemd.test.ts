@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
@@ -10,7 +10,7 @@ const name = 'murmur-peer@.service';
 const unit = readFileSync(new URL(`../../deploy/${name}`, import.meta.url), 'utf8');
 const settings = new Map([...unit.matchAll(/^(\w+)=(.*)$/gm)].map(([, key, value]) => [key!, value!]));
 
-test('systemd understands every line of the unit', async ({ skip }) => {
+test('systemd understands every line of the unit', { tags: 'root' }, async ({ skip }) => {
   skip(spawnSync('systemd-analyze', ['--version']).status !== 0, 'systemd-analyze is not installed');
   // systemd checks that the command exists.
   const file = await workplace.write(name, unit.replace(/^ExecStart=murmur /m, `ExecStart=${process.execPath} `));

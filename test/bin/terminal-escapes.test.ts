@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { readdir } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { Workplace } from '../end-to-end/workplace.ts';

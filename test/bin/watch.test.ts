@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -27,7 +27,9 @@ async function seenAt(url: string): Promise<string> {
 
 const cellsOf = (page: string) => [...page.matchAll(/<td>([^<]*)<\/td>/g)].map(([, text]) => text);
 
-test('a browser shows a peer while it trains, and its last state after it exits', async ({ skip }) => {
+test('a browser shows a peer while it trains, and its last state after it exits', { tags: 'root' }, async ({
+  skip,
+}) => {
   skip(!hasChromium, 'chromium is not installed');
   const endless = testManifest({ peers: 1, target: { value: 1 }, limits: { samples: 1e9, seconds: 100 } });
   const manifest = await workplace.write('manifest.json', JSON.stringify(endless));
@@ -48,7 +50,7 @@ test('a browser shows a peer while it trains, and its last state after it exits'
   expect(await watch.ended).toMatchObject({ status: 0, stderr: '' });
 });
 
-test('shows the newest run, including which peers received updates from which', async ({ skip }) => {
+test('shows the newest run, including which peers received updates from which', { tags: 'root' }, async ({ skip }) => {
   skip(!hasChromium, 'chromium is not installed');
   await workplace.run('run', 'small.mjs', '--mode', 'simulated');
   const watch = workplace.start('watch', '--port', '0');

@@ -1,8 +1,8 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
 import { type BackendName, type Compute, isGpu } from '../../trainer/compute/compute.ts';
 import { GRADIENT_TOLERANCE, gradientError } from '../../trainer/compute/gradient-check.ts';
@@ -11,7 +11,7 @@ import type { Minibatch } from '../../trainer/data/dataset.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 import { activationNames } from '../../trainer/models/layers/activation.ts';
-import { presentBackends } from '../support/backends.ts';
+import { describeOn, testedBackends } from '../support/backends.ts';
 
 /** A model with two dense layers, and a batch for it. */
 const problems = fc.record({
@@ -59,7 +59,7 @@ async function ask(compute: Compute, parameters: Float32Array, batch: Minibatch)
 }
 
 // Backend-specific behavior is tested in test/trainer/compute/tensorflow-compute.test.ts.
-describe.each(presentBackends)('compute on %s', (backend) => {
+describeOn(testedBackends, 'compute', (backend) => {
   it('computes the same gradient as the reference', async () => {
     expect(await gradientError(backend)).toBeLessThan(GRADIENT_TOLERANCE);
   });

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { type Tensor, tensor } from '@tensorflow/tfjs-core';
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
@@ -13,7 +13,7 @@ import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 import { elementCount } from '../../trainer/models/layers/layer.ts';
 import { layers } from '../../trainer/models/layers/layers.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
-import { presentBackends } from '../support/backends.ts';
+import { needing, testedBackends } from '../support/backends.ts';
 import { inPieces } from '../support/containers.ts';
 import { behind, chain, examples, graphs, layer, row } from '../support/layer-examples.ts';
 import { layersModel } from '../support/layers-model.ts';
@@ -149,9 +149,8 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
       expect(parametersOf(read)).toEqual(parameters);
     });
 
-    test.each(presentBackends.filter((name) => !isGpu(name)))(
-      'has the same gradient at a later step as at the first one on %s',
-      async (backend) => {
+    for (const backend of testedBackends.filter((name) => !isGpu(name)))
+      test(`has the same gradient at a later step as at the first one on ${backend}`, needing(backend), async () => {
         for (const topology of topologies) {
           const compute = await createCompute({ topology, backend });
           const steps = [3, 3, 2, 3].map((count, step) => {
@@ -169,29 +168,29 @@ describe.each([...alone, ...together] as [string, string, unknown[]][])(
             fresh.dispose();
           }
         }
-      },
-    );
+      });
 
     // A GPU compiles every program separately, which is slow on a software driver, so only one variant of each layer is
     // tested there.
     const isFirst = JSON.stringify(examples[className]?.[0]?.[1] ?? {}) === config || config === 'in a graph';
-    const backends = presentBackends.filter((name) => !isGpu(name) || isFirst || className === 'Activation');
-    test.each(backends)('has the gradient of finite differences on %s', async (backend) => {
-      for (const topology of isGpu(backend) ? [last] : topologies) {
-        const compute = await createCompute({ topology, backend });
-        const parameters = randomParameters(topology);
-        const batch = randomBatch(topology, 3);
-        const gradient = new Float32Array(parameters.length);
-        const loss = await compute.gradient(parameters, batch, gradient);
-        const expected = await numericGradient(topology, parameters, batch);
-        // A stochastic layer computes a different function in training.
-        if (className !== 'Dropout') expect(loss).toBeCloseTo(expected.loss, 5);
-        const worst = Math.max(...expected.entries.map(([i, entry]) => Math.abs(entry - gradient[i]!)));
-        expect(worst).toBeLessThan(1e-3);
-        expect(Math.max(...gradient.map(Math.abs))).toBeGreaterThan(1e-2);
-        compute.dispose();
-      }
-    });
+    const backends = testedBackends.filter((name) => !isGpu(name) || isFirst || className === 'Activation');
+    for (const backend of backends)
+      test(`has the gradient of finite differences on ${backend}`, needing(backend), async () => {
+        for (const topology of isGpu(backend) ? [last] : topologies) {
+          const compute = await createCompute({ topology, backend });
+          const parameters = randomParameters(topology);
+          const batch = randomBatch(topology, 3);
+          const gradient = new Float32Array(parameters.length);
+          const loss = await compute.gradient(parameters, batch, gradient);
+          const expected = await numericGradient(topology, parameters, batch);
+          // A stochastic layer computes a different function in training.
+          if (className !== 'Dropout') expect(loss).toBeCloseTo(expected.loss, 5);
+          const worst = Math.max(...expected.entries.map(([i, entry]) => Math.abs(entry - gradient[i]!)));
+          expect(worst).toBeLessThan(1e-3);
+          expect(Math.max(...gradient.map(Math.abs))).toBeGreaterThan(1e-2);
+          compute.dispose();
+        }
+      });
   },
 );
 

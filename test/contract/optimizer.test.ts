@@ -2,9 +2,9 @@ import * as core from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MAX_STATE_PER_PARAMETER } from '../../peer/checkpoint/checkpoint.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { chooseBackend } from '../../trainer/compute/backends.ts';
 import type { Optimizer } from '../../trainer/optimizers/optimizer.ts';
 import { optimizers } from '../../trainer/optimizers/optimizers.ts';
+import { useCpuBackend } from '../support/cpu-backend.ts';
 import { layoutOf } from '../support/layouts.ts';
 import { stepInput } from '../support/step-input.ts';
 import { ToyOptimizer } from '../support/toy-optimizer.ts';
@@ -18,7 +18,7 @@ const RATE = 0.05;
 const settings = { momentum: 0.9 };
 
 // Muon runs its matrix products on this backend.
-beforeAll(() => chooseBackend('cpu'));
+beforeAll(() => useCpuBackend());
 
 optimizers.set('toy', {
   create: (layout) => new ToyOptimizer(layout),

@@ -5,12 +5,12 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type MetricName, metrics, type Scores } from '../../src/metrics.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 import { withSoftTargets } from '../../trainer/tasks/soft-targets.ts';
 import type { TaskName, TaskSettings } from '../../trainer/tasks/task.ts';
 import { taskOf, tasks } from '../../trainer/tasks/tasks.ts';
+import { useCpuBackend } from '../support/cpu-backend.ts';
 
 /** Test targets for a task. */
 interface Tried {
@@ -106,7 +106,7 @@ describe.each([...tasks])('the task %s', (name, kind) => {
   });
 
   test('has the same loss and gradient when built from TensorFlow.js operations', async () => {
-    await chooseBackend('cpu');
+    await useCpuBackend();
     fc.assert(
       fc.property(losses, ({ task, outputs, targets }) => {
         const gradient = new Float32Array(outputs.length);

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { spawnSync } from 'node:child_process';
 import { access, readFile, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -6,8 +6,6 @@ import { describeOnHosts } from '../support/hosts.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
-/** A dozen simulated runs give the same results at any speed, but take minutes on a busy machine. */
-const MANY_RUNS_TIMEOUT_MS = 600_000;
 
 /** Returns the progress lines that report a finished run. */
 function runLines(progress: string): string[] {
@@ -68,9 +66,7 @@ test('a system that misses the target twice skips its remaining seeds', async ()
   expect(JSON.parse(stdout)).toMatchObject({ seeds: 2, systems: [{ runs: 2, missed: 2, timeToTargetSeconds: null }] });
 });
 
-test('results of synchronous strategies are extrapolated from one link speed to the others', {
-  timeout: MANY_RUNS_TIMEOUT_MS,
-}, async () => {
+test('results of synchronous strategies are extrapolated from one link speed to the others', async () => {
   const compare = async (folder: string, strategies: string, links: string) => {
     const goal = ['--set', 'target.value=0.8', '--set', 'evaluation.everySamples=1000'];
     const flags = [...goal, '--strategies', strategies, '--links', links, '--seeds', '3', '--out', folder, '--json'];
@@ -136,7 +132,7 @@ test('--steps is rejected outside a simulation', async () => {
   expect([status, stderr]).toEqual([2, expect.stringMatching(/^murmur: --steps: [^\n]+--mode simulated[^\n]*\n$/)]);
 });
 
-test('Python baselines require their packages and cannot be simulated', async () => {
+test('Python baselines require their packages and cannot be simulated', { tags: 'python' }, async () => {
   // A Python with only the standard library.
   await writeFile(workplace.path('bare-python'), '#!/bin/sh\nexec python3 -I -S "$@"\n', { mode: 0o755 });
   vi.stubEnv('MURMUR_PYTHON', workplace.path('bare-python'));
@@ -154,9 +150,9 @@ test('Python baselines require their packages and cannot be simulated', async ()
 
 describeOnHosts('peers on separate hosts', () => {
   const python = process.env['MURMUR_PYTHON'] ?? 'python3';
-  const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
 
-  test.skipIf(!hasTorch)('are compared with PyTorch over the same links, including bytes sent', async () => {
+  test('are compared with PyTorch over the same links, including bytes sent', async ({ skip }) => {
+    skip(spawnSync(python, ['-c', 'import torch']).status !== 0, `${python} has no PyTorch`);
     const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1'];
     const lines = ['--mode', 'hosts', '--links', '100mbit'];
     const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');

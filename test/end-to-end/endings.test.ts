@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -68,7 +68,7 @@ describe('a training peer stops gracefully and saves its model', () => {
 
   // The `script` command from util-linux runs a command in a new terminal.
   const hasTerminals = spawnSync('script', ['--version']).stdout?.includes('util-linux') ?? false;
-  test.skipIf(!hasTerminals)('when its terminal is closed', async () => {
+  test.skipIf(!hasTerminals)('when its terminal is closed', { tags: 'root' }, async () => {
     const command = `"${process.execPath}" "${builtModule}" ${peer('closed').join(' ')}; echo $? > closed.status`;
     // The shell also receives SIGHUP, and without the trap it would exit before writing the status.
     await workplace.write('closed.sh', `trap : HUP\n${command}`);

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { delimiter } from 'node:path';

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag root */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag root */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

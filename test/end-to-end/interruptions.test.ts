@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';

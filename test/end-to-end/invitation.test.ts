@@ -20,7 +20,7 @@ async function startRelay(): Promise<string> {
 }
 
 test('an invited peer fetches the manifest and the initial weights, and an outdated invitation is refused', {
-  tags: 'long',
+  tags: 'slow',
 }, async () => {
   await workplace.run('plan', 'small.mjs', '--peers', '1', '--out', 'alone.json');
   await workplace.run('peer', '--run', 'alone.json', '--models', 'pretrained', ...LOOPBACK);

@@ -1,10 +1,11 @@
+/** @module-tag slow */
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import * as tf from '@tensorflow/tfjs-core';
-import '@tensorflow/tfjs-backend-cpu';
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { JoinOptions, Swarm } from '../../api/swarm.ts';
+import { useCpuBackend } from '../support/cpu-backend.ts';
 import { until } from './built-murmur.ts';
 import { freePort } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
@@ -14,6 +15,7 @@ const built: typeof import('../../api/swarm.ts') = await import(
   new URL('../../dist/api/swarm.js', import.meta.url).href
 );
 const workplace = new Workplace();
+await useCpuBackend();
 
 async function join(options: JoinOptions): Promise<Swarm> {
   const swarm = await built.joinSwarm({ listen: '127.0.0.1:0', onWarning: () => {}, onInfo: () => {}, ...options });

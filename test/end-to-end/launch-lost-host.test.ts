@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag root */
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';

@@ -1,3 +1,4 @@
+/** @module-tag root */
 import { spawnSync } from 'node:child_process';
 import { existsSync, renameSync } from 'node:fs';
 import { readdir, readFile, rm } from 'node:fs/promises';
@@ -94,7 +95,7 @@ describeOnHosts('murmur launch of a script', () => {
 
   test.runIf(hasSsh)(
     'restarts on a wiped host, and finishes without one that never returns',
-    { tags: 'long', timeout: 600_000 },
+    { timeout: 600_000 },
     async () => {
       const remove = (name: string) => rm(workplace.path(name), { recursive: true, force: true });
       for (const name of ['enough', 'trains-1', 'second/tmp']) await remove(name);

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { cp, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';

@@ -1,7 +1,7 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { afterEach, expect, test, vi } from 'vitest';
 import type { Summary } from '../../runner/summary/summary.ts';
-import { bestBackend, presentBackends } from '../support/backends.ts';
+import { bestBackend, needing, tensorflow } from '../support/backends.ts';
 import { httpServers } from '../support/http-server.ts';
 import { Workplace } from './workplace.ts';
 
@@ -28,16 +28,12 @@ test('murmur setup uses the configured package index', async () => {
   expect(ended.stderr).toContain(`${index}tensorflow-cpu/: the index does not list tensorflow_cpu-`);
 });
 
-const tensorflow = presentBackends.find((name) => name.startsWith('tensorflow'));
-test.skipIf(tensorflow === undefined)(
-  'peers train on TensorFlow and finish with identical weights (requires murmur setup tensorflow)',
-  async () => {
-    const ended = await workplace.run('run', 'small.mjs', '--json', '--backend', tensorflow!, '--set', 'control=null');
-    expect(ended.status, ended.stderr).toBe(0);
-    const summary: Summary = JSON.parse(ended.stdout);
-    expect(summary).toMatchObject({ backend: tensorflow, converged: true, fingerprintsEqual: true });
-  },
-);
+test('peers train on TensorFlow and finish with identical weights', needing(tensorflow), async () => {
+  const ended = await workplace.run('run', 'small.mjs', '--json', '--backend', tensorflow, '--set', 'control=null');
+  expect(ended.status, ended.stderr).toBe(0);
+  const summary: Summary = JSON.parse(ended.stdout);
+  expect(summary).toMatchObject({ backend: tensorflow, converged: true, fingerprintsEqual: true });
+});
 
 test('peers select the best available backend', async () => {
   const ended = await workplace.run('run', 'small.mjs', '--json', '--set', 'control=null');

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { beforeAll, expect, test } from 'vitest';
 import type { Summary } from '../../runner/summary/summary.ts';
 import { ownShards, setFlags, writeOwnShards } from '../support/own-shards.ts';

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag root */
 import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';

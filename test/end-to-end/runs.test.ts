@@ -128,7 +128,7 @@ describe('three real peers', () => {
     expect(report).not.toMatch(/(src|href|url|@import)\s*[=("' ]+(https?:)?\/\//i);
   });
 
-  test.each(['dense', 'all-reduce'])('also train with the %s strategy', { tags: 'long' }, async (strategy) => {
+  test.each(['dense', 'all-reduce'])('also train with the %s strategy', { tags: 'slow' }, async (strategy) => {
     const { ended, summary } = await run('small.mjs', strategy, '--set', `exchange.strategy=${strategy}`);
     expect(ended.status, ended.stderr).toBe(0);
     expect(summary).toMatchObject({ strategy, converged: true, vectorsEqual: true, fingerprintsEqual: true });
@@ -140,7 +140,7 @@ describe('three real peers', () => {
     }
   });
 
-  test('exit with status 3 if they miss their target', { tags: 'long' }, async () => {
+  test('exit with status 3 if they miss their target', { tags: 'slow' }, async () => {
     const limits = ['--set', 'target.value=1', '--set', 'limits.samples=3000'];
     const { ended, summary } = await run('small.mjs', 'missed', ...limits);
     expect(ended.status, ended.stderr).toBe(3);
@@ -150,7 +150,7 @@ describe('three real peers', () => {
 });
 
 test('four peers in two processes finish with equal weights, and report memory once per process', {
-  tags: 'long',
+  tags: 'slow',
 }, async () => {
   const { ended, summary, folder } = await run('small.mjs', 'hosted', '--peers', '4', '--processes', '2');
   expect(ended.status, ended.stderr).toBe(0);
@@ -168,7 +168,7 @@ test('four peers in two processes finish with equal weights, and report memory o
 });
 
 test('eight peers in two processes reach their target by gossip, within their feed limit', {
-  tags: 'long',
+  tags: 'slow',
 }, async () => {
   const gossip = ['--set', 'exchange.topology=gossip', '--set', 'exchange.feeds=3', '--set', 'training.batchSize=16'];
   const { ended, summary } = await run('small.mjs', 'gossip', '--peers', '8', '--processes', '2', ...gossip);
@@ -183,7 +183,7 @@ test('eight peers in two processes reach their target by gossip, within their fe
   }
 });
 
-test('two peers train on the cpu backend when it is requested', { tags: 'long' }, async () => {
+test('two peers train on the cpu backend when it is requested', { tags: 'slow' }, async () => {
   const limits = ['--set', 'target.value=0.2', '--set', 'limits.samples=6000'];
   const { ended, summary } = await run('small.mjs', 'cpu', '--backend', 'cpu', '--peers', '2', ...limits);
   expect(ended.status, ended.stderr).toBe(0);
@@ -192,7 +192,7 @@ test('two peers train on the cpu backend when it is requested', { tags: 'long' }
 });
 
 test('quickstart prints a summary that includes the accuracy of each peer training alone', {
-  tags: 'long',
+  tags: 'slow',
 }, async () => {
   const limits = ['--set', 'target.value=0.5', '--set', 'data.train=2000', '--set', 'data.test=500'];
   const { status, stdout, stderr } = await workplace.run('run', 'quickstart', '--peers', '2', ...limits);
@@ -224,7 +224,7 @@ test('a peer started by hand finishes by itself', async () => {
 
 test.skipIf(!existsSync(mnist))(
   'LeNet-300-100 learns MNIST (skipped where MURMUR_DATASETS has no mnist)',
-  { tags: 'long' },
+  { tags: 'datasets' },
   async () => {
     const limits = ['--set', 'target.value=0.85', '--set', 'limits.samples=20000'];
     const { ended, summary } = await run('mnist-lenet-300-100', 'mnist', '--set', `data.path=${mnist}`, ...limits);

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { afterEach, expect, test } from 'vitest';
@@ -54,9 +55,7 @@ test('under every kind of fault, a script ends with one model, and its real spee
   expect(await readResult('first', 'report.html')).toMatch(/steps of 1000 ms.*coding time.*charged/s);
 });
 
-test('the only peer resumes from its checkpoint, and a fault after the end is reported', {
-  tags: 'integration',
-}, async () => {
+test('the only peer resumes from its checkpoint, and a fault after the end is reported', async () => {
   const faults = [
     { kind: 'crash', atMs: 90_500, peer: 0 },
     { kind: 'start', atMs: 95_000, peer: 0 },
@@ -67,7 +66,7 @@ test('the only peer resumes from its checkpoint, and a fault after the end is re
   expect(ran.stderr).toMatch(/resumed from \S+ at step [5-9]\d.*the run ended before 1 fault/s);
 });
 
-test('without a step time, the script is timed first', { tags: 'integration' }, async () => {
+test('without a step time, the script is timed first', async () => {
   const file = await workplace.write('timed.mjs', noisyLoop());
   const { stdout, stderr } = await workplace.run('exec', '--peers=1', '--uplink=1mbit', '--json', '--', node, file);
   const { simulation, peers } = JSON.parse(stdout);
@@ -75,7 +74,7 @@ test('without a step time, the script is timed first', { tags: 'integration' }, 
   expect(peers).toMatchObject([{ starts: 1, samples: 100 }]);
 });
 
-test('a run that one peer survives is a success', { tags: 'integration' }, async () => {
+test('a run that one peer survives is a success', async () => {
   const file = await writeScenario({ step: { ms: 1000 }, faults: [{ kind: 'crash', atMs: 9000, peer: 0 }] });
   expect(await workplace.run('run', file)).toMatchObject({ status: 0 });
 });
@@ -112,15 +111,13 @@ test.each([
     2,
     /would need about .* simulate at most \d+ peers/,
   ],
-])('a script that %s gets a clear error', { tags: 'integration' }, async (_, script, flags, status, message) => {
+])('a script that %s gets a clear error', async (_, script, flags, status, message) => {
   const file = await workplace.write('faulty.mjs', script);
   const ran = await workplace.run('exec', '--peers=2', '--step=1s', ...flags, '--', node, file);
   expect(ran).toMatchObject({ status, stderr: expect.stringMatching(message) });
 });
 
-test('an interrupt ends a script that hangs in a step, and still writes the report', {
-  tags: 'integration',
-}, async () => {
+test('an interrupt ends a script that hangs in a step, and still writes the report', async () => {
   const afterStep = "if (swarm.steps > 9) { fs.writeFileSync('hangs', ''); await delay(1e8); }";
   const file = await workplace.write('hanging.mjs', noisyLoop({ afterStep }));
   const running = workplace.start('exec', '--peers=2', '--step=1s', '--', node, file);
@@ -134,7 +131,7 @@ test('an interrupt ends a script that hangs in a step, and still writes the repo
   ]);
 });
 
-test('murmur compare plots one machine beside a swarm on each link', { tags: 'integration' }, async () => {
+test('murmur compare plots one machine beside a swarm on each link', async () => {
   const file = await workplace.write('compared.mjs', noisyLoop());
   const flags = ['--peers=2', '--links=10kbit,1gbit', '--steps=20ms', '--target=loss=0.2', '--out=compared', '--json'];
   const ran = await workplace.run('compare', ...flags, '--', node, file);

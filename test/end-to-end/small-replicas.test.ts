@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { Summary } from '../../runner/summary/summary.ts';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';

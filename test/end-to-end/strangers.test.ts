@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, onTestFinished, test } from 'vitest';
 import { testManifest } from '../support/manifest.ts';
 import { flood } from '../support/strangers.ts';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';

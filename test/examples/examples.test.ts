@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -20,11 +21,8 @@ const outputs: Record<string, RegExp> = {
   'compare.ts': /^partial: [\d.]+ s, \d+ bytes\ndense: [\d.]+ s, \d+ bytes\n$/,
 };
 
-const LONG = ['table.ts', 'image-folder.ts', 'text.ts', 'compare.ts'];
-
 for (const [name, output] of Object.entries(outputs)) {
-  const options = { timeout: 600_000, tags: LONG.includes(name) ? ['long'] : [] };
-  test(`${name} runs in an empty folder`, options, () => expectOutput(name, output));
+  test(`${name} runs in an empty folder`, () => expectOutput(name, output));
 }
 
 async function expectOutput(name: string, output: RegExp): Promise<void> {

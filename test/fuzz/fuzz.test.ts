@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag slow */
 import { describe, expect, test } from 'vitest';
 import { packTuple } from '../../protocols/flat-tuple.ts';
 import { decodeHello, differingSections } from '../../protocols/hello/messages.ts';

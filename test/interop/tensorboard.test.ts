@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag frameworks */
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag python */
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

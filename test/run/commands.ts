@@ -1,29 +1,28 @@
 import { spawn } from 'node:child_process';
+import { constants, getPriority, setPriority } from 'node:os';
 
 export interface Command {
   readonly name: string;
   readonly argv: readonly string[];
   readonly cwd?: string;
   readonly env?: NodeJS.ProcessEnv;
+  /** Whether it yields the processor to the tests that run on real time. */
+  readonly isBackground?: boolean;
 }
 
 /** Commands that run one after another. */
 export type Lane = readonly Command[];
 
-/** Runs the lanes side by side, and returns the names of the commands that have failed or could not start. */
-export async function runLanes(...lanes: readonly Lane[]): Promise<string[]> {
-  const failed: string[] = [];
-  const runLane = async (lane: Lane) => {
-    for (const command of lane) if (!(await succeeds(command))) failed.push(command.name);
-  };
-  await Promise.all(lanes.map(runLane));
-  return failed;
+export function npmScript(name: string): Command {
+  return { name, argv: [process.execPath, process.env['npm_execpath']!, 'run', '--silent', name] };
 }
 
-function succeeds({ name, argv: [file, ...args], cwd, env }: Command): Promise<boolean> {
+export function succeeds({ name, argv: [file, ...args], cwd, env, isBackground }: Command): Promise<boolean> {
   return new Promise((resolve) => {
-    spawn(file!, args, { cwd, env: { ...process.env, ...env }, stdio: ['ignore', 'inherit', 'inherit'] })
+    const child = spawn(file!, args, { cwd, env: { ...process.env, ...env }, stdio: ['ignore', 'inherit', 'inherit'] })
       .on('error', ({ message }) => console.error(`${name}: ${message}`))
       .on('close', (status) => resolve(status === 0));
+    if (isBackground && child.pid)
+      setPriority(child.pid, Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
   });
 }

@@ -1,58 +1,104 @@
 /** `npm test`: builds once, and then runs the linters and the tests side by side. CONTRIBUTING.md describes the suites. */
-import { Argument, program } from 'commander';
-import { type Command, runLanes } from './commands.ts';
-import { installation, PYTHON, PYTHON_LINTERS, pytest } from './python.ts';
-import { SUITES, tagsFilterOf } from './suites.ts';
+import { resolve } from 'node:path';
+import { Argument, Option, program } from 'commander';
+import { backendInstallation, TENSORFLOW_ENV, WEBGPU_ENV } from './backends.ts';
+import { type Lane, npmScript, succeeds } from './commands.ts';
+import { Journal, namesIn } from './journal.ts';
+import { needsPython, PYTHON, PYTHON_LINTERS, pytest, pythonInstallation, RELEASE } from './python.ts';
+import { filterOf, GROUPS, SUITES, type Suite, suitesNamed } from './suites.ts';
+import { summaryOf } from './summary.ts';
 
-const { skipPython, allowSkips, longShard } = program
+interface Flags {
+  readonly resume: boolean;
+  readonly allowSkips: boolean;
+  readonly skipPython: boolean;
+  readonly shard?: string;
+  readonly longShard?: string;
+  readonly leaveOut?: string;
+}
+
+const flags = program
   .name('npm test --')
-  .addArgument(new Argument('[suites...]').choices(SUITES).default(['core']))
-  .option('--skip-python', 'skip ruff, mypy and pytest, and their download', false)
+  .addArgument(new Argument('[suites...]').choices([...SUITES, ...Object.keys(GROUPS)]).default(['node']))
+  .option('--resume', 'skip what has passed in an interrupted or failed run of the same suites', false)
   .option('--allow-skips', 'skip the tests that this machine cannot run, instead of failing', false)
-  .option('--long-shard <index/count>', 'run only this part of the long suite', '1/1')
+  .option('--skip-python', 'leave out the suites that need Python', false)
+  .option('--shard <index/count>', 'run only this part of the slow suite')
+  .option('--leave-out <list>', 'skip the files in a list such as .ci/left-out')
+  .addOption(new Option('--long-shard <index/count>').hideHelp())
   .parse()
-  .opts<{ skipPython: boolean; allowSkips: boolean; longShard: string }>();
-const suites: string[] = program.processedArgs[0];
+  .opts<Flags>();
+const suites = suitesNamed(program.processedArgs[0]).filter((suite) => !(flags.skipPython && needsPython(suite)));
+const shard = flags.shard ?? flags.longShard;
 
-function script(name: string): Command {
-  return { name, argv: [process.execPath, process.env['npm_execpath']!, 'run', '--silent', name] };
-}
+const journal = new Journal(resolve('.cache/test-runs', `${suites.join('-')}.jsonl`));
+if (flags.resume) journal.keepPassed();
+else journal.clear();
+for (const name of flags.leaveOut ? namesIn(flags.leaveOut) : [])
+  journal.add({ name, passed: 0, skipped: 1, failures: [] });
 
-function vitest(selected: readonly string[], ...flags: readonly string[]): Command[] {
-  if (selected.length === 0) return [];
-  const options = [`--tagsFilter=${tagsFilterOf(selected)}`, '--passWithNoTests', ...flags];
-  const argv = [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', ...options];
-  const env = { TEST_SUITES: selected.join(), TEST_ALLOW_SKIPS: String(allowSkips), MURMUR_PYTHON: PYTHON };
-  return [{ name: `vitest ${flags.join(' ')}`, argv, env }];
-}
-
-function exitIfAny(failed: readonly string[]): void {
-  if (failed.length === 0) return;
-  for (const name of new Set(failed)) console.error(`FAILED ${name}`);
-  process.exit(1);
-}
-
+Object.assign(process.env, TENSORFLOW_ENV, {
+  MURMUR_PYTHON: PYTHON,
+  TEST_JOURNAL: journal.path,
+  TEST_ALLOW_SKIPS: String(flags.allowSkips),
+});
 // Without cached bytecode, every Python process would compile PyTorch again.
 delete process.env['PYTHONDONTWRITEBYTECODE'];
-const requirements = suites.includes('integration') ? 'integration' : 'core';
-exitIfAny(await runLanes([script('build')], skipPython ? [] : installation(requirements)));
 
-const whole = suites.filter((suite) => suite !== 'long');
-const long = suites.filter((suite) => suite === 'long');
-const linters = [script('lint'), script('typecheck'), ...(skipPython ? [] : PYTHON_LINTERS)];
-
-async function runInForeground(): Promise<string[]> {
-  const failed = await runLanes(
-    skipPython ? [] : pytest(suites, allowSkips),
-    vitest(whole, '--project=isolated', '--project=shared', '--project=real-time'),
-  );
-  // Peers that are starved of processor time would never fill the slow links of these tests.
-  return [
-    ...failed,
-    ...(await runLanes([...vitest(whole, '--project=waiting'), ...vitest(long, `--shard=${longShard}`)])),
-  ];
+function vitest(selected: readonly Suite[], options: readonly string[], env = {}): Lane {
+  if (selected.length === 0) return [];
+  const filter = `--tagsFilter=${filterOf(selected, 'node')}`;
+  const argv = [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', filter, '--passWithNoTests', ...options];
+  return [{ name: ['vitest', ...options].join(' '), argv, env: { ...env, TEST_SUITES: selected.join() } }];
 }
 
-const background = [...(suites.includes('core') ? linters : []), ...vitest(whole, '--project=virtual-time')];
-exitIfAny((await Promise.all([runInForeground(), runLanes(background)])).flat());
-console.log(`Passed: ${suites.join(', ')}${skipPython ? ', without Python' : ''}.`);
+/** Runs projects of vitest.config.ts, for the suites that need no process of their own. */
+function projects(...names: readonly string[]): Lane {
+  const selected = suites.filter((suite) => suite !== 'webgpu' && !(suite === 'slow' && shard));
+  return vitest(
+    selected,
+    names.map((name) => `--project=${name}`),
+  );
+}
+
+const onlyIn = (suite: Suite, lane: Lane): Lane => (suites.includes(suite) ? lane : []);
+
+/** Runs lanes side by side, and returns whether all their commands have succeeded. */
+async function run(...lanes: readonly Lane[]): Promise<boolean> {
+  let hasFailed = false;
+  const runLane = async (lane: Lane) => {
+    for (const command of lane) {
+      const failures = (await succeeds(command)) ? [] : ['see its output above'];
+      journal.add({ name: command.name, passed: 0, skipped: 0, failures });
+      hasFailed ||= failures.length > 0;
+    }
+  };
+  await Promise.all(lanes.map(runLane));
+  return !hasFailed;
+}
+
+if (await run([npmScript('build')], pythonInstallation(suites))) {
+  // The release rewrites the bundles of the Python package, so no test can run beside it.
+  await run(journal.names().has(RELEASE.name) ? [] : onlyIn('registries', [RELEASE]), [
+    ...backendInstallation(suites),
+    ...onlyIn('python', PYTHON_LINTERS),
+  ]);
+  // Peers that are starved of processor time would never fill the slow links of the tests that wait.
+  await run(
+    suites.includes('slow') || suites.includes('root') ? projects('waiting') : [],
+    projects('shared', 'isolated').map((command) => ({ ...command, isBackground: true })),
+  );
+  await run(
+    [...projects('real-time'), ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : [])],
+    [
+      ...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]),
+      ...pytest(suites, flags.allowSkips),
+      ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV)),
+    ],
+  );
+}
+
+const outcomes = journal.outcomes();
+console.log(`\n${summaryOf(outcomes, suites)}`);
+if (outcomes.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
+else journal.clear();

@@ -1,37 +1,77 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** A test belongs to the suite of the first of these tags that it has, or else to `core`. */
-export const TAGS = [
-  { name: 'webgpu', description: 'Needs `murmur setup webgpu`.' },
-  { name: 'long', description: 'Slow tests of the built-in trainer.' },
-  { name: 'integration', description: 'Needs root, system packages or data sets, or is a slow test of the engine.' },
-];
-export const SUITES = ['core', ...TAGS.map(({ name }) => name)];
+/** What each suite needs. A test belongs to the last suite that it has a tag or a pytest marker for. */
+export const NEEDS = {
+  node: 'only Node',
+  slow: 'only Node, and more time',
+  datasets: 'MNIST, CIFAR-10 and Tiny Shakespeare in MURMUR_DATASETS',
+  native: 'a C++ compiler; installs TensorFlow',
+  webgpu: 'a Vulkan driver; installs Dawn',
+  python: 'Python 3.10 or later; installs PyTorch',
+  frameworks: 'Python; also installs JAX, MLX, Keras, Transformers and others',
+  registries: 'Python, a C++ compiler, git, and access to npm and PyPI',
+  root: 'root on Linux, the packages of .ci/install-packages, Python and the data sets',
+} as const;
+
+export type Suite = keyof typeof NEEDS;
+export const SUITES = Object.keys(NEEDS) as Suite[];
+/** A test without a tag is in `node`. */
+export const TAGS = SUITES.slice(1);
+
+const BEYOND_CORE: readonly Suite[] = ['slow', 'datasets', 'native', 'python', 'frameworks', 'registries', 'root'];
+
+/** Names for several suites. Those other than `all` are former suites, which stay accepted. */
+export const GROUPS: Readonly<Record<string, readonly Suite[]>> = {
+  all: SUITES,
+  core: ['node', 'python'],
+  integration: BEYOND_CORE,
+  long: BEYOND_CORE.filter((suite) => suite !== 'frameworks'),
+};
 
 /** The suites that `npm test` has passed on to vitest. Null if vitest was started directly, and runs all. */
-export const SELECTED = process.env['TEST_SUITES']?.split(',') ?? null;
+export const SELECTED = (process.env['TEST_SUITES']?.split(',') ?? null) as Suite[] | null;
 
-export function suiteOf(tags: readonly string[]): string {
-  return TAGS.find(({ name }) => tags.includes(name))?.name ?? 'core';
+/** The helpers that tag the tests which they declare. */
+const TAGGING_HELPERS: Partial<Record<Suite, string>> = {
+  slow: 'describeBothExchanges',
+  native: 'support/backends.ts',
+  webgpu: 'support/backends.ts',
+  root: 'describeOnHosts',
+};
+
+export function suitesNamed(names: readonly string[]): Suite[] {
+  return SUITES.filter((suite) => names.some((name) => name === suite || GROUPS[name]?.includes(suite)));
 }
 
-export function tagsFilterOf(suites: readonly string[]): string {
-  const names = TAGS.map(({ name }) => name);
-  const without = (tags: readonly string[]) => tags.map((tag) => `!${tag}`);
-  const termsOf = (suite: string) =>
-    suite === 'core' ? without(names) : [suite, ...without(names.slice(0, names.indexOf(suite)))];
-  return suites.map((suite) => `(${termsOf(suite).join(' && ')})`).join(' || ');
+export function suiteOf(tags: readonly string[]): Suite {
+  return TAGS.findLast((tag) => tags.includes(tag)) ?? 'node';
 }
 
-/** Returns the files that have no test of these suites. Vitest would import each of them to find that out. */
-export function filesOutside(suites: readonly string[]): string[] {
-  const hasTests = (source: string) => {
-    const whole = /@module-tag (\w+)/.exec(source)?.[1] ?? 'core';
-    // These helpers tag the tests that they declare.
-    const tagsOthers = /both-exchanges\.ts|describeOnHosts/.test(source);
-    return tagsOthers || suites.some((suite) => suite === whole || new RegExp(`tags:.*'${suite}'`).test(source));
-  };
+/**
+ * Returns an expression that selects these suites, in the syntax of both vitest's tag filters and pytest's markers.
+ *
+ * @param untagged The suite of the tests without a tag.
+ */
+export function filterOf(suites: readonly Suite[], untagged: Suite): string {
+  const termsOf = (suite: Suite) => [
+    ...(suite === untagged ? [] : [suite]),
+    ...SUITES.slice(SUITES.indexOf(suite) + 1).map((later) => `not ${later}`),
+  ];
+  return suites.map((suite) => `(${termsOf(suite).join(' and ')})`).join(' or ');
+}
+
+/** Returns the suites that a file may have tests of. Vitest would import the file to find that out. */
+export function suitesIn(file: string): Suite[] {
+  const source = readFileSync(file, 'utf8');
+  const first = suiteOf([...source.matchAll(/@module-tag (\w+)/g)].map(([, tag]) => tag!));
+  const isMentioned = (suite: Suite) =>
+    new RegExp(`tags:.*'${suite}'`).test(source) ||
+    (suite in TAGGING_HELPERS && source.includes(TAGGING_HELPERS[suite]!));
+  return [first, ...SUITES.slice(SUITES.indexOf(first) + 1).filter(isMentioned)];
+}
+
+export function testFiles(): string[] {
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
     .map((path) => `test/${path.replaceAll('\\', '/')}`)
-    .filter((path) => path.endsWith('.test.ts') && !hasTests(readFileSync(path, 'utf8')));
+    .filter((path) => path.endsWith('.test.ts'));
 }

@@ -2,9 +2,9 @@ import { describe } from 'vitest';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { withBothExchanges } from './small-swarm.ts';
 
-/** Runs a suite with the default exchange, and among the long tests also with the manifest's pinned plan. */
+/** Runs a suite with the default exchange, and in the slow suite also with the manifest's pinned plan. */
 export function describeBothExchanges(pinned: Manifest, suite: (manifest: Manifest) => void): void {
   for (const [name, manifest] of withBothExchanges(pinned)) {
-    describe(`with ${name}`, { tags: manifest === pinned ? ['long'] : [] }, () => suite(manifest));
+    describe(`with ${name}`, { tags: manifest === pinned ? ['slow'] : [] }, () => suite(manifest));
   }
 }

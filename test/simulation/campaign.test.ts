@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { type Failure, runCampaign, runLoopCampaign } from '../campaign/campaign.ts';
 import { digitsWorkload } from '../campaign/digits-workload.ts';
@@ -12,8 +13,7 @@ import { LoopWorld } from '../support/loop-world.ts';
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 40;
 const REAL_SEEDS = 2;
-const OWN_LOOP_SEEDS = [2, 3];
-const MORE_OWN_LOOP_SEEDS = [1, 4, 5, 6];
+const OWN_LOOP_SEEDS = Array.from({ length: 14 }, (_, index) => index + 1);
 /**
  * In these, a bad batch stalls the Adam of a fast peer or enters a first control variate, a partition puts
  * evaluations out of phase, an early pause makes a link seem dead, a bad batch changes few entries, non-IID shards
@@ -21,7 +21,7 @@ const MORE_OWN_LOOP_SEEDS = [1, 4, 5, 6];
  */
 const HARD_SEEDS = [10048, 185100, 186028, 187091, 188044, 189050, 210059, 210149, 960044];
 
-test('the invariants hold under random faults with synthetic gradients', { tags: 'integration' }, async () => {
+test('the invariants hold under random faults with synthetic gradients', async () => {
   const failures: Failure[] = [];
   const seeds = { first: 1, count: SYNTHETIC_SEEDS, step: 1 };
   const onFailure = (failure: Failure) => failures.push(failure);
@@ -40,16 +40,15 @@ test('the invariants hold under random faults with real training', async () => {
   expect(failures).toEqual([]);
 });
 
-async function expectLoopInvariants(first: number) {
-  const failures: Failure[] = [];
-  const onFailure = (failure: Failure) => failures.push(failure);
-  const passed = await runLoopCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
-  expect([passed, failures]).toEqual([1, []]);
-}
-
-const TITLE = 'the invariants of own loops hold under the faults of seed %i';
-test.each(OWN_LOOP_SEEDS)(TITLE, expectLoopInvariants);
-test.each([...MORE_OWN_LOOP_SEEDS, ...HARD_SEEDS])(TITLE, { tags: 'integration' }, expectLoopInvariants);
+test.each([...OWN_LOOP_SEEDS, ...HARD_SEEDS])(
+  'the invariants of own loops hold under the faults of seed %i',
+  async (first) => {
+    const failures: Failure[] = [];
+    const onFailure = (failure: Failure) => failures.push(failure);
+    const passed = await runLoopCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
+    expect([passed, failures]).toEqual([1, []]);
+  },
+);
 
 test('most swarms of own loops stream, with every kind of model and with pauses', () => {
   const drawn = Array.from({ length: 200 }, (_, seed) => drawLoops(seed));

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag slow */
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
@@ -55,9 +55,7 @@ describeBothExchanges(pinned, (manifest) => {
   });
 
   describe('a peer that restarts after a crash', () => {
-    test('does not set the others back with its old weights, and a new peer starts as accurate as the others', {
-      tags: 'long',
-    }, async () => {
+    test('does not set the others back with its old weights, and a new peer starts as accurate as the others', async () => {
       // At this learning rate, the shared weights do not get worse on their own.
       const calm = {
         ...manifest,
@@ -117,7 +115,7 @@ describeBothExchanges(pinned, (manifest) => {
       expect(adopted.at(-1)!.atMs).toBeLessThanOrEqual(started[1]!.atMs);
     });
 
-    test('resumes even if all other peers crashed too', { tags: 'long' }, async () => {
+    test('resumes even if all other peers crashed too', async () => {
       const all = [0, 1, 2, 3];
       const outcome = await swarm([
         ...all.map((peer): Fault => ({ kind: 'crash', peer, atMs: 4_500 + 7 * peer })),
@@ -128,9 +126,7 @@ describeBothExchanges(pinned, (manifest) => {
     });
   });
 
-  test('a peer that joins late immediately gets all updates, including those of peers that have left', {
-    tags: 'long',
-  }, async () => {
+  test('a peer that joins late immediately gets all updates, including those of peers that have left', async () => {
     const outcome = await swarm(
       [
         { kind: 'crash', peer: 1, atMs: 3_000 },
@@ -149,9 +145,7 @@ describeBothExchanges(pinned, (manifest) => {
     expect(ofType(outcome.events, 'adopted').filter(({ peer }) => peer === 'peer-4')).toHaveLength(1);
   });
 
-  test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', {
-    tags: 'long',
-  }, async () => {
+  test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', async () => {
     const { events } = await swarm([]);
     const stoppedMs = ofType(events, 'finishing')[0]!.atMs - events[0]!.atMs;
     const outcome = await swarm([{ kind: 'start', peer: 4, atMs: stoppedMs - 100 }]);
@@ -161,9 +155,7 @@ describeBothExchanges(pinned, (manifest) => {
       if (peer === 'peer-4') expect(accuracy).toBeGreaterThan(outcome.reports[0]!.accuracy! - 0.05);
   });
 
-  test('peers prune their replicas identically whether they stayed, restarted or joined late', {
-    tags: 'long',
-  }, async () => {
+  test('peers prune their replicas identically whether they stayed, restarted or joined late', async () => {
     const small = { ...manifest, compression: { enabled: true, density: 0.1, levels: 8 } };
     // The masks are final after 9.6 s, and codebooks exist after 11.2 s.
     const outcome = await swarm(
@@ -184,9 +176,7 @@ describeBothExchanges(pinned, (manifest) => {
   });
 
   describe('two pairs after a network split', () => {
-    test('converge to one model without losing updates if the update logs cover the split', {
-      tags: 'long',
-    }, async () => {
+    test('converge to one model without losing updates if the update logs cover the split', async () => {
       const outcome = await swarm([
         { kind: 'part', peers: [0, 1], atMs: 3_000 },
         { kind: 'part', peers: [], atMs: 6_000 },

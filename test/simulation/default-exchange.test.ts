@@ -63,7 +63,7 @@ test('`exchange: auto` is another name for the default', async () => {
   expect((await train({ steps: 20, exchange: 'auto' })).replicas).toEqual((await train({ steps: 20 })).replicas);
 });
 
-describe('learning', { tags: 'integration' }, () => {
+describe('learning', { tags: 'slow' }, () => {
   const onAllBatches = (learningRate: number) =>
     train({ steps: 150, peers: 1, training: { learningRate, batchSize: 4 * BATCH_SIZE } });
 
@@ -150,7 +150,7 @@ describe('learning', { tags: 'integration' }, () => {
 test.each([
   ...[...pruners.keys()].map((pruner) => ({ pruner, density: 0.15 })),
   ...[...quantizers.keys()].map((quantizer) => ({ quantizer, density: 1 })),
-])('a streamed replica is compressed with %j', { tags: 'long' }, async (method) => {
+])('a streamed replica is compressed with %j', { tags: 'slow' }, async (method) => {
   const model = () =>
     sequential({
       layers: [
@@ -177,7 +177,7 @@ test.each([
 });
 
 test('a dense peer and two compressed ones end with one shared model and files of their own', {
-  tags: 'integration',
+  tags: 'slow',
 }, async () => {
   const compression = {
     enabled: true,

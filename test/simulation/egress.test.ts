@@ -65,7 +65,7 @@ function egressOf(events: readonly PeerEvent[], from: number, to: number): numbe
   });
 }
 
-describe('exchange auto', { tags: 'long' }, () => {
+describe('exchange auto', { tags: 'slow' }, () => {
   test.each([
     [3, 2_000],
     [9, 6_000],

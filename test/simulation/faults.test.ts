@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { beforeAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
@@ -8,14 +8,18 @@ import type { Compute } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { testManifest } from '../support/manifest.ts';
 import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
+import { perceptron } from './small-swarm.ts';
 
+await chooseBackend('wasm');
 const dataset = digitsDataset({ seed: 1, train: 400, test: 50 });
 const samples = evaluationSamples(dataset, 50, seededRandom(1));
 const pinned = testManifest({
   peers: 4,
+  model: { topology: { ...modelSpecOf(perceptron(4).toJSON(null, false)).topology } },
   training: { batchSize: 4 },
   exchange: { localSteps: 1 },
   evaluation: { everySamples: 2_000, samples: 50 },
@@ -25,7 +29,6 @@ const pinned = testManifest({
 
 let compute: Compute;
 beforeAll(async () => {
-  await chooseBackend('wasm');
   compute = await createCompute({ topology: pinned.model.topology, backend: 'wasm' });
 });
 

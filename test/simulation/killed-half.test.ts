@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import { START_MS } from '../../scenarios/simulation.ts';

@@ -37,7 +37,7 @@ test('the same seed gives byte-identical event logs and replicas, and another se
 
 test.each([...strategies.keys()])(
   '%s trains, and all peers finish with equal shared weights',
-  { tags: 'long' },
+  { tags: 'slow' },
   async (strategy) => {
     const { fixed, isShared } = strategyOf({ strategy });
     const { reports, replicas, events } = await swarm({

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { afterAll, expect, test, vi } from 'vitest';
 import { allReduce } from '../../peer/baselines/synchronous.ts';
 import type { AllReduceResult } from '../../protocols/reduce/all-reduce.ts';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -110,7 +110,7 @@ function linearBaseline(dataset: Dataset): number {
       const curvature = isLogistic ? output * (1 - output) : 1;
       const terms = [...inputs.map((input) => curvature * input), output - target];
       for (const [i, input] of inputs.entries())
-        for (const [j, term] of terms.entries()) system[i]![j]! += input * term;
+        for (let j = 0; j < terms.length; j++) system[i]![j]! += input * terms[j]!;
     }
     const step = solve(system);
     weights = weights.map((weight, index) => weight - step[index]!);

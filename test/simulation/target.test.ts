@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { drawSwarm } from '../campaign/draw-swarm.ts';

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { type PoisonedSwarm, runPoisoned } from '../../benchmarks/studies/poisoned-swarm.ts';
 
@@ -14,9 +15,7 @@ const swarm: PoisonedSwarm = {
   backend: 'wasm',
 };
 
-test('two poisoning peers out of seven are voted out, even if updates are relayed', {
-  tags: 'integration',
-}, async () => {
+test('two poisoning peers out of seven are voted out, even if updates are relayed', async () => {
   const outcome = await runPoisoned(swarm, '');
   expect(outcome).toMatchObject({ expelled: ['peer-5', 'peer-6'], areEqual: true });
   // Without the poisoning peers, the accuracy is 0.88. If they are not expelled, the run diverges.

@@ -2,7 +2,7 @@
  * The soak test: three real peers with a key exchange a large volume over loopback, while they are paused in turn and
  * one is killed and restarted. They must end with one model, and their memory and descriptors must stay flat.
  *
- * Run it with `npm run soak -- [--gigabytes 10] [--warm-up 300] [--parameters 131071]`.
+ * Run it with `npm run soak -- [--gigabytes 10] [--warm-up 300] [--parameters 32767]`.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -31,8 +31,8 @@ const { values } = parseArgs({
     gigabytes: { type: 'string', default: '10' },
     /** The seconds after which the resources must be flat. The run lasts at least twice as long. */
     'warm-up': { type: 'string', default: '300' },
-    /** The default is the largest model whose updates are always dense, which gives the most volume. */
-    parameters: { type: 'string', default: `${2 ** 17 - 1}` },
+    /** The default is the largest model that is not streamed, which gives the most volume. */
+    parameters: { type: 'string', default: `${2 ** 15 - 1}` },
   },
 });
 const wantedBytes = 1e9 * Number(values.gigabytes);

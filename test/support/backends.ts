@@ -1,3 +1,4 @@
+import { describe, type TestOptions } from 'vitest';
 import { isFailure } from '../../src/support/errors.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { type BackendName, backendNames } from '../../trainer/compute/compute.ts';
@@ -10,6 +11,25 @@ export const bestBackend: BackendName = await chooseBackend(null, tensorflowFold
 
 /** The backends that this process can use, started, best first: the native ones where somebody has set them up. */
 export const presentBackends: readonly BackendName[] = await startAll();
+
+/** A process can load only one build of TensorFlow. */
+export const tensorflow: BackendName = presentBackends.includes('tensorflow-gpu') ? 'tensorflow-gpu' : 'tensorflow';
+
+export const testedBackends: readonly BackendName[] = ['webgpu', 'native', tensorflow, 'wasm', 'cpu'];
+
+/** Puts a test into the suite that installs its backend. If that is missing, the test is reported as skipped. */
+export function needing(backend: BackendName): TestOptions {
+  if (backend === 'wasm' || backend === 'cpu') return {};
+  return { tags: backend === 'webgpu' ? 'webgpu' : 'native', skip: !presentBackends.includes(backend) };
+}
+
+export function describeOn(
+  backends: readonly BackendName[],
+  title: string,
+  tests: (backend: BackendName) => void,
+): void {
+  for (const backend of backends) describe(`${title} on ${backend}`, needing(backend), () => tests(backend));
+}
 
 async function startAll(): Promise<BackendName[]> {
   const present: BackendName[] = [];

@@ -8,7 +8,7 @@ const NOBODY = '02:00:00:00:ff:ff';
 /** Declares tests that need network namespaces. */
 export function describeOnHosts(title: string, tests: () => void): void {
   const lack = whyHostsUnavailable();
-  describe.skipIf(lack !== null)(lack === null ? title : `${title} (${lack})`, { tags: 'integration' }, tests);
+  describe.skipIf(lack !== null)(lack === null ? title : `${title} (${lack})`, { tags: 'root' }, tests);
 }
 
 /** Silently drops all packets to these addresses. */

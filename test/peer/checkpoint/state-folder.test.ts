@@ -115,7 +115,7 @@ test('an unusable folder or file is reported with a hint', async () => {
   await failureOf(open(), 'STATE_UNUSABLE');
 });
 
-test('a full disk is reported, and the existing files are kept', { tags: 'integration' }, async ({ skip }) => {
+test('a full disk is reported, and the existing files are kept', { tags: 'root' }, async ({ skip }) => {
   await onSmallDisk(skip, 64 << 10, async (disk) => {
     const folder = join(disk.path, 'state');
     const state = await StateFolder.open(nodeDisk, folder);

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { simulateNoisyLearners, simulateNoisyLoops } from '../../../benchmarks/noise-swarms.ts';
 import { mean } from '../../../benchmarks/suite/mean.ts';
@@ -8,7 +8,7 @@ import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
 
 const HOME = { bytesPerSecond: 30_000 };
 const FAST = { bytesPerSecond: 5e6 };
-const MODEL = { size: 30_000, initial: 0, stepMs: 100 };
+const MODEL = { size: 30_000, shapes: [[8, 3_750]], initial: 0, stepMs: 100 };
 
 function scenario(
   name: string,

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { fairWeight } from '../../../peer/replica/fair-weight.ts';
 import { seededRandom } from '../../../src/support/random.ts';

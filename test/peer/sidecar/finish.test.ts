@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import type { LinkSettings } from '../../../protocols/transports/simulated/link-settings.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -49,6 +50,7 @@ async function expectKept(loops: readonly SimulatedLoop[], entries: readonly num
   for (const { isComplete, report } of results) expect([isComplete, report.unpublished! < 0.05]).toEqual([true, true]);
 }
 
+const FIRST_HALF = range(0, SIZE / 2);
 const HEAD = range(SIZE - 2_000, SIZE);
 
 for (const [name, link] of Object.entries({ fast: FAST, slow: SLOW })) {
@@ -137,7 +139,7 @@ scenario(
   { headSize: 64 },
   async (loops) => {
     const run = async (loop: SimulatedLoop, shard: number) => {
-      await loop.train(40 + 80 * shard, () => pull(loop, range(0, SIZE / 2), 0.02));
+      await loop.train(40 + 80 * shard, () => pull(loop, FIRST_HALF, 0.02));
       loop.weights.fill(40, -64);
       await loop.finish();
     };
@@ -152,7 +154,7 @@ for (const loader of [0, 1]) {
     FAST,
     { headSize: 64 },
     async (loops) => {
-      await Promise.all(loops.map((loop) => loop.train(40, () => pull(loop, range(0, SIZE / 2), 0.02))));
+      await Promise.all(loops.map((loop) => loop.train(40, () => pull(loop, FIRST_HALF, 0.02))));
       for (const [shard, { weights }] of loops.entries()) weights.fill(40, shard === loader ? 0 : -64);
       await Promise.all(loops.map((loop) => loop.finish()));
       expect(loops[0]!.weights.at(-1)).toBeCloseTo(40, 0);

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { simulateLoop } from '../../../api/swarm/simulate-loop.ts';
 import { seededRandom } from '../../../src/support/random.ts';

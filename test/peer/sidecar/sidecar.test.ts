@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { describe, expect, test } from 'vitest';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
 import { bytesOf } from '../../../peer/sync/region.ts';

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { createChunk, entriesIn } from '../../../peer/sync/loop-weights.ts';
 import { BLOCK_POSITIONS, STRIP_POSITIONS, UpdateQueue } from '../../../peer/sync/update-queue.ts';

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { correctionOf, measure, sampleOf } from '../../../peer/sync/variates/factors.ts';
 import { packTuple } from '../../../protocols/flat-tuple.ts';

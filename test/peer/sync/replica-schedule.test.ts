@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';

@@ -210,7 +210,7 @@ describe('a frame is rejected', () => {
   });
 });
 
-test('100,000 random and mutated frames yield only valid deltas or MESSAGE_INVALID', { tags: 'integration' }, () => {
+test('100,000 random and mutated frames yield only valid deltas or MESSAGE_INVALID', { tags: 'slow' }, () => {
   const random = seededRandom('hostile frames');
   const seeds = updateCodecs.flatMap(({ id }) => [0, 0.01, 0.3, 1].map((density) => soundFrame(id, density)));
   let sound = 0;

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag root */
 import { once } from 'node:events';
 import { existsSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';

@@ -38,7 +38,7 @@ if (process.platform === 'linux')
     expect(new Set(heard)).toEqual(new Set(['ENOSPC']));
   });
 
-test('a disk that is full keeps whole lines, and has the rest once there is room', { tags: 'integration' }, async ({
+test('a disk that is full keeps whole lines, and has the rest once there is room', { tags: 'root' }, async ({
   skip,
 }) => {
   const line = 'x'.repeat(999);

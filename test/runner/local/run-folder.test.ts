@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag root */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

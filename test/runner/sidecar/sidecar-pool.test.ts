@@ -12,7 +12,7 @@ import { inlinePool } from '../../../src/compute/job-pool.ts';
 
 const WORKER = new URL('../../../dist/runner/sidecar/pool-worker.js', import.meta.url);
 
-test('the bits do not depend on the size of the pool', { tags: 'integration' }, async () => {
+test('the bits do not depend on the size of the pool', { tags: 'slow' }, async () => {
   // Each partition has two blocks of one tensor, and two updates that share a row.
   const sidecarOf = (name: string, pool = inlinePool) => new ReplayedSidecar(name, 14e6, pool, 7e6);
   const arriving = [await sidecarOf('first').pass(0.3), await sidecarOf('second').pass(0.2)];

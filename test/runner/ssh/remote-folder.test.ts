@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -59,7 +59,9 @@ async function expectRoundTrip(script: string): Promise<void> {
 
 for (const shell of ['dash', 'bash', 'zsh', 'tcsh', 'csh', 'fish']) {
   const isInstalled = spawnSync(shell, ['-c', 'exit 0']).status === 0;
-  test.runIf(isInstalled)(`files and lines arrive intact under ${shell}`, () => expectRoundTrip(`${shell} -c "$4"`));
+  test.runIf(isInstalled)(`files and lines arrive intact under ${shell}`, { tags: 'root' }, () =>
+    expectRoundTrip(`${shell} -c "$4"`),
+  );
 }
 
 test.each([

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -3,6 +3,8 @@ export interface PlantedBug {
   readonly name: string;
   /** The checker that must catch this bug. Others may catch it too. */
   readonly foundBy: string;
+  /** A seed that is known to reveal it. The search begins there, and goes on if the seed has changed its meaning. */
+  readonly firstSeed: number;
   readonly changes: readonly Change[];
 }
 
@@ -19,6 +21,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a version check that is skipped where a replica is adopted',
     foundBy: 'watch',
+    firstSeed: 34,
     changes: [
       {
         path: 'peer/catch-up/adoption.ts',
@@ -30,6 +33,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'an acknowledgment that is dropped',
     foundBy: 'progress',
+    firstSeed: 1,
     changes: [
       {
         path: 'protocols/updates/update-feed.ts',
@@ -41,6 +45,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'an update that is applied twice',
     foundBy: 'law',
+    firstSeed: 1,
     changes: [
       {
         path: 'src/sum/replicated-sum.ts',
@@ -53,6 +58,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'residual values that are lost on restart',
     foundBy: 'ledger',
+    firstSeed: 4,
     changes: [
       {
         path: 'peer/replica/replica-core.ts',
@@ -64,6 +70,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'an adoption that does not bring in what only this peer holds',
     foundBy: 'failure',
+    firstSeed: 6,
     changes: [
       {
         path: 'peer/replica/replica-core.ts',
@@ -75,6 +82,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a restore that reuses an incarnation',
     foundBy: 'survival',
+    firstSeed: 2,
     changes: [
       {
         path: 'src/sum/identity.ts',
@@ -86,6 +94,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a hand-over that overlaps',
     foundBy: 'watch',
+    firstSeed: 2,
     changes: [
       {
         path: 'protocols/updates/update-feed.ts',
@@ -97,6 +106,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a fingerprint that is never sent',
     foundBy: 'fingerprints',
+    firstSeed: 1,
     changes: [
       {
         path: 'peer/replica/publishing/update-frames.ts',
@@ -108,6 +118,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a publication that takes more from the residual than it sends',
     foundBy: 'ledger',
+    firstSeed: 1,
     changes: [
       {
         path: 'peer/replica/replica.ts',
@@ -119,6 +130,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'updates put back twice',
     foundBy: 'ledger',
+    firstSeed: 34,
     changes: [
       {
         path: 'peer/replica/replica.ts',
@@ -130,11 +142,13 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'updates of a former process that come back and act as if they were new',
     foundBy: 'ledger',
+    firstSeed: 26,
     changes: [{ path: 'peer/replica/returned-updates.ts', sound: 'shrink(residual, delta, unit);', broken: '' }],
   },
   {
     name: 'a log that outgrows its budget',
     foundBy: 'memory',
+    firstSeed: 1,
     changes: [
       {
         path: 'src/sum/update-log.ts',
@@ -146,11 +160,13 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a log that does not report where it begins',
     foundBy: 'progress',
+    firstSeed: 25,
     changes: [{ path: 'src/sum/update-log.ts', sound: 'log.floor = entry.to;', broken: '' }],
   },
   {
     name: 'a wrong merge, which adds its first part twice',
     foundBy: 'progress',
+    firstSeed: 69,
     changes: [
       {
         path: 'protocols/updates/merge.ts',
@@ -162,6 +178,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a silent peer whose updates are asked of nobody',
     foundBy: 'progress',
+    firstSeed: 2,
     changes: [
       {
         path: 'peer/feeds/direct-feeds.ts',
@@ -173,6 +190,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a peer that leaves before the others have its last updates',
     foundBy: 'survival',
+    firstSeed: 3,
     changes: [
       {
         path: 'peer/engine/graceful-shutdown.ts',

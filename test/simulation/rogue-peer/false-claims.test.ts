@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag slow */
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { STALE_TIMEOUT_MS } from '../../../peer/catch-up/log-gaps.ts';

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag slow */
 import { describe, expect, test } from 'vitest';
 import { HELLO_PROTOCOL } from '../../../protocols/hello/constants.ts';
 import type { Channel } from '../../../protocols/network.ts';

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { describe, expect, test } from 'vitest';
 import type { Rogue } from '../../support/rogue.ts';
 import { rogueOrigin, serving } from './messages.ts';

@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag slow */
 import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../../protocols/network.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';

@@ -54,7 +54,7 @@ if (process.platform === 'linux')
     expect(await withBuild('avx512', isNative)).toBe(flags.includes(' avx512bw'));
   });
 
-test('a swarm ends with the same bits whichever build of the kernels it runs', { tags: 'integration' }, async () => {
+test('a swarm ends with the same bits whichever build of the kernels it runs', { tags: 'slow' }, async () => {
   const shapes = [[2203, 1001], [37, 19], [3000, 3], [77]];
   const size = shapes.reduce((sum, [rows, columns = 1]) => sum + rows! * columns, 0);
   const noise = normals(size + 100);

@@ -38,7 +38,7 @@ const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Arra
 
 describe.skipIf(!presentBackends.includes('native'))(
   'native vector operations (needs a C++ compiler)',
-  { tags: 'integration' },
+  { tags: 'native' },
   () => {
     beforeAll(async () => {
       for (const name of ['wasm', 'native'] as const) await chooseBackend(name);

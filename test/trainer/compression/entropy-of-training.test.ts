@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { existsSync } from 'node:fs';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { datasetPath } from '../../../benchmarks/local-datasets.ts';
@@ -82,32 +82,42 @@ function independentBytes(codes: Uint8Array): number {
   return entropyBytes(codes.map((code) => Math.min(1, code))) + entropyBytes(codes.filter((code) => code > 0));
 }
 
-describe.skipIf(!existsSync(mnist))('trained on MNIST (skipped unless MURMUR_DATASETS has mnist)', () => {
-  let work: Awaited<ReturnType<typeof trained>>;
-  beforeAll(async () => {
-    work = await trained();
-  });
+describe.skipIf(!existsSync(mnist))(
+  'trained on MNIST (skipped unless MURMUR_DATASETS has mnist)',
+  { tags: 'datasets' },
+  () => {
+    let work: Awaited<ReturnType<typeof trained>>;
+    beforeAll(async () => {
+      work = await trained();
+    });
 
-  it('each coder compresses weights to nearly the entropy of its model', () => {
-    for (const { codes, context } of work.kernels) {
-      const adaptive = () => contextCoder.encode(codes, context).length;
-      expect(adaptive()).toBeLessThan(1.001 * foretold(adaptive) + 1);
-      for (const coder of [riceCoder, huffmanCoder]) {
-        expect(coder.encode(codes, context).length).toBeLessThan(1.02 * independentBytes(codes) + TABLE_BYTES);
+    it('each coder compresses weights to nearly the entropy of its model', () => {
+      for (const { codes, context } of work.kernels) {
+        const adaptive = () => contextCoder.encode(codes, context).length;
+        expect(adaptive()).toBeLessThan(1.001 * foretold(adaptive) + 1);
+        for (const coder of [riceCoder, huffmanCoder]) {
+          expect(coder.encode(codes, context).length).toBeLessThan(1.02 * independentBytes(codes) + TABLE_BYTES);
+        }
       }
-    }
-  });
+    });
 
-  it('each codec compresses updates to nearly the entropy of its model', () => {
-    const { layout, residual } = work;
-    const range = { low: 0, high: layout.size };
-    const positions = new TopKSelector(layout.size).select(residual, range, 0.01 * layout.size, seededRandom(0), null);
-    const bytesOf = (code: UpdateCodec) =>
-      code.encode(residual, positions, { layout, range, unit: 2 ** -24 }).encoded.payload.length;
-    const adaptive = () => bytesOf(adaptiveSignsCodec);
-    expect(adaptive()).toBeLessThan(1.001 * foretold(adaptive) + 1);
-    const chosen = new Uint8Array(layout.size);
-    for (const position of positions) chosen[position] = 1;
-    expect(bytesOf(signMagnitudeCodec)).toBeLessThan(1.02 * (entropyBytes(chosen) + positions.length / 8));
-  });
-});
+    it('each codec compresses updates to nearly the entropy of its model', () => {
+      const { layout, residual } = work;
+      const range = { low: 0, high: layout.size };
+      const positions = new TopKSelector(layout.size).select(
+        residual,
+        range,
+        0.01 * layout.size,
+        seededRandom(0),
+        null,
+      );
+      const bytesOf = (code: UpdateCodec) =>
+        code.encode(residual, positions, { layout, range, unit: 2 ** -24 }).encoded.payload.length;
+      const adaptive = () => bytesOf(adaptiveSignsCodec);
+      expect(adaptive()).toBeLessThan(1.001 * foretold(adaptive) + 1);
+      const chosen = new Uint8Array(layout.size);
+      for (const position of positions) chosen[position] = 1;
+      expect(bytesOf(signMagnitudeCodec)).toBeLessThan(1.02 * (entropyBytes(chosen) + positions.length / 8));
+    });
+  },
+);

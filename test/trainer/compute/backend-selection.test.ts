@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -48,7 +48,7 @@ const invalidPtx = library({
   multiply: String.raw`throw new Error('Invalid TF_Status: 13\nMessage: CUDA_ERROR_INVALID_PTX');`,
 });
 
-describe('the trial of a GPU backend', { timeout: 120_000 }, () => {
+describe('the trial of a GPU backend', () => {
   it('passes if the library computes correctly', async () => {
     expect(await probe(library())).toEqual({ outcome: 'passed' });
   });
@@ -81,7 +81,7 @@ describe('the trial of a GPU backend', { timeout: 120_000 }, () => {
   });
 });
 
-describe('backend selection', { timeout: 120_000 }, () => {
+describe('backend selection', () => {
   it('takes the next backend, with one line of explanation, if the best one starts but cannot compute', async () => {
     const lines: string[] = [];
     const tensorflowFolder = installStandIn(invalidPtx);

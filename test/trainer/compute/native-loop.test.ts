@@ -1,4 +1,4 @@
-/** @module-tag integration */
+/** @module-tag native */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import '../../../trainer/learner/trainer.ts';

@@ -3,6 +3,7 @@ import { expect } from 'vitest';
 import type { Random } from '../../../src/support/random.ts';
 import { chooseBackend } from '../../../trainer/compute/backends.ts';
 import type { BackendName } from '../../../trainer/compute/compute.ts';
+import { useKernels } from '../../../trainer/compute/kernel-set.ts';
 
 /** Starts the two backends that are compared. */
 export async function startBoth(): Promise<void> {
@@ -32,6 +33,7 @@ export function expectSame(work: () => Tensor, tolerance = 2e-5): void {
 /** Runs `work` on a backend and returns its values. It must not leak tensors. */
 function on(name: BackendName, work: () => Tensor): { shape: number[]; data: Float32Array } {
   void setBackend(name);
+  useKernels('portable');
   const held = backend().numDataIds();
   let shape: number[] = [];
   let data = new Float32Array(0);

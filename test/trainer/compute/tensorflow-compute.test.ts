@@ -1,13 +1,13 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { getBackend, memory } from '@tensorflow/tfjs-core';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
 import type { BackendName, Compute } from '../../../trainer/compute/compute.ts';
 import { createCompute, EVALUATION_BATCH_SIZE } from '../../../trainer/compute/tensorflow-compute.ts';
 import type { Minibatch } from '../../../trainer/data/dataset.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
-import { presentBackends } from '../../support/backends.ts';
+import { describeOn, presentBackends, tensorflow, testedBackends } from '../../support/backends.ts';
 
 const dense = (units: number, activation = 'linear') => ({ class_name: 'Dense', config: { units, activation } });
 const chain = (shape: number[], ...list: object[]) => ({
@@ -32,7 +32,7 @@ function randomParameters(compute: Compute, seed = 1): Float32Array {
   return initialParameters(compute.layout, random).map((entry) => entry + 0.1 * random.normal());
 }
 
-describe.each(presentBackends)('compute on %s', (backend) => {
+describeOn(testedBackends, 'compute', (backend) => {
   let compute: Compute;
   beforeAll(async () => {
     compute = await createCompute({ topology: tiny, backend });
@@ -141,7 +141,7 @@ describe.each(presentBackends)('compute on %s', (backend) => {
 /** Backend names that differ in TensorFlow.js. */
 const engines: Partial<Record<BackendName, string>> = { 'tensorflow-gpu': 'tensorflow', native: 'wasm' };
 
-describe('computes on different backends in one process', () => {
+describeOn([tensorflow, 'webgpu'], 'all backends in a process that computes', () => {
   it.each([
     ['lenet-300-100', 16],
     // The reference backend takes seconds for a convolution.

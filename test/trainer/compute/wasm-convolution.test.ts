@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import {
   backend_util,
   Conv2DBackpropFilter,

@@ -1,4 +1,3 @@
-/** @module-tag long */
 import * as core from '@tensorflow/tfjs-core';
 import fc from 'fast-check';
 import { beforeAll, describe, it } from 'vitest';

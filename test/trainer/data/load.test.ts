@@ -70,7 +70,7 @@ describe('a data set', () => {
 
   it.skipIf(!existsSync(published))(
     'fetches MNIST into the cache once (needs mnist in MURMUR_DATASETS)',
-    { tags: 'integration' },
+    { tags: 'datasets' },
     async () => {
       const requests: string[] = [];
       const server = createServer(async (request, response) => {

@@ -1,14 +1,14 @@
-/** @module-tag integration */
+/** @module-tag native */
 
 import { memory } from '@tensorflow/tfjs-core';
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { TrialTraining } from '../../../bin/doctor/trial-training.ts';
 import type { BackendName } from '../../../trainer/compute/compute.ts';
 import { elementCount } from '../../../trainer/models/layers/layer.ts';
 import { network } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
-import { presentBackends } from '../../support/backends.ts';
+import { describeOn, presentBackends, tensorflow } from '../../support/backends.ts';
 import { countTransfers } from '../../support/count-transfers.ts';
 
 const pictures = network([6, 6, 2], ({ Conv2D, BatchNormalization, Flatten, Dense }, input) =>
@@ -23,11 +23,7 @@ const wide = network([2, 4], ({ Flatten, Dense }, input) =>
 ).toJSON();
 const common = { batchSize: 2, learningRate: 0.003, weightDecay: 0.1, clipNorm: 1, schedule: 'cosine' } as const;
 
-/** A process can load only one build of TensorFlow. */
-const tensorflow: BackendName = presentBackends.includes('tensorflow-gpu') ? 'tensorflow-gpu' : 'tensorflow';
-
-describe.each([tensorflow, 'webgpu'] as const)('the default exchange on %s', (backend) => {
-  const options = { skip: !presentBackends.includes(backend), ...(backend === 'webgpu' && { tags: 'webgpu' }) };
+describeOn([tensorflow, 'webgpu'], 'the default exchange', (backend) => {
   const pairOf = async (topology: unknown, optimizer: string, l1 = 0) => {
     const on = (name: BackendName) =>
       TrialTraining.create({ backend: name, topology, training: { ...common, optimizer, l1 } });
@@ -39,7 +35,7 @@ describe.each([tensorflow, 'webgpu'] as const)('the default exchange on %s', (ba
     ['nesterov', pictures],
     ['adamw', text],
     ['muon', text],
-  ])('agrees with the cpu backend after 50 steps of %s', options, async (optimizer, topology) => {
+  ])('agrees with the cpu backend after 50 steps of %s', async (optimizer, topology) => {
     const [device, host] = await pairOf(topology, optimizer);
     for (let step = 0; step < 50; step++) {
       const [actual, expected] = [await device.step(), await host.step()];
@@ -50,7 +46,7 @@ describe.each([tensorflow, 'webgpu'] as const)('the default exchange on %s', (ba
     expect(await device.errorAgainst(host)).toBeLessThan(1e-3);
   });
 
-  test('exchanges its optimizer state with the cpu backend, and applies control variates', options, async () => {
+  test('exchanges its optimizer state with the cpu backend, and applies control variates', async () => {
     const [device, host] = await pairOf(wide, 'adamw', 1e-5);
     const ranks = [1, 0, 2, 0, 1, 0];
     const states = [];

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 
 import { describe, expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
@@ -16,7 +16,7 @@ import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { type Network, network as networkOf } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { taskOf } from '../../../trainer/tasks/tasks.ts';
-import { presentBackends } from '../../support/backends.ts';
+import { describeOn, needing, tensorflow } from '../../support/backends.ts';
 import { savedStateOf } from '../../support/checkpoints.ts';
 import { testManifest } from '../../support/manifest.ts';
 
@@ -29,9 +29,6 @@ const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPoolin
 /** The model of the `gpt-char` scenario, for GPUs. */
 const characters = transformer({ vocabulary: 65, context: 64, width: 128, heads: 4, blocks: 4 });
 const fewerCharacters = transformer({ vocabulary: 65, context: 16, width: 64, heads: 2, blocks: 1 });
-
-/** The backends to test. The CPU build of TensorFlow substitutes for the GPU build, and `cpu` is always available. */
-const backends = presentBackends.filter((name) => isGpu(name) || name === 'tensorflow' || name === 'cpu');
 
 async function trainerOn(backend: BackendName, isOnDevice: boolean, network: Network, sections: Partial<Manifest>) {
   const spec = modelSpecOf(network.toJSON());
@@ -76,7 +73,7 @@ const forTransformers = {
   learningRate: 0.01,
 };
 
-describe.each(backends)('a trainer with its state on %s', (backend) => {
+describeOn(['webgpu', tensorflow, 'cpu'], 'a trainer with its state', (backend) => {
   test.each([
     ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1e-5],
     ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
@@ -102,7 +99,7 @@ describe.each(backends)('a trainer with its state on %s', (backend) => {
   });
 });
 
-describe.runIf(presentBackends.includes('webgpu'))('webgpu', { tags: 'webgpu' }, () => {
+describe('webgpu', needing('webgpu'), () => {
   test.each([
     ['pictures', pictures, training, 'partial', 0.1],
     ['characters', fewerCharacters, forTransformers, 'trellis', 0.0125],

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';

@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { afterEach, describe, expect, test } from 'vitest';

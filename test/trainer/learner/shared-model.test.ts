@@ -1,4 +1,3 @@
-/** @module-tag long */
 import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
 import type { RoundInput } from '../../../peer/learner/learner-host.ts';

@@ -8,9 +8,9 @@ import {
 } from '@tensorflow/tfjs-layers';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { isFailure } from '../../../src/support/errors.ts';
-import { chooseBackend } from '../../../trainer/compute/backends.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { topologyOf, zooNames } from '../../../trainer/models/zoo.ts';
+import { useCpuBackend } from '../../support/cpu-backend.ts';
 
 function refused(action: () => unknown): string | undefined {
   try {
@@ -77,7 +77,7 @@ describe('zoo', () => {
 });
 
 describe('topologyOf a LayersModel', () => {
-  beforeAll(() => chooseBackend('cpu'));
+  beforeAll(() => useCpuBackend());
 
   const build = () =>
     sequential({

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { chooseBackend } from '../../../trainer/compute/backends.ts';
 import { clipFactor } from '../../../trainer/learner/local-steps.ts';
 import { optimizerOf } from '../../../trainer/optimizers/optimizers.ts';
+import { useCpuBackend } from '../../support/cpu-backend.ts';
 import { layoutOf } from '../../support/layouts.ts';
 
 const layout = layoutOf([
@@ -29,7 +29,7 @@ test.each([
 });
 
 describe('Muon', () => {
-  beforeAll(() => chooseBackend('cpu'));
+  beforeAll(() => useCpuBackend());
 
   test('matches PyTorch, scaled to the step size of AdamW', () => {
     const matrix = layoutOf([{ name: 'kernel', shape: [3, 2] }]);

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { lengthPrefix, MessageDecoder } from '../../../../protocols/transports/libp2p/framing.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
+import { collect } from '../../../fuzz/collect.ts';
 
 const BOUND = 70_000;
 
@@ -79,7 +80,8 @@ describe('framing', () => {
     expect(decoder.partial).toBe(false);
   });
 
-  it('buffers at most four times the bytes received, whatever the chunk size and declared length', () => {
+  it('buffers at most four times the bytes received, whatever the chunk size and declared length', async () => {
+    await collect();
     const before = process.memoryUsage();
     const bound = 2 ** 21;
     // The prefix and six bytes of the body.
@@ -94,8 +96,10 @@ describe('framing', () => {
       tiny.push(Uint8Array.of(received));
       tiny.read();
     }
+    await collect();
     const after = process.memoryUsage();
     expect(after.heapUsed + after.arrayBuffers - before.heapUsed - before.arrayBuffers).toBeLessThan(2 ** 26);
+    expect(decoders.every(({ partial }) => partial)).toBe(true);
     tiny.push(Uint8Array.of(7));
     const message = tiny.read()!;
     expect([message.length, message.buffer.byteLength, message.at(-1)]).toEqual([bound, bound, 7]);

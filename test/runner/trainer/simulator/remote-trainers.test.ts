@@ -1,4 +1,4 @@
-/** @module-tag long */
+/** @module-tag slow */
 import { existsSync } from 'node:fs';
 import { afterEach, describe, expect, test } from 'vitest';
 import { runVirtualPeers, type VirtualSwarmResult } from '../../../../runner/simulator/virtual-swarm.ts';

@@ -1,4 +1,3 @@
-/** @module-tag long */
 import { describe, expect, test } from 'vitest';
 import { type CodedTensor, restoreTensors } from '../../../../src/compression/coded-tensor.ts';
 import { QUANTIZE_FROM } from '../../../../src/compression/schedule.ts';

@@ -41,7 +41,7 @@ function accuracyOfTensors(tensors: readonly StoredTensor[]): Promise<number> {
 
 test.each([0.004, 0.02])(
   'accuracy drops by at most %f, and a larger limit gives a smaller file',
-  { tags: 'long' },
+  { tags: 'slow' },
   async (loss) => {
     const tensors = await shrink(container.tensors, { layout, loss, accuracyOf, trialCost: 1, ...curvature });
     const before = await accuracyOfTensors(container.tensors);
@@ -53,7 +53,7 @@ test.each([0.004, 0.02])(
   },
 );
 
-test('still compresses tensors that lose nothing individually but too much together', { tags: 'long' }, async () => {
+test('still compresses tensors that lose nothing individually but too much together', { tags: 'slow' }, async () => {
   const trained = new Float32Array(layout.size);
   restoreTensors(container.tensors, layout, trained);
   const changeOf = (parameters: Float32Array) =>
@@ -78,7 +78,7 @@ test('still compresses tensors that lose nothing individually but too much toget
   expect(ratio).toBeGreaterThan(2);
 });
 
-test('changes nothing if every change destroys the accuracy', { tags: 'integration' }, async () => {
+test('changes nothing if every change destroys the accuracy', { tags: 'slow' }, async () => {
   const parameters = new Float32Array(layout.size);
   restoreTensors(container.tensors, layout, parameters);
   const isUnchanged = async (others: Float32Array) => (others.every((value, i) => value === parameters[i]) ? 1 : 0);

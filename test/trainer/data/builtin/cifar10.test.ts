@@ -96,7 +96,7 @@ describe('CIFAR-10', () => {
 
   it.skipIf(!existsSync(join(packed, 'test_batch.bin.xz')) || existsSync(join(packed, 'test_batch.bin')))(
     'says so of files as they are handed round (needs packed cifar10 in MURMUR_DATASETS)',
-    { tags: 'integration' },
+    { tags: 'datasets' },
     async () => {
       const hint = expect.stringContaining('unpack');
       await expect(openData('cifar10', packed, all)).rejects.toEqual(failing({ code: 'DATA_MISSING', hint }));

@@ -82,7 +82,7 @@ describe('digitsDataset', () => {
     );
   });
 
-  it('is too hard for a linear model and well above chance', { tags: 'long' }, () => {
+  it('is too hard for a linear model and well above chance', { tags: 'slow' }, () => {
     const { train, test } = digitsDataset({ seed: 1, train: 8000, test: 2000 });
     const accuracy = softmaxRegression(train, test, { epochs: 8, batch: 20, rate: 0.1 });
     expect(accuracy).toBeLessThan(0.9);

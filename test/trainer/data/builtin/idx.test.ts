@@ -115,7 +115,7 @@ describe('parseIdx', () => {
     expect(corruptField(Uint8Array.from(packed).fill(0xff, 12, 16), 1)).toBe('gzip');
   });
 
-  it('refuses a compression bomb of over MAX_IDX_BYTES', { tags: 'integration' }, () => {
+  it('refuses a compression bomb of over MAX_IDX_BYTES', { tags: 'slow' }, () => {
     // Gzip members may follow each other: one of 32 MiB of zeros, repeated.
     const member = gzipSync(new Uint8Array(2 ** 25));
     const bomb = Buffer.concat(new Array<Buffer>(MAX_IDX_BYTES / 2 ** 25 + 1).fill(member));

@@ -172,7 +172,7 @@ describe('MNIST in a folder', () => {
 
   it.skipIf(!existsSync(published))(
     `reads MNIST itself (needs mnist in MURMUR_DATASETS)`,
-    { tags: 'integration' },
+    { tags: 'datasets' },
     async () => {
       const { train, test, sampleShape } = await openData('mnist', published, all);
       expect([train.count, test.count, ...sampleShape]).toEqual([60_000, 10_000, 28, 28]);

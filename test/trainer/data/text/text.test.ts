@@ -213,7 +213,7 @@ describe('invalid input is refused', () => {
 const published = datasetPath('text/tinyshakespeare-input.txt');
 test.skipIf(!existsSync(published))(
   'Tiny Shakespeare is that where no path is given, as nanoGPT cuts it (needs text in MURMUR_DATASETS)',
-  { tags: 'integration' },
+  { tags: 'datasets' },
   async () => {
     const cacheFolder = await write({ 'text/input.txt': await readFile(published) });
     const data = { kind: 'text', path: null, train: null, test: null };

@@ -5,15 +5,15 @@ import { io } from '@tensorflow/tfjs-core';
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nodeDisk } from '../../../../src/support/disk.ts';
-import { chooseBackend } from '../../../../trainer/compute/backends.ts';
 import { readLayersModel, readTopology } from '../../../../trainer/formats/interchange/read-layers-model.ts';
+import { useCpuBackend } from '../../../support/cpu-backend.ts';
 import { failureOf } from '../../../support/failures.ts';
 
 let folder: string;
 let weights: number[][];
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-layers-'));
-  await chooseBackend('cpu');
+  await useCpuBackend();
   const model = sequential({
     layers: [layers.dense({ units: 3, inputShape: [4], name: 'a' }), layers.dense({ units: 2 })],
   });

@@ -10,7 +10,11 @@ import sysconfig
 import venv
 from pathlib import Path
 
+import pytest
+
 from support import ROOT, TIMEOUT
+
+pytestmark = pytest.mark.registries
 
 SCRIPT = """
 import shutil, sys, torch, murmuration

@@ -1,4 +1,4 @@
-"""What is particular to Ultralytics. The long tests of test_contract.py have what all clients promise."""
+"""What is particular to Ultralytics. test_contract.py has what all clients promise."""
 
 import contextlib
 import json

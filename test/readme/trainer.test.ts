@@ -1,0 +1,73 @@
+import { copyFile, cp, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { datasetPath } from '../../benchmarks/local-datasets.ts';
+import { Hosts } from '../../runner/local/hosts.ts';
+import { createSshKeys, LOGIN, sshCommand, startSshd } from '../end-to-end/sshd.ts';
+import { Workplace } from '../end-to-end/workplace.ts';
+import { CHECKOUT } from '../support/checkout.ts';
+import { describeOnHosts } from '../support/hosts.ts';
+import { shell } from '../support/shell.ts';
+import { blocksOf, COMMANDS } from './readme.ts';
+
+const workplace = new Workplace();
+
+/** The folder stands in for a clone after `npm install`. */
+beforeAll(async () => {
+  await copyFile(join(CHECKOUT, 'package.json'), workplace.path('package.json'));
+  await symlink(join(CHECKOUT, 'dist'), workplace.path('dist'), 'junction');
+  await workplace.write('mnist.ts', blocksOf('ts')[0]!);
+});
+
+/** Returns a cache folder in which MNIST has been downloaded. */
+async function cacheWithMnist(name: string): Promise<string> {
+  await mkdir(workplace.path(`${name}/murmuration/mnist`), { recursive: true });
+  await cp(datasetPath('mnist'), workplace.path(`${name}/murmuration/mnist`), { recursive: true });
+  return workplace.path(name);
+}
+
+function expectTargetReached(output: string, percent: number): void {
+  expect(output).toMatch(new RegExp(`^time to target .* to ${percent}.00 % accuracy$`, 'm'));
+  expect(output).toMatch(/^shared weights +equal on all peers$/m);
+}
+
+test('the README has no command that these tests do not know', () => {
+  const lines = [...blocksOf('sh'), ...blocksOf('')].flatMap((block) => block.split('\n'));
+  expect(lines).toEqual(Object.values(COMMANDS));
+});
+
+test('npm start reaches its target, and prints the lines that the README shows', { tags: 'slow' }, async () => {
+  const output = await shell(COMMANDS.start.replace('npm install && ', ''), { cwd: workplace.folder });
+  expectTargetReached(output, 95);
+  const labelsOf = (text: string) => text.split('\n').map((line) => line.split('  ')[0]);
+  expect(labelsOf(output)).toEqual(expect.arrayContaining(labelsOf(blocksOf('text')[0]!)));
+});
+
+test('the scenario reaches its target on one machine', { tags: 'datasets' }, async () => {
+  const env = { XDG_CACHE_HOME: await cacheWithMnist('local') };
+  expectTargetReached(await shell(COMMANDS.run, { cwd: workplace.folder, env }), 97);
+});
+
+describeOnHosts('with the installed command', () => {
+  test('the scenario is planned, and reaches its target on four hosts over ssh', async () => {
+    const addresses = { a: ['10.0.0.2'], b: ['10.0.0.3'], c: ['10.0.0.4'], d: ['10.0.0.5'] };
+    const hosts = await Hosts.start({ launcher: ['10.0.0.1'], ...addresses });
+    onTestFinished(() => hosts.close());
+    const prefix = workplace.path('prefix');
+    await shell(COMMANDS.install, { cwd: workplace.folder, env: { npm_config_prefix: prefix } });
+
+    const cache = await cacheWithMnist('hosts-cache');
+    const path = `${dirname(process.execPath)}:${process.env['PATH']}`;
+    await createSshKeys(workplace);
+    const login = `export PATH='${prefix}/bin:${path}' XDG_CACHE_HOME=${cache}; ${LOGIN}`;
+    for (const host of Object.keys(addresses)) await startSshd(workplace, hosts, host, workplace.folder, login);
+    // This stands in for the user's ~/.ssh/config.
+    const ssh = `#!/bin/sh\nPATH='${path}' exec ${sshCommand(workplace, hosts)} -p 2222 "$@"\n`;
+    await writeFile(`${prefix}/bin/ssh`, ssh, { mode: 0o755 });
+    await workplace.write('hosts', Object.values(addresses).join('\n'));
+
+    const place = { cwd: workplace.folder, env: { PATH: `${prefix}/bin:${path}`, XDG_CACHE_HOME: cache } };
+    await shell(COMMANDS.plan, place);
+    expectTargetReached(await shell(COMMANDS.launch, place), 97);
+  });
+});

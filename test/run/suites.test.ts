@@ -1,0 +1,61 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { namesIn } from './journal.ts';
+import { filterOf, SUITES, suiteOf, suitesIn, suitesNamed, TAGS, testFiles } from './suites.ts';
+import { summaryOf } from './summary.ts';
+
+function isSelected(filter: string, tags: readonly string[]): boolean {
+  const holds = (term: string) => (term.startsWith('not ') ? !tags.includes(term.slice(4)) : tags.includes(term));
+  return filter.slice(1, -1).split(' and ').every(holds);
+}
+
+test('any combination of tags is selected by exactly one suite', () => {
+  for (let bits = 0; bits < 2 ** TAGS.length; bits++) {
+    const tags = TAGS.filter((_, index) => bits & (1 << index));
+    expect(SUITES.filter((suite) => isSelected(filterOf([suite], 'node'), tags))).toEqual([suiteOf(tags)]);
+  }
+});
+
+test('the former suites together still select everything', () => {
+  expect(suitesNamed(['core', 'integration', 'long', 'webgpu'])).toEqual(SUITES);
+});
+
+test('the GitHub workflow has a job for every suite', () => {
+  const { jobs } = parse(readFileSync('.github/workflows/test.yml', 'utf8'));
+  expect(jobs.node.steps.at(-1).run).toBe('npm install && npm test');
+  expect([...new Set(jobs.suite.strategy.matrix.suite.map((args: string) => args.split(' ')[0]))]).toEqual(TAGS);
+});
+
+test('.ci/run names every suite', () => {
+  const [, others] = /^npm test "\$@"$.*^npm test -- ([a-z ]+) --/ms.exec(readFileSync('.ci/run', 'utf8'))!;
+  expect(others!.split(' ')).toEqual(TAGS);
+});
+
+test('.ci/run leaves out no test of an invariant or of the README', () => {
+  const leftOut = namesIn('.ci/left-out');
+  const known = testFiles().flatMap((file) => suitesIn(file).map((suite) => `${file} (${suite})`));
+  expect(leftOut.filter((name) => !known.includes(name))).toEqual([]);
+
+  const table = readFileSync('ARCHITECTURE.md', 'utf8').split('## Invariants')[1]!;
+  const tests = table
+    .trim()
+    .split('\n')
+    .slice(2)
+    .map((row) => row.match(/(?<=`)(python\/)?tests?\/[^`]+/g) ?? [row]);
+  for (const path of ['test/readme', ...tests.flat()]) {
+    expect(existsSync(path), path).toBe(true);
+    expect(leftOut.filter((name) => name.startsWith(path))).toEqual([]);
+  }
+});
+
+test('a run ends with its failures, its totals and the suites that it left out', () => {
+  const outcomes = [
+    { name: 'a', passed: 2, skipped: 1, failures: [] },
+    { name: 'b', passed: 1, skipped: 0, failures: ['adds:\n  expected 2'] },
+  ];
+  const summary = summaryOf(outcomes, ['node']);
+  expect(summary).toMatch(/^FAILED b: adds: expected 2\n.*--resume.*\n3 passed, 1 failed, 1 skipped\n/);
+  expect([...summary.matchAll(/^ {2}(\w+) +needs/gm)].map(([, suite]) => suite)).toEqual(TAGS);
+  expect(summaryOf(outcomes.slice(0, 1), SUITES)).toBe('2 passed, 0 failed, 1 skipped');
+});
