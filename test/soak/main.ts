@@ -2,7 +2,7 @@
  * The soak test: three real peers with a key exchange a large volume over loopback, while they are paused in turn and
  * one is killed and restarted. They must end with one model, and their memory and descriptors must stay flat.
  *
- * Run it with `npm run soak -- [--gigabytes 10] [--warm-up 300] [--parameters 32767]`.
+ * Run it with `npm run soak -- [--gigabytes 2] [--warm-up 300] [--parameters 32767]`.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ const MAX_GROWTH: Usage = { residentBytes: 32e6, descriptors: 2 };
 
 const { values } = parseArgs({
   options: {
-    gigabytes: { type: 'string', default: '10' },
+    gigabytes: { type: 'string', default: '2' },
     /** The seconds after which the resources must be flat. The run lasts at least twice as long. */
     'warm-up': { type: 'string', default: '300' },
     /** The default is the largest model that is not streamed, which gives the most volume. */

@@ -6,6 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { parseEvent } from '../../runner/local/event-schema.ts';
 import type { SoakLoopInit, SoakLoopResult } from './soak-loop.ts';
 
+/** Node 24 would grow the young generation to 128 MB over minutes, which looks like a leak. */
+const SCRIPT_FLAGS = ['--expose-gc', '--max-semi-space-size=2'];
+
 /** The resources of one process. */
 export interface Usage {
   readonly residentBytes: number;
@@ -67,7 +70,7 @@ export class SoakPeer {
   #start(): ChildProcess {
     const script = fileURLToPath(new URL('soak-loop.js', import.meta.url));
     const env = { ...process.env, MURMUR_KEY: this.#key, MURMUR_LOG_LEVEL: 'warning' };
-    const child = fork(script, [JSON.stringify(this.#init)], { env, detached: true, execArgv: ['--expose-gc'] });
+    const child = fork(script, [JSON.stringify(this.#init)], { env, detached: true, execArgv: SCRIPT_FLAGS });
     return child.on('message', (result) => (this.#result = result as SoakLoopResult));
   }
 }
