@@ -68,6 +68,8 @@ function cifarRecords(count: number, labels: number): Uint8Array {
   return bytes;
 }
 
+afterAll(() => dataSources.delete(stripes.name));
+
 describe.each([...dataSources.values(), stripes])('the data source $name', (source) => {
   let folder: string;
   beforeAll(async () => {

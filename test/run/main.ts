@@ -29,6 +29,7 @@ const flags = program
   .parse()
   .opts<Flags>();
 const suites = suitesNamed(program.processedArgs[0]).filter((suite) => !(flags.skipPython && needsPython(suite)));
+if (suites.length === 0) program.error('--skip-python leaves none of these suites to run');
 const shard = flags.shard ?? flags.longShard;
 
 const journal = new Journal(resolve('.cache/test-runs', `${suites.join('-')}.jsonl`));
