@@ -90,12 +90,12 @@ if (await run([npmScript('build')], pythonInstallation(suites))) {
     projects('shared', 'isolated').map((command) => ({ ...command, isBackground: true })),
   );
   await run(
-    [...projects('real-time'), ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : [])],
     [
-      ...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]),
-      ...pytest(suites, flags.allowSkips),
+      ...projects('real-time'),
       ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV)),
+      ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : []),
     ],
+    [...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]), ...pytest(suites, flags.allowSkips)],
   );
 }
 
