@@ -91,7 +91,6 @@ export class DampedSum {
     const { peers, shares } = this.#measureRows(block, conditions);
     const { dominant, state, renewal } = this.#measureBlock(block, conditions);
     const rule = new RowFactors(state);
-    const hasRareRows = this.#measures.isTable && !this.view.isVector && conditions.members > 1;
     const factors = empty(change.rows, 3);
     factors.values.fill(0);
     for (let row = 0; row < change.rows; row++) {
@@ -103,9 +102,8 @@ export class DampedSum {
       const hasDecayed = cosines[row]! < DECAY_COSINE && !this.view.isVector;
       const limit = hasDecayed ? share : rule.limit(share, peers[row]!, lookahead);
       const flat = rule.flat(share, limit);
-      const weight = rule.weight(hasRareRows && !hasDecayed ? this.sharing.sharedRarity(firstRow + row) : 0);
-      factors.values[3 * row + 1] = weight * flat;
-      factors.values[3 * row + 2] = weight * (rule.dominant(share, limit) - flat);
+      factors.values[3 * row + 1] = state.weight * flat;
+      factors.values[3 * row + 2] = state.weight * (rule.dominant(share, limit) - flat);
     }
     const offered = combineRows(residual, change, dominant, factors);
     if (change.columns === this.view.columns) this.#offered.set(offered, firstRow);

@@ -34,7 +34,6 @@ export class RowFactors {
   readonly #state: BlockState;
   readonly #flatGain: number;
   readonly #backlogGain: number;
-  readonly #rareGain: number;
 
   constructor(state: BlockState) {
     const { directions, crowding, backlog, conflict } = state;
@@ -42,8 +41,6 @@ export class RowFactors {
     this.#flatGain = { change: FLAT_GAIN / crowding, gradient: 1 / crowding, rows: 1, none: 1 }[directions];
     // A sparse update is a damping too. Where a higher knee cannot make up for it, a gain does.
     this.#backlogGain = lerp(1, Math.sqrt(backlog), { change: conflict, gradient: 1, rows: 1, none: 0 }[directions]);
-    // Together, the two gains would overshoot on a slow link.
-    this.#rareGain = Math.max(1, FLAT_GAIN / crowding / this.#backlogGain);
   }
 
   /** Returns the multiple of the residual that the replica should add to the shared weights. */
@@ -65,15 +62,6 @@ export class RowFactors {
     const gain = lerp(1, this.#flatGain, this.commonness(share) * (1 - conflict));
     // Dividing by the lookahead keeps a replica from seeing more than its own steps.
     return Math.max(share, 1 / Math.max(lookahead, lerp(1 / gain, peers, Math.max(agreement, surge))));
-  }
-
-  /**
-   * Returns the factor on a row's whole change. In a table, the rare rows are what is not dominant. They need the gain because
-   * a step lacks the momentum from the other peers' gradients for that row. See `RowSharing.sharedRarity`.
-   */
-  weight(sharedRarity: number): number {
-    const { weight, agreement, consensus, surge, conflict } = this.#state;
-    return weight * lerp(1, this.#rareGain, sharedRarity * (1 - Math.max(agreement, consensus, surge, conflict)));
   }
 
   /** Returns the factor on the dominant part. */

@@ -55,11 +55,6 @@ export class RowSharing {
     return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.grid.columns) : 0;
   }
 
-  /** Returns the fraction of recent syncs in which this peer has not trained a row, or 0 if no other peer has updated it. */
-  sharedRarity(row: number): number {
-    return this.#mass.received[row]! > 0 ? 1 - this.frequency[row]! : 0;
-  }
-
   /**
    * Takes the energy of each row's change in a sync. Writes to `peers` how many of the `members` train that row,
    * including this one.

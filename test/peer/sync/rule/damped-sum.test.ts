@@ -244,9 +244,9 @@ describe('a rare row of a table', () => {
     expect([sync().private, sync().private]).toEqual([expect.closeTo(1, 2), expect.closeTo(1, 2)]);
   });
 
-  test('gets the gain if it is shared, and half as much if another peer has just changed it', () => {
+  test('is averaged if another peer has just changed it, and otherwise summed', () => {
     const sync = sharedTable();
-    expect([sync().shared, sync().shared]).toEqual([expect.closeTo(0.62, 2), expect.closeTo(1.21, 2)]);
+    expect([sync().shared, sync().shared]).toEqual([expect.closeTo(0.5, 2), expect.closeTo(1, 2)]);
   });
 
   test.each([
@@ -254,7 +254,7 @@ describe('a rare row of a table', () => {
     ['weight decay', { cosine: -1 }, 0.5],
     ['updates that are a backlog', { isBacklogged: true }, 1],
     ['the steps of the last remaining peer', { members: 1 }, 1],
-  ])('gets no gain for %s', (_, conditions, factor) => {
+  ])('has an exact factor for %s', (_, conditions, factor) => {
     expect(sharedTable()(conditions).shared).toBe(factor);
   });
 });
