@@ -1,3 +1,4 @@
+import { lerp } from '../../src/support/lerp.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
@@ -10,7 +11,6 @@ import type { StepScaling } from '../replica/step-scaling.ts';
 import { missingUpdates } from './closing/arrivals.ts';
 import type { ConflictBoard } from './conflict-board.ts';
 import { isPrivate } from './replica-schedule.ts';
-import { lerp } from './rule/row-factors.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
 /** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */

@@ -11,7 +11,7 @@ import type { BatchLosses, LossProbe } from '../../replica/guards/loss-probe.ts'
 import type { LearnerInfo } from '../../replica/replica-host.ts';
 import type { StepScaling } from '../../replica/step-scaling.ts';
 import type { ReplicaPhase, ReplicaSize } from '../../sync/replica-schedule.ts';
-import { LINEAR_PEERS } from '../../sync/rule/damped-sum.ts';
+import { LINEAR_PEERS } from '../../sync/rule/factors.ts';
 import type { SyncedTensor } from '../../sync/synced-tensor.ts';
 import { GradientCorrector } from '../../sync/variates/gradient-corrector.ts';
 import type { EvaluationScope, Learner, LocalRound } from '../learner.ts';

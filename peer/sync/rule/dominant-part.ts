@@ -15,16 +15,12 @@ import { mixedBits } from '../../../src/support/random.ts';
 
 /** The number of directions that are damped grows with the side of a square of the block's size. */
 const RANK = { least: 16, most: 32, perSide: 1 / 16 };
-/** A direction with this multiple of the mean energy, divided by the number of peers, is half dominant. */
-const KNEE = 3;
-/** The knee for the directions of a gradient. An orthogonalized step is as long in its weaker ones as in the strongest. */
-const GRADIENT_KNEE = 0.6;
 /** The relative rounding error of a Gram matrix in float32. */
 const EPSILON = 1e-5;
 
 export interface DominantPartOptions {
-  /** The number of peers whose changes are summed. One that publishes only a part may count as a fraction. */
-  readonly peers: number;
+  /** See `Factors.knee`. */
+  readonly knee: number;
   /** Rows of a recent gradient, whose directions replace those of the change. */
   readonly gradient: Matrix | null;
   /** Seeds the random projection. */
@@ -33,20 +29,19 @@ export interface DominantPartOptions {
 
 /**
  * Returns the part of a change that lies in its top singular directions. A direction of energy `e` counts with the
- * weight `e / (e + knee)`. It takes one step of randomized subspace iteration, and keeps no state.
+ * weight `e / (e + knee * mean energy)`. It takes one step of randomized subspace iteration, and keeps no state.
  */
 export function dominantPart(
   { change, energies }: Pick<Difference, 'change' | 'energies'>,
-  { peers, gradient, seed }: DominantPartOptions,
+  { knee, gradient, seed }: DominantPartOptions,
 ): Matrix {
   const energy = gradient ? energyOf(gradient) : sumOf(energies);
   // Beyond this range, the Gram matrices would underflow or overflow.
   if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
   const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
-  const knee = ((gradient ? GRADIENT_KNEE : KNEE) / peers) * meanEnergy;
   // The factor has few rows, and about the same top singular values and right singular vectors as the change.
   const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
-  const directions = whitenRows(factor, knee);
+  const directions = whitenRows(factor, knee * meanEnergy);
   const multiply = productFor(change);
   const dominant = multiply(multiply(change, transpose(directions)), directions);
   // A projection is dense, and would move the entries that the loop has masked.

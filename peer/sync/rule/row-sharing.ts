@@ -1,6 +1,10 @@
-import { sumOf } from '../../../src/compute/simd/matrices.ts';
+import { type Difference, empty, sumOf } from '../../../src/compute/simd/matrices.ts';
 import { addScaled } from '../../../src/compute/vectors.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
+import type { Placed } from '../../../src/sum/tensor-layout.ts';
+import { lerp } from '../../../src/support/lerp.ts';
+import type { SyncedTensor } from '../synced-tensor.ts';
+import { type Block, matrixViewOf } from './blocks.ts';
 import type { RowGrid, RowMagnitudes } from './row-magnitudes.ts';
 import { addMagnitudes } from './row-magnitudes.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
@@ -12,6 +16,8 @@ const RETENTION = 0.9;
 const IDLE_ENERGY = 0.01;
 /** The updates of other peers count this many times, because too large a share does more harm than too small a one. */
 const CAUTION = 4;
+/** A row whose change has a lower cosine with its weights has only decayed. */
+const DECAY_COSINE = -0.99;
 
 export type UpdateKind = 'published' | 'received';
 
@@ -20,7 +26,12 @@ export interface SwarmCounts {
   readonly members: number;
   /** How many times the updates of the others have covered the model, summed over them. */
   readonly receivedPasses: number;
+  /** See `ShardConflict.level`. */
+  readonly conflict: number;
 }
+
+/** For each row, how many peers train it, and its share: 1 / n if all n peers do, and 1 if it is private. */
+export type RowShares = Record<'peers' | 'shares', Float32Array>;
 
 /** Measures how often this peer trains each row of a tensor, and how many other peers do. */
 export class RowSharing {
@@ -32,9 +43,16 @@ export class RowSharing {
   /** What the received sums were after each row's last sync. */
   readonly #receivedBefore: Float32Array;
   readonly #measures: Measures;
+  readonly #isLayer: boolean;
+  readonly #isVector: boolean;
+  readonly #unit: number;
 
-  constructor(grid: RowGrid, state: TensorState) {
-    this.grid = grid;
+  constructor(tensor: Placed<SyncedTensor>, unit: number, state: TensorState) {
+    const { columns, isVector } = matrixViewOf(tensor);
+    this.grid = { low: tensor.offset, high: tensor.offset + tensor.size, columns };
+    this.#isLayer = tensor.outputAxis !== undefined;
+    this.#isVector = isVector;
+    this.#unit = unit;
     this.frequency = rowRecord(state, 'frequency');
     this.#mass = { published: rowRecord(state, 'published'), received: rowRecord(state, 'received') };
     this.#receivedBefore = rowRecord(state, 'receivedBefore');
@@ -49,22 +67,45 @@ export class RowSharing {
     if (kind === 'published' && mean > 0) this.#measures.entryMass = mean;
   }
 
+  hasDecayed({ cosines }: Difference, row: number): boolean {
+    return cosines[row]! < DECAY_COSINE && !this.#isVector;
+  }
+
+  /** Records the change of a block in a sync. */
+  measure(block: Block & Difference & { readonly isEdit: boolean }, swarm: SwarmCounts): RowShares {
+    const { energies, firstRow } = block;
+    const rows = energies.length;
+    const [recent, shares] = [empty(rows, 1).values, empty(rows, 1).values];
+    const mayBeTable = !this.#isLayer && !this.#isVector;
+    for (let row = 0; row < rows && mayBeTable; row++)
+      recent[row] = this.#recentOthers(firstRow + row, energies[row]! / this.#unit ** 2);
+    const peers = this.#countPeers(firstRow, energies, swarm);
+    const frequency = this.frequency.subarray(firstRow, firstRow + rows);
+    this.#measures.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
+    const { isTable, surge, overlap } = this.#measures;
+    // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
+    const [pooling, pooled] = [isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, overlap)];
+    // In a table, the updates show whether the others have trained a row too, unless it is trained all the time.
+    const followsUpdates = isTable && mayBeTable;
+    for (let row = 0; row < rows; row++) {
+      const often = frequency[row]!;
+      const rarity = followsUpdates ? 1 - often * often * often * often : (1 - often) * (1 - often);
+      const ifRare = followsUpdates ? 1 / Math.min(peers[row]!, 1 + recent[row]!) : 1;
+      const share = lerp(1 / peers[row]!, ifRare, (1 - surge) * rarity);
+      shares[row] = block.isEdit || this.hasDecayed(block, row) ? 1 / swarm.members : lerp(share, pooled, pooling);
+    }
+    return { peers, shares };
+  }
+
   /** Estimates how many other peers have changed a row since its last sync, from the energy of this peer's change in fixed-point units. */
-  recentOthers(row: number, energy: number): number {
+  #recentOthers(row: number, energy: number): number {
     const received = this.#mass.received[row]! - this.#receivedBefore[row]!;
     return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.grid.columns) : 0;
   }
 
-  /**
-   * Takes the energy of each row's change in a sync. Writes to `peers` how many of the `members` train that row,
-   * including this one.
-   */
-  recordChange(
-    firstRow: number,
-    energies: Float32Array,
-    { members, receivedPasses }: SwarmCounts,
-    peers: Float32Array,
-  ): void {
+  /** Updates the records of some rows, and returns how many peers train each, including this one. */
+  #countPeers(firstRow: number, energies: Float32Array, { members, receivedPasses }: SwarmCounts): Float32Array {
+    const peers = empty(energies.length, 1).values;
     const rowsOf = (all: Float32Array) => all.subarray(firstRow, firstRow + energies.length);
     const [published, received] = [rowsOf(this.#mass.published), rowsOf(this.#mass.received)];
     const frequency = rowsOf(this.frequency);
@@ -93,5 +134,6 @@ export class RowSharing {
       received[row]! *= RETENTION;
     }
     this.#receivedBefore.set(received, firstRow);
+    return peers;
   }
 }

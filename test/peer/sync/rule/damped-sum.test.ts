@@ -28,7 +28,7 @@ describe.each([SIDE, 520])('the dominant part of a matrix with %i rows', (side) 
     withWorkspace(() => {
       const gradient = rows && matrixOf(rows, side);
       return dominantPart(differenceOf(change, side), {
-        peers: 4,
+        knee: gradient ? 0.15 : 0.75,
         gradient,
         seed: 1,
       }).values.slice();
