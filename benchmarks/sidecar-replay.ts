@@ -95,6 +95,7 @@ export class ReplayedSidecar {
       this.#rule.beginSync({
         range,
         members,
+        effectivePeers: members,
         rate,
         takenSteps: 1000,
         inFlight: 0,

@@ -14,6 +14,7 @@ import {
   NO_COSTS,
   relativeTime,
   type StreamConditions,
+  sendersFactorOf,
   slowdownsOf,
 } from './time-to-result.ts';
 
@@ -32,7 +33,7 @@ const RECEIVED_RATE = { total: 6, each: 0.4 };
 const MIN_STREAMED_PARTITIONS = 8;
 /** The loop holds a partition as float32, on a GPU even two. Up to 2^33 parameters, none is larger than this. */
 const MAX_PARTITION = 2 ** 27;
-/** A streamed round is lengthened until its update has this many bytes, so that it is not mostly headers. */
+/** A streamed round is lengthened until its update has this many bytes, to save headers. In a large swarm, short passes matter more. */
 const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
 /** The latency may span this many rounds. With more in flight, the publisher would soon have to skip some. */
 const WHOLE_ROUNDS_IN_FLIGHT = 2;
@@ -118,6 +119,8 @@ function fastestOf(plans: readonly RoundPlan[], conditions: StreamConditions, la
 function candidates(conditions: StreamConditions): RoundPlan[] {
   const { parameters, link, stepMs, fixedMs, mayWait, probingRoundMs = Number.POSITIVE_INFINITY } = conditions;
   const counts = partitionCounts(conditions);
+  const worthwhileBytes = Math.max(ROUND_OVERHEAD_BYTES, LEAST_BYTES / sendersFactorOf(conditions));
+  const leastBytes = Math.min(worthwhileBytes, parameters / MIN_STREAMED_PARTITIONS / 8);
   const plans: RoundPlan[] = [];
   let most = 1;
   while (most < MAX_STEPS && 2 * most * stepMs <= MAX_ROUND_MS) most *= 2;
@@ -126,7 +129,6 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
     const isProbing = 2 * steps * stepMs > probingRoundMs;
     for (const passRounds of counts) {
       const isWhole = passRounds === 1;
-      const leastBytes = Math.min(LEAST_BYTES, parameters / MIN_STREAMED_PARTITIONS / 8);
       if (!isWhole && !isProbing && steps < most && (allowed * parameters) / 8 < leastBytes) continue;
       if (
         steps < most &&
@@ -162,6 +164,8 @@ function entryRates(allowed: number, isWhole: boolean, passSteps: number, condit
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, MAX_STREAMED_RATE);
   const isShort = (maxSteps ?? 2 * takenSteps) <= SHORT_RUN_STEPS;
   const isPrompt = isSkewed || isShort || trainsTables;
-  const lowest = Math.max(LEAST_PASS_RATE * Math.sqrt(passSteps), isPrompt ? PROMPT_RATE : 0);
-  return [highest, ...SPARSE_RATES.filter((rate) => rate < highest && rate >= lowest)];
+  // A sidecar decodes the updates of all senders, so a large swarm needs sparser ones to keep its passes short.
+  const senders = isWhole || isPrompt ? 1 : sendersFactorOf(conditions);
+  const lowest = Math.max((LEAST_PASS_RATE * Math.sqrt(passSteps)) / senders, isPrompt ? PROMPT_RATE : 0);
+  return [highest, ...SPARSE_RATES.map((rate) => rate / senders).filter((rate) => rate < highest && rate >= lowest)];
 }

@@ -94,12 +94,17 @@ export function roundShare(parameters: number, share: number, threads: number): 
   return share * (SERIAL_SHARE + (1 - SERIAL_SHARE) / busy) + CALL_PARAMETERS / parameters;
 }
 
+/** Returns how many times more updates a peer receives than in the measured swarm. Each may be that much smaller. */
+export function sendersFactorOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
+  return Math.max(1, receivers / (MEASURED_PEERS - 1));
+}
+
 /** A smaller swarm has less to lose: its speed-up is this power of that of the measured one. */
 export function sensitivityOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
   return Math.min(1, Math.log(1 + receivers) / Math.log(MEASURED_PEERS)) || 1;
 }
 
-/** Returns the steps that the measured swarm needs with a plan, relative to one with exact and immediate updates. */
+/** Returns the steps that a swarm needs with a plan, relative to one with exact and immediate updates. */
 function relativeSteps(plan: RoundPlan, conditions: StreamConditions): number {
   const { takenSteps, receivers, isSkewed, streaming } = conditions;
   const { steps, rate, passRounds, waits, collectSteps = steps } = plan;
@@ -112,8 +117,10 @@ function relativeSteps(plan: RoundPlan, conditions: StreamConditions): number {
   // A model that is never split gets the updates of the others only when it syncs.
   const shortfall =
     streaming === 'never' ? 0 : Math.max(0, (isSkewed ? BEST_SKEWED_PASS : BEST_PASS) - steps * passRounds);
-  const sparsity = (DOUBLING_RATE * Math.sqrt(steps * passRounds)) / (rate * passRounds);
-  return 1 + (1 / DOUBLING_PASS + urgency) * (age + 2 * shortfall) + sparsity;
+  const sparsity = (DOUBLING_RATE * Math.sqrt(steps * passRounds)) / (rate * passRounds * sendersFactorOf(conditions));
+  // The more peers learn the same before they see each other's updates, the further their sum overshoots.
+  const overshoot = Math.sqrt(Math.max(1, (receivers + 1) / MEASURED_PEERS));
+  return 1 + overshoot * (1 / DOUBLING_PASS + urgency) * (age + 2 * shortfall) + sparsity;
 }
 
 /** Returns what the loop's own work in the syncs adds to a step, and what the sidecar's adds to that. */

@@ -76,6 +76,11 @@ export class LoopFairness {
     return this.#conflicts.mean * (1 - (this.#variates?.coverage ?? 0));
   }
 
+  /** The speeds of the peers that publish their steps, including this one, relative to it. */
+  get speeds(): number[] {
+    return [1, ...this.#work.speeds().flatMap(({ member, speed }) => (isPrivate(member) ? [] : speed))];
+  }
+
   /** The speed of the slowest peer that is training, relative to the mean. */
   get slowestSpeed(): number {
     const speeds = [1, ...this.#work.speeds().map(({ speed }) => speed)];

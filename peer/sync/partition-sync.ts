@@ -8,6 +8,7 @@ import type { Engine } from '../engine/engine.ts';
 import type { RoundConditions, TrainedRound } from '../replica/replica-host.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import { ConflictBoard } from './conflict-board.ts';
+import { effectivePeers } from './effective-peers.ts';
 import type { Ending, LoopFairnessInit } from './loop-fairness.ts';
 import { LoopFairness } from './loop-fairness.ts';
 import type { LoopWeights } from './loop-weights.ts';
@@ -189,6 +190,7 @@ export class PartitionSync {
     this.rule.beginSync({
       range: this.range,
       members: this.schedule.publishers,
+      effectivePeers: effectivePeers(this.schedule.publishers, this.fairness.speeds),
       soloFactor: this.schedule.soloFactor,
       weight: this.fairness.weight(scaling),
       rate: rounds.plan.rate! * rounds.plan.passRounds,

@@ -8,7 +8,6 @@ import type { Block } from './blocks.ts';
 import type { SyncConditions, SyncedBlock } from './damped-sum.ts';
 import { DampedSum } from './damped-sum.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
-import { rowRecord } from './tensor-state.ts';
 
 /** What has happened to a block since its last sync. */
 export interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
@@ -22,10 +21,7 @@ export interface AccumulateInput {
   readonly unit: number;
   readonly state: TensorState;
   readonly gradient: Float32Array | null;
-  readonly conditions: SyncConditions & {
-    /** See `ReplicaSchedule.soloFactor`. */
-    readonly soloFactor: number | null;
-  };
+  readonly conditions: SyncConditions;
   /** Consecutive blocks, which the following arrays cover. */
   readonly blocks: readonly (Block & BlockHistory)[];
   readonly weights: Float32Array;
@@ -64,20 +60,13 @@ function accumulateBlock(
   input: AccumulateInput,
   result: Accumulated,
 ): void {
-  const {
-    conditions,
-    state: { measures },
-  } = input;
+  const { conditions } = input;
+  const { measures } = input.state;
   const first = input.blocks[0]!.low;
   const partOf = (values: Float32Array) => values.subarray(block.low - first, block.high - first);
   const [before, after, residual] = [partOf(input.handedOut), partOf(input.weights), partOf(input.residual)];
   if (isSame(before, after) && isZero(residual)) return;
-  const difference = subtractRows(
-    before,
-    after,
-    block.columns,
-    rowRecord(input.state, 'skipped').subarray(block.firstRow),
-  );
+  const difference = subtractRows(before, after, block.columns, rule.skipped.subarray(block.firstRow));
   const energy = sumOf(difference.energies);
   result.measures = measures;
   result.isFinite = Number.isFinite(energy);

@@ -44,26 +44,15 @@ export class Agreement {
    * Compares a block with the updates that have arrived since its last sync. The `correlation` is how far the change
    * repeats or undoes them outside of its dominant part. The `consensus` is how far the residual holds them too.
    */
-  measure(
-    range: Range,
-    change: Float32Array,
-    dominant: Float32Array,
-    residual: Float32Array,
-  ): { correlation: number; consensus: number } {
+  measure(range: Range, change: Float32Array, dominant: Float32Array, residual: Float32Array): void {
     const ofChange = this.#alignment(range, (at) => change[at]! - dominant[at]!);
     const ofResidual = this.#alignment(range, (at) => residual[at]!);
     for (const { low, high, shift } of this.#runsIn(range)) this.#received.fill(0, shift + low, shift + high);
+    const measures = this.#measures;
     if (ofChange !== null)
-      this.#measures.correlation = Math.max(
-        RETENTION * this.#measures.correlation,
-        ramp(Math.abs(ofChange) / INDEPENDENT),
-      );
+      measures.correlation = Math.max(RETENTION * measures.correlation, ramp(Math.abs(ofChange) / INDEPENDENT));
     if (ofResidual !== null)
-      this.#measures.consensus = Math.max(
-        RETENTION * this.#measures.consensus,
-        ramp((1 - CONSENSUS) / (1 - ofResidual)),
-      );
-    return { correlation: this.#measures.correlation, consensus: this.#measures.consensus };
+      measures.consensus = Math.max(RETENTION * measures.consensus, ramp((1 - CONSENSUS) / (1 - ofResidual)));
   }
 
   /** Measures how far the change in the last `steps` of `takenSteps` exceeds the recent ones, beyond a linear warm-up. */

@@ -1,6 +1,7 @@
 import { partitionRange, type Range } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
+import type { RowGrid } from './row-magnitudes.ts';
 
 /** The most entries in a block, and the most rows or columns. They bound the kernels' memory. */
 export const BLOCK_ENTRIES = 2 ** 20;
@@ -9,8 +10,7 @@ export const MAX_SIDE = 2 ** 16;
 const MIN_STACKED_SIDE = 32;
 
 /** A tensor as a stack of row-major matrices. Transposing them would change neither their rank nor their spectrum. */
-export interface MatrixView {
-  readonly columns: number;
+export interface MatrixView extends RowGrid {
   /** The entries of each matrix in the stack. */
   readonly entries: number;
   /** Whether the rows are only groups of entries, which have no directions. */
@@ -24,7 +24,8 @@ export interface Block extends Range {
   readonly firstRow: number;
 }
 
-export function matrixViewOf({ shape, size, outputAxis }: Placed<SyncedTensor>): MatrixView {
+export function matrixViewOf({ shape, offset, size, outputAxis }: Placed<SyncedTensor>): MatrixView {
+  const range = { low: offset, high: offset + size };
   const sides = shape.filter((side) => side > 1);
   const [first = 1, height = 1, width = 1] = [sides[0], sides.at(-2), sides.at(-1)];
   const isStack = sides.length > 2 && Math.min(height, width) >= Math.max(MIN_STACKED_SIDE, first);
@@ -32,12 +33,12 @@ export function matrixViewOf({ shape, size, outputAxis }: Placed<SyncedTensor>):
   const isConvolution = outputAxis === 'last' && sides.length > 3;
   const columns = isStack || isConvolution || (outputAxis === 'last' && width >= first) ? width : size / first;
   if (sides.length < 2 || columns > MAX_SIDE)
-    return { columns: Math.max(1, Math.ceil(size / MAX_SIDE)), entries: size, isVector: true };
-  return { columns, entries: isStack && !isConvolution ? height * width : size, isVector: false };
+    return { ...range, columns: Math.max(1, Math.ceil(size / MAX_SIDE)), entries: size, isVector: true };
+  return { ...range, columns, entries: isStack && !isConvolution ? height * width : size, isVector: false };
 }
 
-/** Splits a range of a tensor into blocks. `offset` is the tensor's position in the model. */
-export function* blocksOf({ columns, entries }: MatrixView, offset: number, range: Range): Generator<Block> {
+/** Splits a range of a tensor into blocks. */
+export function* blocksOf({ low: offset, columns, entries }: MatrixView, range: Range): Generator<Block> {
   const maxRows = Math.min(MAX_SIDE, Math.floor(BLOCK_ENTRIES / columns));
   for (let low = range.low; low < range.high; ) {
     const at = low - offset;

@@ -15,13 +15,15 @@ import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
 import { Factors } from './factors.ts';
 import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
-import type { Measures, TensorState } from './tensor-state.ts';
+import type { TensorState } from './tensor-state.ts';
 import { createTensorState, rowRecord } from './tensor-state.ts';
 
 /** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
 const SETBACK = 0.5;
 
 export interface SyncConditions extends SwarmCounts {
+  /** See `effectivePeers`. */
+  readonly effectivePeers: number;
   /** The planned bits per entry of an update. */
   readonly rate: number;
   /** This peer's steps, including those of the sync. */
@@ -34,6 +36,8 @@ export interface SyncConditions extends SwarmCounts {
   readonly inFlight: number;
   /** Whether updates are being held back, so that the other peers learn the same in the meantime. */
   readonly isStalled: boolean;
+  /** See `ReplicaSchedule.soloFactor`. */
+  readonly soloFactor: number | null;
   /** In the last sync of a run, how much the replicas of all other peers count, relative to this one. Otherwise null. */
   readonly finalOthers: number | null;
 }
@@ -71,6 +75,8 @@ function addDamped(
 /** The learning rule for one tensor: sum the peers' steps, but average their dominant part. See docs/algorithm.md. */
 export class DampedSum {
   readonly view: MatrixView;
+  /** Nonzero for the rows that the current upload leaves out. */
+  readonly skipped: Float32Array;
   readonly sharing: RowSharing;
   readonly agreement: Agreement;
   /** For each row, the multiple of the residual that the replica adds to the shared weights. */
@@ -80,16 +86,15 @@ export class DampedSum {
   readonly state: TensorState;
   /** The energy in each row of the residual before it was last published. */
   readonly #offered: Float32Array;
-  readonly #measures: Measures;
 
   /** @param unit The value of one fixed-point step. */
   constructor(tensor: Placed<SyncedTensor>, unit: number, state = createTensorState(tensor)) {
     this.state = state;
-    this.#measures = state.measures;
     this.view = matrixViewOf(tensor);
     this.sharing = new RowSharing(tensor, unit, state);
-    this.agreement = new Agreement(this.sharing.grid, state);
+    this.agreement = new Agreement(this.view, state);
     this.lookahead = rowRecord(state, 'lookahead');
+    this.skipped = rowRecord(state, 'skipped');
     this.#offered = rowRecord(state, 'offered');
   }
 
@@ -103,15 +108,17 @@ export class DampedSum {
       const share = shares[row]!;
       // A private row is neither scaled, hidden nor forgotten.
       const common = commonnessOf(share, conditions.members);
-      const ahead = lerp(lerp(1, factors.lookahead, common), 1 / (weight * share), factors.consensus);
+      const extra = factors.extraLookahead * common;
+      const ahead = lerp(lerp(1, factors.lookahead, common) + extra, 1 / (weight * share), factors.consensus);
       const lookahead = lerp(lookaheads[row]!, ahead * (1 - factors.hiding * Math.min(1, 2 * common)), renewal);
       lookaheads[row] = lookahead;
-      // Dividing by the lookahead keeps a replica from seeing more than its own steps.
-      const divisor = Math.max(lookahead, lerp(1 / lerp(1, factors.gain, common), peers[row]!, factors.averaging));
+      // A residual that stands in for several has to be divided by their number, and must not decay.
+      const copies = lookahead - extra;
+      const divisor = Math.max(copies, lerp(1 / lerp(1, factors.gain, common), peers[row]!, factors.averaging));
       const gain = this.sharing.hasDecayed(block, row) ? share : Math.max(share, 1 / divisor);
       const dominantGain = Math.min(gain, factors.dominantGain * share);
       return {
-        decay: lookahead > 1 ? 1 : lerp(1, factors.decay, common),
+        decay: copies > 1 ? 1 : lerp(1, factors.decay, common),
         gain: weight * lerp(gain, dominantGain, factors.dominance),
         dominantGain: weight * dominantGain,
       };
@@ -149,21 +156,26 @@ export class DampedSum {
     const { energies, change, steps } = block;
     // A part of a row is too small to compare.
     if (block.columns === this.view.columns)
-      this.#measures.surge = this.agreement.surge(sumOf(energies) / change.values.length, steps, conditions.takenSteps);
+      this.state.measures.surge = this.agreement.surge(
+        sumOf(energies) / change.values.length,
+        steps,
+        conditions.takenSteps,
+      );
     return this.sharing.measure(block, conditions);
   }
 
   /** Finds the factors and the dominant part. The `renewal` is how far the change outweighs the residual, and so decides the lookahead. */
   #measureBlock(block: SyncedBlock, conditions: SyncConditions) {
-    const { change, columns, residual, energies, firstRow, isEdit, holdsEdit } = block;
-    const { members, rate, conflict, swing, isStalled } = conditions;
-    const { isTable, surge } = this.#measures;
+    const { change, columns, residual, energies, firstRow, steps, isEdit, holdsEdit } = block;
+    const { members, effectivePeers: peers, weight, rate, conflict, swing, isStalled } = conditions;
+    const { measures } = this.state;
+    const { isTable } = measures;
     const hasDirections = !(isTable || isEdit || this.view.isVector || change.rows === 1 || members === 1);
     const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, columns) : null;
     const left = energyOf({ values: residual, columns });
     const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
 
-    const factors = new Factors({ ...conditions, backlog: backlogOf(left / offered, rate) });
+    const factors = new Factors({ peers, weight, steps, backlog: backlogOf(left / offered, rate) });
     if (gradient !== null) factors.forMuon();
     factors.forNonIidShards(conflict, swing);
     if (isTable) factors.forTable();
@@ -171,10 +183,10 @@ export class DampedSum {
     if (isEdit || holdsEdit) factors.forEdit(isEdit, holdsEdit);
 
     const { knee } = factors;
-    const dominant = hasDirections ? dominantPart(block, { knee, gradient, seed: this.#measures.syncs++ }) : change;
-    const measured = this.agreement.measure(block, change.values, dominant.values, residual);
-    const correlation = isEdit || isStalled || this.view.isVector ? 1 : measured.correlation;
-    factors.forCommonChange(correlation, measured.consensus, surge);
+    const dominant = hasDirections ? dominantPart(block, { knee, gradient, seed: measures.syncs++ }) : change;
+    this.agreement.measure(block, change.values, dominant.values, residual);
+    const correlation = isEdit || isStalled || this.view.isVector ? 1 : measures.correlation;
+    factors.forCommonChange(correlation, measures.consensus, measures.surge);
     const added = sumOf(energies) / lerp(1, members, correlation) ** 2;
     return { factors, dominant, renewal: added / (added + left) || 0 };
   }
@@ -182,7 +194,7 @@ export class DampedSum {
   /** Turns the change into the setback, if there is one. */
   #setback(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, shares: Float32Array): Matrix | null {
     const { members, conflict, swing, inFlight } = conditions;
-    const { isTable, surge } = this.#measures;
+    const { isTable, surge } = this.state.measures;
     if ((swing === 0 && inFlight === 0) || block.isEdit || isTable || members === 1) return null;
     addDamped(block.change.values, dominant, dominant, (row) => ({
       decay: SETBACK * swing * (1 - surge) * commonnessOf(shares[row]!, members),

@@ -2,8 +2,10 @@ import { lerp } from '../../../src/support/lerp.ts';
 
 /** Up to this many peers, each one adds as much to the sum as the first. */
 export const LINEAR_PEERS = 4;
-/** More peers do not lower the knee any further, because the rank of the dominant part is bounded. */
+/** Beyond this many, the knee no longer falls, and a replica keeps no more of its unpublished steps. */
 const MAX_DAMPED_PEERS = 16;
+/** The gain is halved if the peers beyond `LINEAR_PEERS` together take this many steps in a pass. */
+const HALVING_STEPS = 256;
 /** A change's own top directions take some of the rest with them, so its gain is above 1. */
 const GAIN = 1.3;
 const KNEE = 3;
@@ -12,8 +14,10 @@ const DECAY = 0.95;
 const LOOKAHEAD = 0.5;
 
 export interface Swarm {
-  /** The number of contributing peers, including this one. */
-  readonly members: number;
+  /** See `effectivePeers`. */
+  readonly peers: number;
+  /** The steps of the block's last pass. */
+  readonly steps: number;
   /** How many updates the residual's energy would fill. */
   readonly backlog: number;
   /** See `fairWeight`. */
@@ -34,6 +38,8 @@ export class Factors {
   decay = DECAY;
   /** The multiple of the residual that a replica adds to the shared weights. */
   lookahead = LOOKAHEAD;
+  /** Added to that in a large swarm, whose sum would overshoot if every replica learned its unpublished steps again. */
+  extraLookahead: number;
   /** How far the sum becomes a mean. This and the following fields range from 0 to 1. */
   averaging = 0;
   /** How far the residual stands in for those of all peers. */
@@ -46,13 +52,16 @@ export class Factors {
   /** Sparse updates damp the sum too. Where a higher knee cannot make up for that, this `dominantGain` does. */
   readonly #sparsityGain: number;
 
-  constructor({ members, backlog, weight }: Swarm) {
-    this.#damped = Math.min(members, MAX_DAMPED_PEERS);
+  constructor({ peers, steps, backlog, weight }: Swarm) {
+    this.#damped = Math.min(peers, MAX_DAMPED_PEERS);
     const sparsity = Math.max(1, backlog * Math.min(1, LINEAR_PEERS / this.#damped));
     this.#sparsityGain = Math.sqrt(sparsity);
     this.weight = weight;
     this.knee = KNEE / (this.#damped / sparsity);
-    this.gain = GAIN / (Math.max(1, Math.sqrt(this.#damped / backlog / LINEAR_PEERS)) * (members / this.#damped));
+    // With the longest passes, the sum is that of `LINEAR_PEERS` peers, and the others only reduce its noise.
+    const divisor = 1 + Math.max(0, peers - LINEAR_PEERS) * Math.min(1 / LINEAR_PEERS, steps / HALVING_STEPS);
+    this.gain = GAIN / divisor;
+    this.extraLookahead = LOOKAHEAD * Math.max(0, divisor * Math.sqrt(this.#damped / LINEAR_PEERS) - 1);
   }
 
   /** An orthogonalized step is as long in its gradient's weak directions as in the strong ones. */
@@ -66,6 +75,7 @@ export class Factors {
   forNonIidShards(conflict: number, swing: number): void {
     this.gain = lerp(this.gain, 1, conflict);
     this.dominantGain = lerp(this.dominantGain, this.#sparsityGain, conflict);
+    this.extraLookahead *= 1 - conflict;
     this.hiding = conflict;
     this.dominance = conflict - swing;
   }
@@ -74,12 +84,13 @@ export class Factors {
   forTable(): void {
     this.gain = this.decay = this.lookahead = 1;
     this.dominantGain = this.#sparsityGain;
-    this.hiding = 0;
+    this.hiding = this.extraLookahead = 0;
   }
 
   /** The whole change is dominant, as in a vector. */
   withoutDirections(): void {
     this.gain = this.dominantGain = 1;
+    this.extraLookahead = 0;
   }
 
   /** See `Agreement` for the arguments, which are 0 for ordinary steps. */

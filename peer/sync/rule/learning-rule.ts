@@ -13,13 +13,11 @@ import { type Block, blocksOf, groupBlocks } from './blocks.ts';
 import { DampedSum, type SyncConditions } from './damped-sum.ts';
 import type { MeasuredDelta, RowGrid } from './row-magnitudes.ts';
 import type { Measures } from './tensor-state.ts';
-import { createTensorState, mergeMeasures, rowRecord } from './tensor-state.ts';
+import { createTensorState, mergeMeasures } from './tensor-state.ts';
 
 export interface Sync extends SyncConditions {
   /** A partition, or the whole model. */
   readonly range: Range;
-  /** See `ReplicaSchedule.soloFactor`. */
-  readonly soloFactor: number | null;
   /** Returns what has happened to a block since its last sync. */
   readonly historyOf: (block: Range) => BlockHistory;
 }
@@ -64,7 +62,7 @@ export class LearningRule {
   }
 
   gridsIn(range: Range): RowGrid[] {
-    return this.#slices(range).map(({ rule }) => rule.sharing.grid);
+    return this.#slices(range).map(({ rule }) => rule.view);
   }
 
   published(delta: MeasuredDelta): void {
@@ -87,14 +85,10 @@ export class LearningRule {
 
   /** Call after `beginSync`. Of the rows of a tensor that lie wholly in the sync, the upload then holds only these. */
   selectRows(tensor: number, rows: Int32Array): void {
-    const {
-      state,
-      sharing: { grid },
-    } = this.#tensors[tensor]!;
+    const { skipped, view } = this.#tensors[tensor]!;
     const { low, high } = this.#sync!.range;
-    const skipped = rowRecord(state, 'skipped');
-    const first = Math.ceil(Math.max(0, low - grid.low) / grid.columns);
-    this.#sparse.set(tensor, skipped.subarray(first, Math.floor((high - grid.low) / grid.columns)).fill(1));
+    const first = Math.ceil(Math.max(0, low - view.low) / view.columns);
+    this.#sparse.set(tensor, skipped.subarray(first, Math.floor((high - view.low) / view.columns)).fill(1));
     for (const row of rows) skipped[row] = 0;
   }
 
@@ -109,7 +103,7 @@ export class LearningRule {
     this.#setback = hasSetback ? this.#setbacks.take(sync.range.high - sync.range.low) : null;
     this.#measured.clear();
     this.#groups = this.#slices(sync.range).flatMap(({ rule: { view, state }, tensor, ...range }) =>
-      groupBlocks(blocksOf(view, this.#layout.tensors[tensor]!.offset, range), view).map((blocks, index) => ({
+      groupBlocks(blocksOf(view, range), view).map((blocks, index) => ({
         tensor,
         blocks,
         low: blocks[0]!.low,
@@ -138,17 +132,8 @@ export class LearningRule {
   /** Computes a range of the weights to train on next. */
   handOut(range: Range, destination: Destination | null): SlicedTask {
     const lookaheadAt = (position: number) => {
-      const {
-        lookahead,
-        sharing: { grid },
-        state,
-      } = this.#tensors[tensorIndexAt(this.#layout, position)]!;
-      return {
-        factors: lookahead,
-        skipped: rowRecord(state, 'skipped'),
-        columns: grid.columns,
-        first: position - grid.low,
-      };
+      const { lookahead, skipped, view } = this.#ruleAt(position);
+      return { factors: lookahead, skipped, columns: view.columns, first: position - view.low };
     };
     return this.#weights.handOut(
       range,
@@ -159,9 +144,8 @@ export class LearningRule {
 
   /** Returns the multiple of the residual that a weight gets. */
   lookaheadAt(position: number): number {
-    const tensor = tensorIndexAt(this.#layout, position);
-    const { lookahead, view } = this.#tensors[tensor]!;
-    return lookahead[Math.floor((position - this.#layout.tensors[tensor]!.offset) / view.columns)]!;
+    const { lookahead, view } = this.#ruleAt(position);
+    return lookahead[Math.floor((position - view.low) / view.columns)]!;
   }
 
   /** See `Measures.overlap`. */
@@ -171,7 +155,7 @@ export class LearningRule {
 
   /** Whether all peers train the tensor at a position, and it is no sparse table. */
   isCommon(position: number): boolean {
-    const { isTable, overlap } = this.#tensors[tensorIndexAt(this.#layout, position)]!.state.measures;
+    const { isTable, overlap } = this.#ruleAt(position).state.measures;
     return !isTable && overlap === 1;
   }
 
@@ -229,6 +213,10 @@ export class LearningRule {
       if (!block.holdsEdit)
         this.#weights.limitByQueued(block, (at) => shares[Math.floor((at - block.low) / block.columns)]!);
     }
+  }
+
+  #ruleAt(position: number): DampedSum {
+    return this.#tensors[tensorIndexAt(this.#layout, position)]!;
   }
 
   #setbackOf({ low, high }: Range): Float32Array | null {

@@ -4,8 +4,8 @@ import type { Delta } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
-import { type Block, matrixViewOf } from './blocks.ts';
-import type { RowGrid, RowMagnitudes } from './row-magnitudes.ts';
+import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
+import type { RowMagnitudes } from './row-magnitudes.ts';
 import { addMagnitudes } from './row-magnitudes.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 import { rowRecord } from './tensor-state.ts';
@@ -36,24 +36,21 @@ export type RowShares = Record<'peers' | 'shares', Float32Array>;
 /** Measures how often this peer trains each row of a tensor, and how many other peers do. */
 export class RowSharing {
   /** The fraction of recent syncs in which this peer has trained each row. NaN before the first. */
-  readonly frequency: Float32Array;
-  readonly grid: RowGrid;
+  readonly #frequency: Float32Array;
+  readonly #view: MatrixView;
   /** Decaying sums of the magnitudes in each row, in this peer's updates and in those of the others. */
   readonly #mass: Record<UpdateKind, Float32Array>;
   /** What the received sums were after each row's last sync. */
   readonly #receivedBefore: Float32Array;
   readonly #measures: Measures;
   readonly #isLayer: boolean;
-  readonly #isVector: boolean;
   readonly #unit: number;
 
   constructor(tensor: Placed<SyncedTensor>, unit: number, state: TensorState) {
-    const { columns, isVector } = matrixViewOf(tensor);
-    this.grid = { low: tensor.offset, high: tensor.offset + tensor.size, columns };
+    this.#view = matrixViewOf(tensor);
     this.#isLayer = tensor.outputAxis !== undefined;
-    this.#isVector = isVector;
     this.#unit = unit;
-    this.frequency = rowRecord(state, 'frequency');
+    this.#frequency = rowRecord(state, 'frequency');
     this.#mass = { published: rowRecord(state, 'published'), received: rowRecord(state, 'received') };
     this.#receivedBefore = rowRecord(state, 'receivedBefore');
     this.#measures = state.measures;
@@ -63,12 +60,12 @@ export class RowSharing {
     const mass = this.#mass[kind];
     if (measured !== undefined)
       addScaled(mass.subarray(measured.firstRow, measured.firstRow + measured.sums.length), measured.sums, 1);
-    const mean = measured?.mean ?? addMagnitudes(mass, delta, this.grid);
+    const mean = measured?.mean ?? addMagnitudes(mass, delta, this.#view);
     if (kind === 'published' && mean > 0) this.#measures.entryMass = mean;
   }
 
   hasDecayed({ cosines }: Difference, row: number): boolean {
-    return cosines[row]! < DECAY_COSINE && !this.#isVector;
+    return cosines[row]! < DECAY_COSINE && !this.#view.isVector;
   }
 
   /** Records the change of a block in a sync. */
@@ -76,11 +73,11 @@ export class RowSharing {
     const { energies, firstRow } = block;
     const rows = energies.length;
     const [recent, shares] = [empty(rows, 1).values, empty(rows, 1).values];
-    const mayBeTable = !this.#isLayer && !this.#isVector;
+    const mayBeTable = !this.#isLayer && !this.#view.isVector;
     for (let row = 0; row < rows && mayBeTable; row++)
       recent[row] = this.#recentOthers(firstRow + row, energies[row]! / this.#unit ** 2);
     const peers = this.#countPeers(firstRow, energies, swarm);
-    const frequency = this.frequency.subarray(firstRow, firstRow + rows);
+    const frequency = this.#frequency.subarray(firstRow, firstRow + rows);
     this.#measures.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
     const { isTable, surge, overlap } = this.#measures;
     // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
@@ -100,7 +97,7 @@ export class RowSharing {
   /** Estimates how many other peers have changed a row since its last sync, from the energy of this peer's change in fixed-point units. */
   #recentOthers(row: number, energy: number): number {
     const received = this.#mass.received[row]! - this.#receivedBefore[row]!;
-    return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.grid.columns) : 0;
+    return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.#view.columns) : 0;
   }
 
   /** Updates the records of some rows, and returns how many peers train each, including this one. */
@@ -108,7 +105,7 @@ export class RowSharing {
     const peers = empty(energies.length, 1).values;
     const rowsOf = (all: Float32Array) => all.subarray(firstRow, firstRow + energies.length);
     const [published, received] = [rowsOf(this.#mass.published), rowsOf(this.#mass.received)];
-    const frequency = rowsOf(this.frequency);
+    const frequency = rowsOf(this.#frequency);
     const idle = (IDLE_ENERGY * sumOf(energies)) / energies.length;
     let [trained, common] = [0, 0];
     for (let row = 0; row < energies.length; row++) {

@@ -15,7 +15,7 @@ import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { MAX_DIRECT_PEERS } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
-import type { ConflictBoard } from '../conflict-board.ts';
+import { type ConflictBoard, exceedsChance } from '../conflict-board.ts';
 import { MAX_SIDE } from '../rule/blocks.ts';
 import { AnnouncementRoutes } from './announcement-routes.ts';
 import { correctionOf, type Measured, measure, sampleOf, strengthOf } from './factors.ts';
@@ -139,7 +139,8 @@ export class ControlVariates {
 
   #request(): readonly number[] | null {
     const { conflicts, engine, network } = this.#components;
-    const evidence = Math.max(conflicts.mean, ...[...this.#held.values()].map(({ strength }) => strength));
+    const strengths = [...this.#held.values()].map(({ strength }) => strength);
+    const evidence = Math.max(conflicts.mean, ...(exceedsChance(strengths, strengths.length) ? strengths : []));
     const affordable = evidence > 0 && this.#routes.receivers.length > 0 ? this.#affordableRanks() : null;
     if (affordable === null && this.#difference === null) return null;
     this.#difference = affordable && (this.#difference ?? new ShardDifference(evidence));

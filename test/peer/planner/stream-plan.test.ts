@@ -127,3 +127,12 @@ test.each([500, 3000, 6000])('an accelerator takes finer partitions before it sk
   const { steps, passRounds } = planAt(1e8, 4, { ...costs(0, copyMs), isAccelerated: true, receivers: 1 });
   expect(steps === 1 || passRounds > 32).toBe(true);
 });
+
+test.each([230_000, 124e6])('more peers on the same uplinks do not lengthen a pass over %i parameters', (size) => {
+  const passes = [3, 7, 15].map((receivers) => {
+    const { steps, passRounds } = planAt(size, 0.05, { receivers, streaming: 'auto' });
+    return steps * passRounds;
+  });
+  expect(passes).toEqual(passes.toSorted((a, b) => b - a));
+  expect(passes.at(-1)).toBe(8);
+});

@@ -66,7 +66,9 @@ test.each([
 });
 
 test('blocks end at cut rows, and between stacked matrices', () => {
-  const blocks = [...blocksOf({ columns: 10, entries: 50, isVector: false }, 100, { low: 113, high: 175 })];
+  const blocks = [
+    ...blocksOf({ low: 100, high: 200, columns: 10, entries: 50, isVector: false }, { low: 113, high: 175 }),
+  ];
   expect(blocks).toEqual([
     { low: 113, high: 120, columns: 7, firstRow: 1 },
     { low: 120, high: 150, columns: 10, firstRow: 2 },
@@ -151,18 +153,22 @@ test.each([
 });
 
 /** One peer's rule for a square layer, without a swarm. */
-function layerOf(side: number, conditions: Partial<SyncConditions>) {
+function layerOf(side: number, conditions: Partial<SyncConditions>, steps = 1) {
   const size = side ** 2;
   const tensor = { name: 'w', shape: [side, side], probe: [], offset: 0, size };
   const rule = new DampedSum({ ...tensor, outputAxis: 'first', precision: 'float32' }, 2 ** -24);
   const residual = new Float32Array(size);
-  const block = { low: 0, high: size, columns: side, firstRow: 0, steps: 1, holdsEdit: false, residual };
-  const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
+  const block = { low: 0, high: size, columns: side, firstRow: 0, steps, holdsEdit: false, residual };
+  const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false, soloFactor: null };
   const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
   const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
     withWorkspace(() => {
       const synced = { ...block, ...differenceOf(values, side), isEdit };
-      rule[finalOthers === null ? 'accumulate' : 'conclude'](synced, { ...swarm, finalOthers });
+      rule[finalOthers === null ? 'accumulate' : 'conclude'](synced, {
+        effectivePeers: swarm.members,
+        ...swarm,
+        finalOthers,
+      });
     });
   return { rule, residual, sync };
 }
@@ -180,8 +186,8 @@ describe('the factor on a direction', () => {
   const spike = Float32Array.from({ length: SIZE }, (_, at) => left[Math.floor(at / SIDE)]! * right[at % SIDE]!);
 
   /** Syncs noise and a spike, after an update that has published this fraction of the residual's energy. */
-  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false }) {
-    const { rule, residual, sync } = layerOf(SIDE, { members });
+  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false, steps = 1 }) {
+    const { rule, residual, sync } = layerOf(SIDE, { members }, steps);
     const noise = normals(SIZE);
     sync(
       normals(SIZE).map((value) => value * Math.hypot(1, strength)),
@@ -209,9 +215,25 @@ describe('the factor on a direction', () => {
     expect(factorsOf({ isOrthogonalized: true, published: 0.25 }).dominant).toBeCloseTo(1 / 2, 1);
   });
 
-  test('that is not dominant is halved from four peers to sixteen', () => {
-    expect(factorsOf({ members: 16 }).flat / factorsOf({ members: 4 }).flat).toBeCloseTo(1 / 2, 0.7);
+  test.each([
+    { members: 16, steps: 8, ratio: 0.73 },
+    { members: 64, steps: 8, ratio: 0.35 },
+    { members: 16, steps: 200, ratio: 4 / 16 },
+  ])('that is not dominant falls to $ratio with $members peers and passes of $steps steps', ({ ratio, ...swarm }) => {
+    expect(factorsOf(swarm).flat / factorsOf({ ...swarm, steps: 0 }).flat).toBeCloseTo(ratio, 1);
   });
+});
+
+test('the residual of a large swarm decays, although its replicas add more than all of it', () => {
+  const { rule, residual, sync } = layerOf(SIDE, { members: 16 }, 8);
+  for (let pass = 0; pass < 3; pass++) {
+    residual.fill(0);
+    sync(normals(SIZE));
+  }
+  const before = residual.slice();
+  sync(new Float32Array(SIZE));
+  expect(rule.lookahead[0]).toBeCloseTo(1.375);
+  expect(multipleOf(before, residual)).toBeCloseTo(0.95);
 });
 
 describe('a rare row of a table', () => {
@@ -222,7 +244,7 @@ describe('a rare row of a table', () => {
     const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
     const rule = new DampedSum({ ...tensor, precision: 'float32' }, unit);
     const swarm = { receivedPasses: 0, rate: 0.1, takenSteps: 100, finalOthers: null };
-    const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false };
+    const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false, soloFactor: null };
     const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false };
     const sync = ({ members = 2, isEdit = false, cosine = 0, isBacklogged = false } = {}) =>
       withWorkspace(() => {
@@ -230,7 +252,10 @@ describe('a rare row of a table', () => {
         const difference = differenceOf(residual.slice().fill(1, 0, 2 * columns), columns);
         difference.cosines.fill(cosine);
         if (isBacklogged) residual.fill(1, 2 * columns);
-        rule.accumulate({ ...block, ...difference, residual, isEdit }, { ...swarm, ...steady, members });
+        rule.accumulate(
+          { ...block, ...difference, residual, isEdit },
+          { ...swarm, ...steady, members, effectivePeers: members },
+        );
         return { shared: residual[0]!, private: residual[columns]! };
       });
     sync();
