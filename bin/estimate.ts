@@ -2,10 +2,11 @@ import { Command, Option } from 'commander';
 import {
   describeEstimate,
   isSidecarTooSlow,
+  MANY_PEERS,
   SIDECAR_TOO_SLOW_MESSAGE,
   TOO_SLOW_MESSAGE,
 } from '../peer/planner/estimate.ts';
-import { estimateLoop } from '../runner/sidecar/estimate-loop.ts';
+import { estimateLoop, type SwarmAdvice, worthwhileSwarm } from '../runner/sidecar/estimate-loop.ts';
 import { formatBytes } from '../src/support/format.ts';
 import { BYTES_PER_MBIT } from '../src/support/units.ts';
 import { parseCores, parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
@@ -35,7 +36,9 @@ export const estimateCommand = new Command('estimate')
   .option('--peers <n>', 'number of peers', parseSwarmPeers, 4)
   .option('--cores <n>', "CPU cores of each peer's job (default: as many as the model needs)", parseCores)
   .action(({ parameters, step, uplink, peers, cores }: EstimateFlags) => {
-    const estimate = estimateLoop({ parameters, stepMs: step, uplinkBytesPerSecond: uplink, peers, cores });
+    const loop = { parameters, stepMs: step, uplinkBytesPerSecond: uplink, cores };
+    const estimate = estimateLoop({ ...loop, peers });
+    const [direct, forwarded] = [worthwhileSwarm(loop), worthwhileSwarm({ ...loop, hasForwarder: true })];
     const { bits, plan, speedUp } = describeEstimate(estimate);
     const setup = `${peers} peers, with steps of ${step / 1000} s and uplinks of ${uplink / BYTES_PER_MBIT} Mbit/s`;
     const threads = estimate.threads === 0 ? 'one slow core' : `a pool of ${estimate.threads} threads`;
@@ -48,10 +51,23 @@ cores        ${cores ?? estimate.neededCores} per peer; this model needs ${estim
 sidecar      busy for ${Math.round(100 * estimate.busyShare)}% of the time on ${threads}, beside a loop on a GPU
 host memory  ${formatBytes(estimate.memoryBytes)} per peer, beside the loop
 speed-up     ${speedUp}
+peers        ${direct === null ? 'no swarm is expected to beat one machine' : describeSwarm(direct)}
+forwarder    ${describeForwarder(forwarded, direct)}
 
 The speed-up is how many times fewer steps each peer needs than one machine with all the data. The range was measured
-with four peers, seven small models and mixed data. Yours may differ, and is far lower if each peer has its own classes.
+on small models and IID data, with up to ${MANY_PEERS} peers. Yours may differ, and is far lower if each peer has its own classes.
 `);
     if (estimate.isTooSlow) printNotice(TOO_SLOW_MESSAGE);
     if (isSidecarTooSlow(estimate)) printNotice(`on such cores, ${SIDECAR_TOO_SLOW_MESSAGE}`);
   });
+
+function describeSwarm({ peers, estimate }: SwarmAdvice): string {
+  return `about ${peers} peers are worth having, for a speed-up of ${describeEstimate(estimate).speedUp}`;
+}
+
+function describeForwarder(forwarded: SwarmAdvice | null, direct: SwarmAdvice | null): string {
+  const meanOf = (advice: SwarmAdvice | null) => advice?.estimate.speedUp?.mean ?? 0;
+  if (forwarded === null || meanOf(forwarded) <= meanOf(direct)) return 'would add nothing';
+  const mbits = Number((forwarded.totalBytesPerSecond / BYTES_PER_MBIT).toPrecision(2));
+  return `with one that uploads ${mbits} Mbit/s, ${describeSwarm(forwarded)}`;
+}

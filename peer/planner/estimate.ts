@@ -1,7 +1,8 @@
 import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
 import { formatPercent, formatQuantity } from '../../src/support/format.ts';
+import { lerp } from '../../src/support/lerp.ts';
 import { LINK_SHARE, type PlanningConditions, type RoundPlan } from './round-plan.ts';
-import { MEASURED_PEERS, sensitivityOf } from './time-to-result.ts';
+import { MEASURED_PEERS, sendersFactorOf, sensitivityOf } from './time-to-result.ts';
 
 /** How many times fewer steps a swarm needs than one machine with all the data, on the worst workload, in the mean and on the best. */
 export interface SpeedUpRange {
@@ -16,9 +17,17 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.045, lowest: 1.2, mean: 2.3, highest: 3.4 },
   { bits: 0.3, lowest: 2.1, mean: 3, highest: 4.3 },
 ];
+/** The speed-up of sixteen peers as a multiple of that of four, on the workloads of the manual's plot. */
+const OF_MANY_PEERS = [
+  { bits: 0.045, factor: 0.9 },
+  { bits: 0.3, factor: 1.5 },
+  { bits: 0.75, factor: 1.9 },
+];
+/** The estimate promises nothing for more peers than this. */
+export const MANY_PEERS = 16;
 /** With fewer bits than this, some of the measured workloads are slower than on one machine, or barely faster. */
 const LEAST_BITS = 0.025;
-/** The same for non-IID shards. */
+/** The same for non-IID shards and four peers. Control variates need as many bits for each further receiver. */
 const LEAST_SKEWED_BITS = 0.15;
 /** A limit is named if it lengthens the run by this factor. */
 const NOTICEABLE_SLOWDOWN = 1.25;
@@ -49,12 +58,13 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
   const { parameters, receivers, copies = receivers, link, budget, stepMs } = conditions;
   const bytesPerMs = Math.min(copies * link.bytesPerMs, (budget ?? Number.POSITIVE_INFINITY) / 1000);
   const bits = (8 * bytesPerMs * stepMs) / parameters;
-  // What counts is the size of each copy of an update.
-  const comparable = (bits * (MEASURED_PEERS - 1)) / copies;
+  // What counts is the total that a peer receives, or in a smaller swarm than the measured one, the size of each update.
+  const senders = Math.max(MEASURED_PEERS - 1, receivers);
+  const comparable = (bits * senders) / copies;
   // A busy sidecar may send less than the link allows.
-  const planned = ((MEASURED_PEERS - 1) * plan.rate) / plan.steps / LINK_SHARE;
+  const planned = (senders * plan.rate) / plan.steps / LINK_SHARE;
   const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, receivers + 1);
-  const isTooSlow = comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS : LEAST_BITS);
+  const isTooSlow = comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS * sendersFactorOf(conditions) : LEAST_BITS);
   return { bits, plan, speedUp, isTooSlow, ...outlookOf(plan, comparable, receivers + 1) };
 }
 
@@ -96,18 +106,27 @@ export function describeEstimate({
   };
 }
 
-/** Interpolates in the logarithm of the bits. For fewer peers than measured, it assumes a power law up to linear scaling; more add nothing. */
+/** Assumes a power law in the number of peers: up to linear scaling below four, and another from there to sixteen. */
 function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
-  const index = MEASURED.findLastIndex((point) => point.bits <= bits);
-  const below = MEASURED[index];
-  if (below === undefined) return null;
-  const above = MEASURED[index + 1] ?? below;
-  const position = above === below ? 0 : Math.log(bits / below.bits) / Math.log(above.bits / below.bits);
-  const exponent = sensitivityOf({ receivers: peers - 1 });
-  const at = (end: keyof SpeedUpRange) =>
-    Math.min(
-      peers < MEASURED_PEERS ? peers : Number.POSITIVE_INFINITY,
-      (below[end] + position * (above[end] - below[end])) ** exponent,
-    );
+  if (!(bits >= MEASURED[0]!.bits)) return null;
+  const growth = Math.log(Math.min(peers, MANY_PEERS) / MEASURED_PEERS) / Math.log(MANY_PEERS / MEASURED_PEERS);
+  const at = (end: keyof SpeedUpRange) => {
+    const ofFour = interpolate(MEASURED, end, bits);
+    return peers < MEASURED_PEERS
+      ? Math.min(peers, ofFour ** sensitivityOf({ receivers: peers - 1 }))
+      : ofFour * interpolate(OF_MANY_PEERS, 'factor', bits) ** growth;
+  };
   return { lowest: at('lowest'), mean: at('mean'), highest: at('highest') };
+}
+
+/** Interpolates in the logarithm of the bits, and is constant outside of the points. */
+function interpolate<Key extends string>(
+  points: readonly Record<Key | 'bits', number>[],
+  key: Key,
+  bits: number,
+): number {
+  const index = points.findLastIndex((point) => point.bits <= bits);
+  const [below, above] = [points[index], points[index + 1]];
+  if (below === undefined || above === undefined) return (below ?? above)![key];
+  return lerp(below[key], above[key], Math.log(bits / below.bits) / Math.log(above.bits / below.bits));
 }

@@ -1,4 +1,4 @@
-import { type ExchangeEstimate, estimateOf } from '../../peer/planner/estimate.ts';
+import { type ExchangeEstimate, estimateOf, MANY_PEERS } from '../../peer/planner/estimate.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { planStream } from '../../peer/planner/stream-plan.ts';
 import { relativeTime, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
@@ -11,11 +11,11 @@ const BYTES_PER_PARAMETER = 12;
 const BASE_BYTES = 140e6;
 /** The heap and the workspace of a thread of the pool. */
 const THREAD_BYTES = 25e6;
-/** More cores are not needed if they would save less than this fraction of the time to a result. */
+/** More cores or peers are not needed if they would save less than this fraction of the time to a result. */
 const NEGLIGIBLE_GAIN = 0.05;
-/** A sidecar's milliseconds per parameter on one core of 2 GHz, including its requests and its network. */
-const COPY_MS = 18e-6;
-const ENCODING_MS = 6e-6;
+/** A sidecar's milliseconds per parameter on one core of 2 GHz: a rough fit to the benchmarks `sidecar-speed` and `gpu`. */
+const COPY_MS = 12e-6;
+const ENCODING_MS = 5e-6;
 
 export interface LoopSetup {
   readonly parameters: number;
@@ -25,6 +25,8 @@ export interface LoopSetup {
   readonly peers: number;
   /** The cores of each peer's job. Defaults to as many as the model needs. */
   readonly cores?: number | undefined;
+  /** Whether each peer uploads its updates only once. Defaults to false. */
+  readonly hasForwarder?: boolean;
 }
 
 export interface LoopEstimate extends ExchangeEstimate {
@@ -51,14 +53,36 @@ export function estimateLoop(setup: LoopSetup): LoopEstimate {
   return { ...estimateWith(setup, setup.cores ?? neededCores).estimate, neededCores };
 }
 
+export interface SwarmAdvice {
+  readonly peers: number;
+  readonly estimate: LoopEstimate;
+  /** The bytes per second that all peers together receive, which a forwarder would have to upload. */
+  readonly totalBytesPerSecond: number;
+}
+
+/** Returns the smallest swarm that is nearly as fast as any, or null if none is expected to beat one machine. */
+export function worthwhileSwarm(setup: Omit<LoopSetup, 'peers'>): SwarmAdvice | null {
+  const swarms = Array.from({ length: MANY_PEERS - 1 }, (_, index) => {
+    const peers = index + 2;
+    const estimate = estimateLoop({ ...setup, peers });
+    return { peers, estimate, speedUp: estimate.byClock ?? estimate.speedUp?.mean ?? 0 };
+  });
+  const least = Math.max(...swarms.map(({ speedUp }) => speedUp)) / (1 + NEGLIGIBLE_GAIN);
+  if (least <= 1) return null;
+  const { peers, estimate } = swarms.find(({ speedUp }) => speedUp >= least)!;
+  const bytesPerStep = (estimate.plan.rate * setup.parameters) / 8 / estimate.plan.steps;
+  return { peers, estimate, totalBytesPerSecond: (1000 * peers * (peers - 1) * bytesPerStep) / setup.stepMs };
+}
+
 function estimateWith(
-  { parameters, stepMs, uplinkBytesPerSecond, peers }: LoopSetup,
+  { parameters, stepMs, uplinkBytesPerSecond, peers, hasForwarder }: LoopSetup,
   cores: number,
 ): { estimate: Omit<LoopEstimate, 'neededCores'>; time: number } {
   const threads = poolThreadsFor(parameters, cores);
   const { logBytes, streaming } = sidecarLimits(parameters);
   const receivers = peers - 1;
-  const bytesPerMs = uplinkBytesPerSecond / 1000 / receivers;
+  const copies = hasForwarder ? 1 : receivers;
+  const bytesPerMs = uplinkBytesPerSecond / 1000 / copies;
   const link = { latencyMs: 0, bytesPerMs, maxRoundBytes: Number.POSITIVE_INFINITY };
   const streamCosts = { ...referenceCosts(parameters), threads };
   const costs = {
@@ -70,6 +94,7 @@ function estimateWith(
   const conditions = {
     parameters,
     receivers,
+    copies,
     link,
     budget: null,
     logBytes,

@@ -9,8 +9,21 @@ test('GPT-2 on a home uplink is streamed', async () => {
   const { status, stdout } = await estimate('124M', '300ms', '20mbit');
   expect(status).toBe(0);
   expect(stdout).toMatch(
-    /0\.048 bits per parameter and step.*one of 24 partitions after each step.*1\.67 GB.*speed-up +1\.2 to 3\.\d/s,
+    /0\.048 bits per parameter and step.*one of 12 partitions after each step.*1\.67 GB.*speed-up +1\.2 to 3\.\d/s,
   );
+});
+
+test('a home uplink is worth four peers, and more with a forwarder', async () => {
+  const { stdout, stderr } = await estimate('124M', '300ms', '20mbit', '--peers', '16');
+  expect(stdout).toMatch(
+    /one of 12 partitions after each step.*peers +about 4 peers.*uploads \d+ Mbit\/s, about 1\d peers/s,
+  );
+  expect(stderr).toBe('');
+});
+
+test('a fast uplink is worth many peers, and needs no forwarder', async () => {
+  const { stdout } = await estimate('1M', '300ms', '1gbit');
+  expect(stdout).toMatch(/peers +about 1\d peers.*forwarder +would add nothing/s);
 });
 
 test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
@@ -27,6 +40,7 @@ test('a size alone gives bits, cores and memory, marked as an estimate', async (
 test('a link that is far too slow gets a warning and no figure', async () => {
   const { stdout, stderr } = await estimate('2B', '0.5s', '1mbit');
   expect(stdout).toContain('below the measured range');
+  expect(stdout).toContain('no swarm is expected to beat one machine');
   expect(stderr).toContain('slower than one machine');
 });
 

@@ -15,9 +15,14 @@ test('a faster link never has a lower speed-up', () => {
   }
 });
 
-test('two peers are promised at most twice the speed, and sixteen no more than four peers', () => {
+test('two peers are promised at most twice the speed', () => {
   expect(speedUpOf(1_000, 2)!.highest).toBeLessThanOrEqual(2);
-  expect(speedUpOf(1_000, 16)).toEqual(speedUpOf(1_000));
+});
+
+test('more than four peers gain only on a faster link, and nothing is promised beyond sixteen', () => {
+  expect(speedUpOf(20, 16)!.mean).toBeLessThanOrEqual(speedUpOf(20)!.mean);
+  expect(speedUpOf(150, 16)!.mean).toBeGreaterThan(1.3 * speedUpOf(150)!.mean);
+  expect(speedUpOf(1_000, 64)).toEqual(speedUpOf(1_000, 16));
 });
 
 test('there is no figure below the measured range', () => {
