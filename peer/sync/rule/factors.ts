@@ -2,16 +2,18 @@ import { lerp } from '../../../src/support/lerp.ts';
 
 /** Up to this many peers, each one adds as much to the sum as the first. */
 export const LINEAR_PEERS = 4;
-/** Beyond this many, the knee no longer falls, and a replica keeps no more of its unpublished steps. */
+/** Beyond this many, the knee no longer falls, and the lookahead grows only with the staleness. */
 const MAX_DAMPED_PEERS = 16;
 /** The gain is halved if the peers beyond `LINEAR_PEERS` together take this many steps in a pass. */
-const HALVING_STEPS = 256;
+const HALVING_STEPS = 300;
 /** A change's own top directions take some of the rest with them, so its gain is above 1. */
 const GAIN = 1.3;
 const KNEE = 3;
 const MUON_KNEE = 0.6;
 const DECAY = 0.95;
 const LOOKAHEAD = 0.5;
+/** The lookahead grows with this power of the number of peers. */
+const LOOKAHEAD_POWER = 0.6;
 
 export interface Swarm {
   /** See `effectivePeers`. */
@@ -58,10 +60,12 @@ export class Factors {
     this.#sparsityGain = Math.sqrt(sparsity);
     this.weight = weight;
     this.knee = KNEE / (this.#damped / sparsity);
+    const staleness = (Math.max(0, peers - LINEAR_PEERS) * steps) / HALVING_STEPS;
     // With the longest passes, the sum is that of `LINEAR_PEERS` peers, and the others only reduce its noise.
-    const divisor = 1 + Math.max(0, peers - LINEAR_PEERS) * Math.min(1 / LINEAR_PEERS, steps / HALVING_STEPS);
-    this.gain = GAIN / divisor;
-    this.extraLookahead = LOOKAHEAD * Math.max(0, divisor * Math.sqrt(this.#damped / LINEAR_PEERS) - 1);
+    const most = Math.max(1, peers / LINEAR_PEERS);
+    this.gain = GAIN / Math.min(most, 1 + staleness ** 2);
+    const growth = Math.min(most, 1 + staleness) * (this.#damped / LINEAR_PEERS) ** LOOKAHEAD_POWER;
+    this.extraLookahead = LOOKAHEAD * Math.max(0, growth - 1);
   }
 
   /** An orthogonalized step is as long in its gradient's weak directions as in the strong ones. */

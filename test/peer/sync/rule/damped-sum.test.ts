@@ -216,8 +216,8 @@ describe('the factor on a direction', () => {
   });
 
   test.each([
-    { members: 16, steps: 8, ratio: 0.73 },
-    { members: 64, steps: 8, ratio: 0.35 },
+    { members: 16, steps: 8, ratio: 0.91 },
+    { members: 64, steps: 8, ratio: 0.28 },
     { members: 16, steps: 200, ratio: 4 / 16 },
   ])('that is not dominant falls to $ratio with $members peers and passes of $steps steps', ({ ratio, ...swarm }) => {
     expect(factorsOf(swarm).flat / factorsOf({ ...swarm, steps: 0 }).flat).toBeCloseTo(ratio, 1);
@@ -232,7 +232,7 @@ test('the residual of a large swarm decays, although its replicas add more than 
   }
   const before = residual.slice();
   sync(new Float32Array(SIZE));
-  expect(rule.lookahead[0]).toBeCloseTo(1.375);
+  expect(rule.lookahead[0]).toBeCloseTo(1.516);
   expect(multipleOf(before, residual)).toBeCloseTo(0.95);
 });
 
