@@ -216,9 +216,13 @@ export class RoundDriver {
     }
   }
 
-  /** Publishes a partition at this rate, outside of any round. Returns the size of the update. */
-  publishAt(partition: number, rate: number): Promise<number> {
-    return this.#publisher.publishAt(this.#conditions(), partition, rate);
+  /** Publishes a partition at this rate, outside of any round. Returns the size of the update. See `ExchangeSetting.isStreamed`. */
+  publishAt(partition: number, rate: number, isStreamed = false): Promise<number> {
+    return this.#publisher.publishAt(
+      { ...this.#conditions(), setting: { ...this.#plan, isStreamed } },
+      partition,
+      rate,
+    );
   }
 
   /** Removes the received updates from the inbox, for a replica that applies them at the start of its round. */

@@ -1,5 +1,6 @@
 import { MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
 import type { JobPool } from '../../../src/compute/job-pool.ts';
+import { partitionRange } from '../../../src/sum/delta.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { formatBytes, formatSeconds } from '../../../src/support/format.ts';
 import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
@@ -7,6 +8,7 @@ import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Replica } from '../../replica/replica.ts';
+import { LINEAR_PEERS } from '../rule/factors.ts';
 import type { LearningRule } from '../rule/learning-rule.ts';
 import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
 
@@ -106,14 +108,14 @@ export class ClosingPasses {
     const progress = new PeriodicTasks(clock);
     progress.every(PROGRESS_MS, () => this.#reportProgress(carriedBytes(), 1 + Math.max(totalBytes, this.#sentBytes)));
     try {
-      for (const [done, { index }] of partitions.entries()) {
+      for (const [done, partition] of partitions.entries()) {
         await rounds.awaitRoom(1, signal);
         if (signal.aborted || rounds.isStopped) return;
         const rest = partitions.slice(done);
         const leftMs = Math.max(untilMs - spentMs(), (MIN_PASS_MS * rest.length) / partitions.length);
         const { rate, bytes } = planOf(rest, leftMs * this.#bytesPerMs);
         totalBytes = this.#sentBytes + bytes;
-        this.#sentBytes += await rounds.publishAt(index, rate);
+        this.#sentBytes += await this.#publish(partition, rate);
       }
       await rounds.awaitRoom(0, signal);
       // The estimate of the link may be far too low.
@@ -121,6 +123,17 @@ export class ClosingPasses {
     } finally {
       progress.stop();
     }
+  }
+
+  /** The passes of a large swarm leave much behind, so they use the codec of the stream, which favors small tensors. */
+  #publish({ index, tensorEntries }: SurveyedPartition, rate: number): Promise<number> {
+    const { node, rounds } = this.#components.engine;
+    const { exchange, layout, maxUpdateNorm } = this.#config;
+    if (rate >= MAX_SPARSE_RATE || maxUpdateNorm !== null || node.split.contributing() <= LINEAR_PEERS)
+      return rounds.publishAt(index, rate);
+    // That codec would also spend the bits of the tensors that have not changed.
+    const { low, high } = partitionRange(index, exchange.partitions, layout.size);
+    return rounds.publishAt(index, (rate * tensorEntries) / (high - low), true);
   }
 
   get #bytesPerMs(): number {

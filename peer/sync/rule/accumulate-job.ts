@@ -5,8 +5,7 @@ import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { isSame, isZero } from '../loop-weights.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import type { Block } from './blocks.ts';
-import type { SyncConditions, SyncedBlock } from './damped-sum.ts';
-import { DampedSum } from './damped-sum.ts';
+import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 
 /** What has happened to a block since its last sync. */

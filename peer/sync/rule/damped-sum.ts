@@ -137,7 +137,9 @@ export class DampedSum {
     const { shares } = this.#measureRows(block, conditions);
     const shareAmong = (peers: number) => 1 / (1 + (finalOthers! * (peers - 1)) / Math.max(1, members - 1));
     addDamped(residual, change, change, (row) => {
-      const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]!];
+      // The sparse closing passes of a large swarm deliver only a part, so its extra lookahead counts twice.
+      const extra = this.state.measures.extraLookahead * commonnessOf(shares[row]!, members);
+      const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]! + extra];
       shares[row] = shareAmong(peers);
       // A lookahead above 1 stands in for the residuals of that many peers, even if the row now seems private.
       return { decay: holdsEdit ? 1 : shareAmong(Math.max(peers, lookahead)) * lookahead, gain: shares[row]! };
@@ -187,6 +189,7 @@ export class DampedSum {
     this.agreement.measure(block, change.values, dominant.values, residual);
     const correlation = isEdit || isStalled || this.view.isVector ? 1 : measures.correlation;
     factors.forCommonChange(correlation, measures.consensus, measures.surge);
+    if (change.rows > 1) measures.extraLookahead = factors.extraLookahead * (1 - factors.consensus);
     const added = sumOf(energies) / lerp(1, members, correlation) ** 2;
     return { factors, dominant, renewal: added / (added + left) || 0 };
   }

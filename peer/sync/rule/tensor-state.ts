@@ -32,6 +32,8 @@ export interface Measures {
   /** See `Agreement.measure`. */
   correlation: number;
   consensus: number;
+  /** The part of the latest lookahead that is due to the size of the swarm. See `Factors`. */
+  extraLookahead: number;
   /** The recent peak of the mean square of a change, and the length that the last one would have in a warm-up. */
   peak: number;
   length: number;
@@ -55,6 +57,7 @@ export function createTensorState(tensor: Placed<SyncedTensor>, pool: JobPool = 
     entryMass: 1,
     correlation: 0,
     consensus: 0,
+    extraLookahead: 0,
     peak: 0,
     length: 1,
   };

@@ -236,6 +236,18 @@ test('the residual of a large swarm decays, although its replicas add more than 
   expect(multipleOf(before, residual)).toBeCloseTo(0.95);
 });
 
+test.each([
+  { members: 4, isEdit: false, multiple: 0.5 },
+  { members: 16, isEdit: false, multiple: 2.53 },
+  { members: 16, isEdit: true, multiple: 16 },
+])('the final model gets a multiple of the mean residual: %o', ({ members, isEdit, multiple }) => {
+  const { residual, sync } = layerOf(SIDE, { members }, 8);
+  sync(normals(SIZE), { isEdit });
+  const before = residual.slice();
+  sync(new Float32Array(SIZE), { finalOthers: members - 1 });
+  expect(members * multipleOf(before, residual)).toBeCloseTo(multiple, 1);
+});
+
 describe('a rare row of a table', () => {
   const [rows, columns, unit] = [512, 4, 2 ** -24];
 
