@@ -2,6 +2,7 @@ import type { Benchmark } from './benchmark.ts';
 import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
+import { manyPeers } from './many-peers.ts';
 import { rivals } from './rivals.ts';
 import { scaling } from './scaling.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
@@ -15,6 +16,7 @@ export const benchmarks: readonly Benchmark[] = [
   timeToTarget,
   speedUp,
   scaling,
+  manyPeers,
   largeModels,
   unequal,
   forwarding,

@@ -7,10 +7,10 @@ import { WORKLOAD_TITLES } from './speed-up/results.ts';
 import { slowLinkCommand } from './speed-up/speed-up.ts';
 
 const GROUPS = ['two', 'sixteen', 'large', 'long'];
-const TITLES = { ...WORKLOAD_TITLES, 'large-gpt': 'GPT, 8.9 M', 'large-diffusion': 'diffusion, 8.5 M' };
+export const TITLES = { ...WORKLOAD_TITLES, 'large-gpt': 'GPT, 8.9 M', 'large-diffusion': 'diffusion, 8.5 M' };
 
 /** A line that python/benchmarks/slow_link/scaling.py prints. */
-interface Result {
+export interface ScalingResult {
   readonly workload: keyof typeof TITLES;
   readonly peers: number;
   readonly steps: number;
@@ -31,7 +31,7 @@ export const scaling: Benchmark = {
       const command = slowLinkCommand('scaling.py', group, options);
       if (command !== null) await cacheOutput(fileOf(group), command);
     });
-    const results = await Promise.all(GROUPS.map((group) => readCachedOutput<Result>(fileOf(group))));
+    const results = await Promise.all(GROUPS.map((group) => readCachedOutput<ScalingResult>(fileOf(group))));
     if (results.every(({ length }) => length === 0)) return NOT_MEASURED;
     return markdownTable([
       ['workload', 'peers', 'steps', 'budget in bits', 'Murmuration', 'DDP', "as a share of DDP's"],
@@ -40,7 +40,7 @@ export const scaling: Benchmark = {
   },
 };
 
-function rowOf({ workload, peers, steps, bits, swarm, ddp }: Result): string[] {
+function rowOf({ workload, peers, steps, bits, swarm, ddp }: ScalingResult): string[] {
   const reference = ddp === null ? ['not run', ''] : [ddp.toFixed(1), `${Math.round((100 * swarm) / ddp)}%`];
   return [TITLES[workload], `${peers}`, `${steps}`, `${bits ?? 'none'}`, swarm.toFixed(1), ...reference];
 }

@@ -17,7 +17,7 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.045, lowest: 1.2, mean: 2.3, highest: 3.4 },
   { bits: 0.3, lowest: 2.1, mean: 3, highest: 4.3 },
 ];
-/** The speed-up of sixteen peers as a multiple of that of four, on the workloads of the manual's plot. */
+/** The speed-up of sixteen peers as a multiple of that of four, rounded from the benchmarks `many-peers` and `scaling`. */
 const OF_MANY_PEERS = [
   { bits: 0.045, factor: 0.9 },
   { bits: 0.3, factor: 1.5 },

@@ -16,7 +16,12 @@ from speed_up import Benchmark, Run, argument_parser, speed_up, swarm_run
 # Each run of the swarm comes with the lengths of one machine's runs. Each of those is twice the one before.
 GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
     "two": [(replace(swarm_run(name, 0.35), peers=2), (1, 2, 4)) for name in ("gpt", "resnet", "diffusion")],
-    "sixteen": [(replace(swarm_run("gpt", bits), peers=16), (2, 4, 8)) for bits in (15 * 0.05, None)],
+    "sixteen": [(replace(swarm_run("gpt", None), peers=16), (2, 4, 8))],
+    "many": [
+        (replace(swarm_run(name, bits), peers=peers), (1, 2, 4, 8))
+        for name in ("diffusion", "gpt", "resnet")
+        for peers, bits in ((4, 0.35), (16, 0.35), (4, 0.05), (8, 0.05), (16, 0.05))
+    ],
     "large": [
         (Run("large-gpt", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
         (Run("large-diffusion", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
@@ -43,8 +48,10 @@ def main(options: argparse.Namespace) -> None:
     torch.set_flush_denormal(True)
     benchmark = Benchmark(options.text, options.mnist, options.cifar, options.cache)
     for run, lengths in GROUPS[options.group]:
-        # Tuning DDP for the long runs would take longer than all the rest.
-        print(json.dumps(measure(benchmark, run, lengths, has_ddp=options.group != "long")), flush=True)
+        # Tuning DDP for the other runs would take longer than all the rest.
+        is_plotted = run.workload != "resnet" and run.peers != 8
+        has_ddp = is_plotted if options.group == "many" else options.group != "long"
+        print(json.dumps(measure(benchmark, run, lengths, has_ddp)), flush=True)
 
 
 if __name__ == "__main__":
