@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LineSplitter } from '../../../runner/local/line-splitter.ts';
@@ -43,6 +45,10 @@ describe('lines of bounded length', () => {
     );
     const before = process.memoryUsage().arrayBuffers;
     for (let count = 0; count < 200; count++) splitter.push(Buffer.alloc(1 << 20, 'x'));
+    // Garbage counts until it is swept, and the second collection waits for the sweep of the first.
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc(); gc()');
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(150 << 20);
+    splitter.end();
   });
 });
