@@ -72,8 +72,10 @@ export class ShardConflict {
    * Call after a dozen steps or more, in which every partition has been published.
    *
    * @param isCommon Returns whether all peers train the tensor at a position, and most of its rows in each pass.
+   * @param isLargeSwarm Its updates are so sparse that only the most persistent entries are sent, even with IID shards. An
+   * excess of persistence then counts only while the others do not move in the same direction.
    */
-  endWindow(isCommon: (position: number) => boolean): void {
+  endWindow(isCommon: (position: number) => boolean, isLargeSwarm = false): void {
     const earlier = this.#earlier;
     const { own, others } = this.#open;
     const { uniform, perTensor } = this.#samples;
@@ -84,8 +86,9 @@ export class ShardConflict {
     const common = all.filter((run) => isCommon(this.#starts[run]!) && hasAny(others, run));
     const persistence = alignment(own, earlier, all);
     const commonPersistence = common.length === all.length ? persistence : alignment(own, earlier, common);
-    const excess = Math.max(0, commonPersistence - MOMENTUM.persistence) || 0;
-    const measured = Math.min(persistence, MOMENTUM.factor * excess - alignment(others, earlier, all));
+    const agreement = alignment(others, earlier, all);
+    const excess = isLargeSwarm && agreement > NOISE ? 0 : Math.max(0, commonPersistence - MOMENTUM.persistence) || 0;
+    const measured = Math.min(persistence, MOMENTUM.factor * excess - agreement);
     // A window without updates of the others measures nothing.
     if (!Number.isNaN(measured)) this.#measured.add(measured);
     const level = Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE));

@@ -11,6 +11,7 @@ import type { StepScaling } from '../replica/step-scaling.ts';
 import { missingUpdates } from './closing/arrivals.ts';
 import type { ConflictBoard } from './conflict-board.ts';
 import { isPrivate } from './replica-schedule.ts';
+import { LINEAR_PEERS } from './rule/factors.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
 /** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */
@@ -115,7 +116,7 @@ export class LoopFairness {
     this.#windowEnd = swarm.samples() + this.#windowSteps * this.#init.config.batchSize * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
-    this.detector.endWindow(isCommon);
+    this.detector.endWindow(isCommon, members.contributing() > LINEAR_PEERS);
     if (!areDistinct) this.#conflicts.announce(this.detector.level);
   }
 

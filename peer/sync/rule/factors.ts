@@ -5,7 +5,7 @@ export const LINEAR_PEERS = 4;
 /** Beyond this many, the knee no longer falls, and the lookahead grows only with the staleness. */
 const MAX_DAMPED_PEERS = 16;
 /** The gain is halved if the peers beyond `LINEAR_PEERS` together take this many steps in a pass. */
-const HALVING_STEPS = 300;
+const HALVING_STEPS = 330;
 /** A change's own top directions take some of the rest with them, so its gain is above 1. */
 const GAIN = 1.3;
 const KNEE = 3;

@@ -137,21 +137,31 @@ class Benchmark:
     def measure(self, workload: str) -> list[dict[str, Any]]:
         losses, ddp = self.references(workload)
         rows = [{"system": "ddp", **ddp}]
-        rows += [{"system": "swarm", "limit": bits, **self.mean(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
+        for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
+            rows += self._tune_rival(workload, rival)
+        rows = [{"speed_up": speed_up(row["loss"], losses), **row} for row in rows]
+        rows += [{"system": "swarm", **self._measure_swarm(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
         steps, rate = WORKLOADS[workload]
         own_rate = self.tuned(Run(workload, "one machine", steps, rate, peers=1))["rate"]
         unchanged = replace(swarm_run(workload, SWARM_BUDGETS[1]), rate=own_rate)
-        rows.append({"system": "unchanged", "limit": unchanged.bits, **self.mean(unchanged)})
-        for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
-            rows += self._tune_rival(workload, rival)
-        return [{"workload": workload, "speed_up": speed_up(row["loss"], losses), **row} for row in rows]
+        rows.append({"system": "unchanged", **self._measure_swarm(unchanged)})
+        return [{"workload": workload, **row} for row in rows]
 
     def compare_with_real(self, workload: str) -> dict[str, Any]:
-        """Returns the speed-ups of a simulated and of a real swarm, with 0.05 bits and one seed."""
-        losses, _ = self.references(workload)
+        """Returns the speed-ups of a simulated and of a real swarm, with 0.05 bits."""
         run = swarm_run(workload, BUDGETS[0])
-        simulated, real = (self.result(each)["loss"] for each in (run, replace(run, system="real")))
-        return {"workload": workload, "simulated": speed_up(simulated, losses), "real": speed_up(real, losses)}
+        simulated, real = (self._measure_swarm(each)["speed_up"] for each in (run, replace(run, system="real")))
+        return {"workload": workload, "simulated": simulated, "real": real}
+
+    def _measure_swarm(self, run: Run) -> dict[str, Any]:
+        """Compares one run with the best runs of one machine that have the same seed."""
+        alone = Run(run.workload, "one machine", *WORKLOADS[run.workload], peers=1)
+        losses = []
+        for length in LENGTHS:
+            alone = self.best(replace(alone, steps=round(length * run.steps)))
+            losses.append(self.result(alone)["loss"])
+        result = self.result(run)
+        return {"limit": run.bits, "speed_up": speed_up(result["loss"], losses), **result}
 
     def _tune_rival(self, workload: str, system: str) -> list[dict[str, Any]]:
         """Each search for the learning rates begins where the last one has ended."""

@@ -6,7 +6,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 const SIZE = 100_000;
 
 /** Each update is a multiple of one fixed direction, plus noise. */
-function levelOf(own: number, others: number, density: number, isCommon = true): number {
+function levelOf(own: number, others: number, density: number, isCommon = true, isLargeSwarm = false): number {
   const random = seededRandom('updates');
   const conflict = new ShardConflict(concatenate([{ name: 'weight', shape: [SIZE] }]));
   const update = (pull: number) => {
@@ -17,7 +17,7 @@ function levelOf(own: number, others: number, density: number, isCommon = true):
   for (let window = 0; window < 6; window++) {
     conflict.published(update(own));
     conflict.received(update(others));
-    conflict.endWindow(() => isCommon);
+    conflict.endWindow(() => isCommon, isLargeSwarm);
   }
   return conflict.level;
 }
@@ -30,6 +30,11 @@ test.each([1, 0.1])('only opposite and persistent updates are a conflict, at a d
 
 test('persistent updates that the others do not follow are a conflict too', () => {
   expect(levelOf(0.5, 0, 1)).toBe(1);
+});
+
+test('in a large swarm, persistent updates are no conflict while the others follow them weakly', () => {
+  expect(levelOf(0.5, 0.1, 0.1, true, true)).toBe(0);
+  expect(levelOf(0.5, 0, 0.1, true, true)).toBe(1);
 });
 
 test('persistent updates of a sparse table or a private tensor are no conflict', () => {

@@ -216,8 +216,8 @@ describe('the factor on a direction', () => {
   });
 
   test.each([
-    { members: 16, steps: 8, ratio: 0.91 },
-    { members: 64, steps: 8, ratio: 0.28 },
+    { members: 16, steps: 8, ratio: 0.92 },
+    { members: 64, steps: 8, ratio: 0.32 },
     { members: 16, steps: 200, ratio: 4 / 16 },
   ])('that is not dominant falls to $ratio with $members peers and passes of $steps steps', ({ ratio, ...swarm }) => {
     expect(factorsOf(swarm).flat / factorsOf({ ...swarm, steps: 0 }).flat).toBeCloseTo(ratio, 1);
@@ -232,13 +232,13 @@ test('the residual of a large swarm decays, although its replicas add more than 
   }
   const before = residual.slice();
   sync(new Float32Array(SIZE));
-  expect(rule.lookahead[0]).toBeCloseTo(1.516);
+  expect(rule.lookahead[0]).toBeCloseTo(1.483);
   expect(multipleOf(before, residual)).toBeCloseTo(0.95);
 });
 
 test.each([
   { members: 4, isEdit: false, multiple: 0.5 },
-  { members: 16, isEdit: false, multiple: 2.53 },
+  { members: 16, isEdit: false, multiple: 2.47 },
   { members: 16, isEdit: true, multiple: 16 },
 ])('the final model gets a multiple of the mean residual: %o', ({ members, isEdit, multiple }) => {
   const { residual, sync } = layerOf(SIDE, { members }, 8);
