@@ -1,5 +1,6 @@
 /** Builds the JavaScript of the Python package. python/hatch_build.py calls this without the rest of the build. */
-import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { bundledPackages, NOTICES_FILE, noticesOf, packageIn, WEBRTC_LIBRARIES } from './build-notices.ts';
@@ -20,6 +21,18 @@ export const optionalAddon: Plugin = {
   },
 };
 
+const SOURCE_FOLDERS = ['api', 'bin', 'peer', 'protocols', 'runner', 'scenarios', 'src', 'trainer'];
+
+/** See `BUILD` in src/version.ts. */
+export function buildConstants(): Record<string, string> {
+  const hash = createHash('sha256');
+  for (const folder of SOURCE_FOLDERS.filter(existsSync)) {
+    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.ts'));
+    for (const file of files.sort()) hash.update(readFileSync(join(folder, file)));
+  }
+  return { MURMUR_SOURCE_DIGEST: JSON.stringify(hash.digest('hex').slice(0, 12)) };
+}
+
 /** Bundles each process of the Python package with all its dependencies into one file. */
 export async function bundleForPython(): Promise<void> {
   const { metafile } = await build({
@@ -37,6 +50,7 @@ export async function bundleForPython(): Promise<void> {
     target: 'node20',
     external: ['msgpackr-extract', 'canvas', 'esbuild', 'tsx'],
     plugins: [optionalAddon],
+    define: buildConstants(),
     banner: {
       js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);",
     },

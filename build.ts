@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
 import { bundledPackages, NOTICES_FILE, noticesOf } from './build-notices.ts';
-import { bundleForPython, optionalAddon, SIMD_ADDONS } from './build-python.ts';
+import { buildConstants, bundleForPython, optionalAddon, SIMD_ADDONS } from './build-python.ts';
 import { VERSION } from './src/version.ts';
 
 const require = createRequire(import.meta.url);
@@ -167,6 +167,7 @@ const { outputFiles, metafile } = await build({
   target: 'node20',
   external: separate,
   plugins: [placed, versionOnly, tensorFlow, optionalAddon],
+  define: buildConstants(),
   legalComments: 'none',
   // Smaller files load faster. Identifiers are kept so that profiles stay readable.
   minifyWhitespace: true,

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { strategyOf } from '../peer/strategies.ts';
+import { perfect } from '../src/metrics.ts';
 import { modelAtFault, requireMatchingShapes } from '../trainer/data/check-sample-shape.ts';
 import { dataFieldsOf, taskForData } from '../trainer/data/task-for-data.ts';
 import { requirePrunable } from '../trainer/learner/check-manifest.ts';
@@ -18,7 +19,7 @@ import { targetOfRun, taskOfRun } from './task.ts';
 /** The file with the initial weights, next to the manifest. */
 export const START_FILE = 'start.mur';
 
-/** The default number of evaluations: enough for a curve, and cheap compared with training. */
+/** The default number of evaluations in a run without a target: enough for a curve, and cheap compared with training. */
 const EVALUATIONS_PER_RUN = 25;
 
 /**
@@ -37,6 +38,7 @@ export async function manifestOf(
   const counted = peersCounted(scenario);
   const placed = await resolveDataPaths(scenario, workingFolder);
   const task = await taskOfRun(scenario, placed);
+  const target = targetOfRun(scenario, task);
   const manifest: Manifest = {
     murmuration: MANIFEST_VERSION,
     name,
@@ -53,8 +55,9 @@ export async function manifestOf(
       samples: evaluation.samples,
       everySamples:
         counted * (evaluation.everySamples ?? Math.max(1, Math.round(limits.samples / EVALUATIONS_PER_RUN))),
+      ...(evaluation.everySamples === null && target.value !== perfect[target.metric] && { grows: true }),
     },
-    target: targetOfRun(scenario, task),
+    target,
     limits: { samples: counted * limits.samples, seconds: limits.seconds },
     backend,
   };

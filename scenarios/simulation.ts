@@ -81,11 +81,18 @@ const faultSchema = z.discriminatedUnion('kind', [
   fault('relink', { links: linksSchema.prefault({}) }),
 ]);
 
+export const CODINGS = ['overlapped', 'blocking', 'free'] as const;
+/** How a simulated peer pays for encoding and decoding updates. */
+export type Coding = (typeof CODINGS)[number];
+
 /** The machines, links and faults of `--mode simulated`. Training itself is real. */
 export const simulationSchema = z.strictObject({
   links: linksSchema.prefault({}),
   step: stepSchema.prefault({}),
   evaluationMs: ms.default(50).meta({ doc: 'Virtual time of one evaluation.' }),
+  coding: z.enum(CODINGS).optional().meta({
+    doc: 'How encoding and decoding are charged: `overlapped` with the steps, `blocking` them, or `free`. Defaults to `overlapped` in a comparison, and otherwise to `free`.',
+  }),
   trace: z
     .boolean()
     .default(false)
@@ -94,10 +101,6 @@ export const simulationSchema = z.strictObject({
     doc: "Faults to inject, such as `{ kind: 'crash', atMs: 5000, peer: 2 }`. The kinds are `crash`, `start`, `freeze-disk`, `part`, `block`, `disconnect`, `slow` and `relink`.",
   }),
 });
-
-export const CODINGS = ['overlapped', 'blocking', 'free'] as const;
-/** How a simulated loop pays for its sidecar's work. */
-export type Coding = (typeof CODINGS)[number];
 
 /** The simulation of a user's training script. */
 export const scriptSimulationSchema = simulationSchema.extend({

@@ -53,6 +53,8 @@ function digestSections(manifest: RunDescription): Record<ManifestSection, strin
 /** Returns a section without its machine-specific paths. */
 function comparedPart(manifest: RunDescription, section: ManifestSection): unknown {
   if (section === 'data') return { ...manifest.data, path: null, testPath: undefined };
+  // Hashing this field would change the digest of existing scenarios, and peers need not agree on it.
+  if (section === 'evaluation') return { ...(manifest.evaluation as object), grows: undefined };
   if (section === 'start') return manifest.start?.sha256 ?? null;
   // The task is hashed with `training`, because a new section would change the digest of existing manifests.
   if (section === 'training' && manifest.task) return { ...manifest.training, task: manifest.task };

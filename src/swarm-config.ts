@@ -54,6 +54,8 @@ export const evaluationSchema = z.strictObject({
   everySamples: count,
   /** Size of the evaluation subset used during training. The final result is confirmed on the whole test set. */
   samples: count,
+  /** Replaces `everySamples` with an interval that grows with the run. See `evaluationInterval`. */
+  grows: z.literal(true).optional(),
 });
 
 export const targetSchema = z

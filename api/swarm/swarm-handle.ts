@@ -134,7 +134,13 @@ export class Swarm {
    */
   async step(): Promise<void> {
     const { transfer, overwrites, client, isSimulated } = this.#open();
-    if (isSimulated) await this.#leavingOnError(() => client.request({ op: 'step', steps: 1 }));
+    if (isSimulated) {
+      await this.#leavingOnError(async () => {
+        // The simulator may be timing this step, and a read waits for the device.
+        await sampleOf(await this.#checkedWeights());
+        await client.request({ op: 'step', steps: 1 });
+      });
+    }
     this.#steps++;
     const steps = ++this.#unsyncedSteps;
     this.#advance();

@@ -163,6 +163,12 @@ export interface OwnLoopRun {
   /** The number of peers that this peer expects. A late joiner may name more than the others. */
   readonly peers: number;
   readonly parameters: number;
+  /** The step of the checkpoint that the script has loaded, if any. */
+  readonly resumedAt?: number | undefined;
+  /** How this peer compresses its replica, such as `sparsity 0.9, 4 bits`. */
+  readonly replica?: string | undefined;
+  /** A digest of the weights with which the script has called `join`. */
+  readonly initialWeights?: string | undefined;
 }
 
 /** An event that a peer emits. With `--json`, each event is printed as one line of JSON. */
@@ -230,6 +236,10 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly values: Readonly<Record<string, number>>;
       /** Set on a peer that compresses. It is false while the weights may be dense, or only partly compressed. */
       readonly isCompressed?: boolean | undefined;
+      /** How far the shards seem from IID, up to 1. Omitted if they seem IID. */
+      readonly skew?: number | undefined;
+      /** The total weight of the sites in a pooled evaluation. */
+      readonly weight?: number | undefined;
     }
   /** The scores that an own loop has logged after `finish`, or the size of the file that it has saved then. */
   | { readonly type: 'result'; readonly values: Readonly<Record<string, number>>; readonly fileBytes: number | null }

@@ -2,6 +2,7 @@ import { type Goal, merit, reaches, type Scores } from '../../src/metrics.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
+import { evaluationInterval } from './evaluation-interval.ts';
 import type { EvaluationScope } from './learner.ts';
 import type { ReplicaScores } from './learner-host.ts';
 
@@ -28,7 +29,7 @@ const MAX_MISSES = 8;
 /**
  * Decides when this peer evaluates, and when the swarm has converged.
  *
- * Peers evaluate a subset of the test set at fixed intervals of swarm samples, staggered unless the peers run in
+ * Peers evaluate a subset of the test set at intervals of swarm samples, staggered unless the peers run in
  * lockstep. If the subset comes close to the target, the whole test set is evaluated to confirm it. Training stops once
  * a majority of peers have recently confirmed. Each peer then evaluates its final model, and the run ends if a majority
  * of those models meet the target. See trainer/learner/README.md.
@@ -58,21 +59,20 @@ export class EvaluationPlan {
     this.#isLockstep = isLockstep;
     this.#config = config;
     this.#stopThreshold = merit(config.target.value, config.target.metric) + config.targetMargin;
-    this.#nextSamples = config.evaluation.everySamples;
+    this.#nextSamples = evaluationInterval(config, 0);
     this.#deviation = deviationOfOne(config.target) / Math.sqrt(config.evaluation.samples);
     this.#wholeOverSubset = FIRST_DEVIATIONS * this.#deviation;
   }
 
   /** Staggers this peer's evaluations by its shard. Peers in lockstep evaluate together, to avoid waiting in turn. */
   begin(shard: number): void {
-    const { evaluation, peers } = this.#config;
     if (this.#isLockstep) return;
-    this.#nextSamples = (evaluation.everySamples * (shard + 1)) / peers;
+    this.#nextSamples = (evaluationInterval(this.#config, 0) * (shard + 1)) / this.#config.peers;
   }
 
   isDue(swarmSamples: number, members: Members): boolean {
     if (swarmSamples >= this.#nextSamples) return true;
-    const eager = swarmSamples - this.#lastSamples >= EAGER_SHARE * this.#config.evaluation.everySamples;
+    const eager = swarmSamples - this.#lastSamples >= EAGER_SHARE * evaluationInterval(this.#config, swarmSamples);
     if (!eager || this.#counts(this.confirmedAtSamples, swarmSamples, FRESH_INTERVALS)) return false;
     return some(members.all(), (member) => this.#confirms(member, swarmSamples, FRESH_INTERVALS));
   }
@@ -85,10 +85,11 @@ export class EvaluationPlan {
     swarmSamples: number,
     score: (scope: EvaluationScope) => Promise<ReplicaScores>,
   ): Promise<readonly ReplicaScores[]> {
-    const { target, evaluation } = this.#config;
+    const { target } = this.#config;
     this.#lastSamples = swarmSamples;
-    const missed = Math.max(0, Math.floor((swarmSamples - this.#nextSamples) / evaluation.everySamples) + 1);
-    this.#nextSamples += missed * evaluation.everySamples;
+    const interval = evaluationInterval(this.#config, swarmSamples);
+    const missed = Math.max(0, Math.floor((swarmSamples - this.#nextSamples) / interval) + 1);
+    this.#nextSamples += missed * interval;
     const subset = await score('subset');
     const meritOf = (scores: Scores) => merit(scores[target.metric] ?? Number.NaN, target.metric);
     const mayReach = meritOf(subset) + this.#wholeOverSubset >= this.#stopThreshold;
@@ -168,7 +169,7 @@ export class EvaluationPlan {
   #counts(confirmedAtSamples: number | null, swarmSamples: number, intervals: number): boolean {
     if (confirmedAtSamples === null) return false;
     // Also reject confirmations dated far in the future, which would otherwise never expire.
-    return Math.abs(swarmSamples - confirmedAtSamples) <= intervals * this.#config.evaluation.everySamples;
+    return Math.abs(swarmSamples - confirmedAtSamples) <= intervals * evaluationInterval(this.#config, swarmSamples);
   }
 }
 

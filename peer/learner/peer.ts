@@ -81,6 +81,10 @@ export class Peer {
     return this.#engine.node.metrics;
   }
 
+  get planner(): Engine['planner'] {
+    return this.#engine.planner;
+  }
+
   /**
    * Joins the swarm, trains until the run ends, and returns the final report. All components are stopped before this
    * method returns or throws. Throws TRAINING_DIVERGED and the errors of `Engine.join`.

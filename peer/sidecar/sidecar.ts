@@ -142,7 +142,8 @@ export class Sidecar {
     const node = this.#node;
     const onStarted = () => this.#supervise(node.unlessDuplicate(engine.rounds.run()));
     const parts = { ...this.#components, engine, node, tensors: this.tensors, status: this.status, onStarted };
-    const source = await this.#guarded(startLoop(parts, { ...this.#init, signal: this.#stop.signal }));
+    const run = { ...this.#init.run, initialWeights: this.tensors.regions.start?.digest };
+    const source = await this.#guarded(startLoop(parts, { ...this.#init, run, signal: this.#stop.signal }));
     node.tasks.every(progressIntervalMs(config.peers), () => {
       node.reporter.emit({ type: 'progress', progress: progressOf(node.metrics, this.#scores) });
     });
@@ -190,8 +191,8 @@ export class Sidecar {
     this.#node.metrics.counters.blocked(ms);
   }
 
-  /** Emits a `logged` event. `steps` is the number of steps since the last sync. */
-  log(values: Readonly<Record<string, number>>, steps: number, isCompressed = this.#compression?.isComplete): void {
+  /** Emits a `logged` event. `steps` is the number of steps since the last sync. Only pooled scores have a `weight`. */
+  log(values: Readonly<Record<string, number>>, steps: number, weight?: number): void {
     const { reporter, metrics } = this.#node;
     const { loss, accuracy } = values;
     this.#scores = {
@@ -207,7 +208,9 @@ export class Sidecar {
       swarmSamples,
       bytesSent,
       values,
-      ...(this.#compression && { isCompressed }),
+      ...(this.#compression && { isCompressed: weight === undefined && this.#compression.isComplete }),
+      ...(this.sync.skew > 0 && { skew: this.sync.skew }),
+      ...(weight !== undefined && { weight }),
     });
   }
 
@@ -228,7 +231,8 @@ export class Sidecar {
     this.status.schedule?.catchUp(result.progress);
     const named = (prefix: string, values: Scores) =>
       Object.entries(values).map(([name, each]) => [prefix + name, each]);
-    this.log(Object.fromEntries([...named(POOLED_PREFIX, result.scores), ...named(SITE_PREFIX, scores)]), steps, false);
+    const total = result.sites.reduce((sum, site) => sum + site.weight, 0);
+    this.log(Object.fromEntries([...named(POOLED_PREFIX, result.scores), ...named(SITE_PREFIX, scores)]), steps, total);
     return result;
   }
 

@@ -99,7 +99,14 @@ const report = z.object({
   footprint,
 });
 
-export const ownLoopRunSchema = z.object({ name: text, peers: z.int().min(1).max(MAX_PEERS), parameters: total });
+export const ownLoopRunSchema = z.object({
+  name: text,
+  peers: z.int().min(1).max(MAX_PEERS),
+  parameters: total,
+  resumedAt: total.optional(),
+  replica: text.optional(),
+  initialWeights: text.optional(),
+});
 
 /** The frameworks that a user's own training loop reports as its backend. */
 const ownLoopBackends = ['pytorch', 'jax', 'mlx', 'typescript'] as const;
@@ -159,6 +166,8 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
     bytesSent: total,
     values: loggedValues,
     isCompressed: z.boolean().optional(),
+    skew: total.optional(),
+    weight: z.number().min(0).optional(),
   }),
   event('result', { values: loggedValues, fileBytes: total.nullable() }),
   event('restored', { rounds: total, samples: total, tookSeconds: total }),

@@ -4,6 +4,8 @@ import { runNameOf } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { RunFolder, safeFolderName } from '../local/run-folder.ts';
+import type { Point } from '../report/curves.ts';
+import type { RunEvent } from '../sinks/event-sink.ts';
 import type { ProcessEnd } from '../sinks/run-metrics.ts';
 import { exitText } from '../summary/final-lines.ts';
 import type { SimulatedSetup } from '../summary/simulation-lines.ts';
@@ -17,6 +19,8 @@ export const JOIN_HINT = 'the script must call murmuration.join() in Python, or 
 export interface ScriptComponents {
   readonly output: { readonly stdout: TextOutput; readonly stderr: TextOutput };
   readonly notify: (line: string) => void;
+  /** Called with every event of a run on this machine. It must not throw. */
+  readonly onEvent?: ((event: RunEvent) => void) | undefined;
   /** Stops all copies. */
   readonly signal: AbortSignal;
 }
@@ -38,6 +42,8 @@ export interface ScriptRun {
   /** Those that a simulated fault has killed are left out. */
   readonly copies: readonly EndedCopy[];
   readonly simulation?: SimulatedSetup;
+  /** See `ScriptSimulator`. */
+  readonly learningRates?: readonly Point[];
   /** Why the run was cut short after training had started. */
   readonly failure?: string;
 }

@@ -16,7 +16,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 12;
+export const SIDECAR_PROTOCOL_VERSION = 13;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -102,7 +102,7 @@ export const requestSchema = z.discriminatedUnion('op', [
     pieces: z.array(z.strictObject({ tensor: count, count: count.max(CHUNK_ENTRIES) })).max(MAX_TENSORS),
   }),
   z.strictObject({ op: z.literal('join') }),
-  z.strictObject({ op: z.literal('step'), steps: count }),
+  z.strictObject({ op: z.literal('step'), steps: count, learningRate: z.number().nullable().optional() }),
   z.strictObject({ op: z.literal('sync'), ...synced }),
   z.strictObject({ op: z.literal('map'), stage, part: z.enum(['weights', 'indices', 'values']), path: z.string() }),
   z.strictObject({

@@ -13,10 +13,18 @@ export function sidecarSettingsOf(
   const launch = { name: options.name ?? null, script, step: options.step ?? 0 };
   const config = sidecarConfigOf(model, peers, launch.name, options.untrusted);
   const parameters = config.layout.size;
+  const { sparsity, bits } = options;
+  const replica = [sparsity && `sparsity ${sparsity}`, bits && `${bits} bits`].filter(Boolean).join(', ');
   return {
     config,
     model,
-    run: { name: launch.name ?? script, peers, parameters },
+    run: {
+      name: launch.name ?? script,
+      peers,
+      parameters,
+      ...(launch.step > 0 && { resumedAt: launch.step }),
+      ...(replica && { replica }),
+    },
     launch,
     framework,
     broadcastsBuffers,

@@ -1,13 +1,15 @@
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { sidecarPassMs } from '../../peer/planner/time-to-result.ts';
-import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
+import type { Activity } from '../../peer/sidecar/sidecar.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { referenceCosts } from '../sidecar/estimate-loop.ts';
 
+export type SyncActivity = Pick<Activity, 'estimate' | 'peersInReach'>;
+
 /** Returns the time that a sidecar needs for one sync of its current plan, including the updates that it receives. */
-export function syncWorkMs({ activity }: Sidecar, parameters: number, streamCosts: StreamCosts): number {
+export function syncWorkMs(activity: SyncActivity, parameters: number, streamCosts: StreamCosts): number {
   const { estimate, peersInReach } = activity;
   if (!estimate || peersInReach === 1) return 0;
   const { plan } = estimate;
@@ -33,9 +35,9 @@ export class CodingTime {
   }
 
   /** Call after a sync. Only one that runs in the background can overlap with the next steps. */
-  charge(sidecar: Sidecar, isInBackground: boolean): void {
+  charge(activity: SyncActivity, isInBackground: boolean): void {
     if (this.costs === undefined) return;
-    this.#busyUntilMs = this.#clock.nowMs() + syncWorkMs(sidecar, this.#parameters, this.costs);
+    this.#busyUntilMs = this.#clock.nowMs() + syncWorkMs(activity, this.#parameters, this.costs);
     this.#blocksSteps = !isInBackground || this.#coding === 'blocking';
   }
 

@@ -13,12 +13,15 @@ import type { decodeStatus } from '../../protocols/status/messages.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
 import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
+import type { Coding } from '../../scenarios/simulation.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { joinPieces } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { CodingTime } from './coding-time.ts';
+import { roundCodingMs, withCodingTime } from './learner-coding.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 import { VirtualReplica, type VirtualTrainer } from './virtual-replica.ts';
 import type { VirtualTrainers } from './virtual-trainers.ts';
@@ -37,6 +40,8 @@ export interface VirtualPeerComponents {
 export interface VirtualPeerInit {
   readonly index: number;
   readonly config: SwarmConfig;
+  /** Defaults to `free`. */
+  readonly coding?: Coding | undefined;
   readonly logBytes?: number;
   readonly checkpointSeconds?: number;
   /** Whether to write checkpoints. They are only needed if the run injects faults. */
@@ -116,7 +121,8 @@ export class VirtualPeer {
     const { signal } = this.#power;
     const identity = new Identity(this.name, drawIncarnation);
     const shard = new OwnShard(index % config.peers);
-    const replica = this.#createHost(identity, shard, signal);
+    const codingTime = new CodingTime(clock, this.#init.coding ?? 'free', config.layout.size);
+    const replica = this.#createHost(identity, shard, codingTime, signal);
     const network = hub.network(this.name);
     watch?.network(network);
     const peer = new Peer(
@@ -133,6 +139,7 @@ export class VirtualPeer {
         checkpointSeconds,
       },
     );
+    peer.planner.streamCosts.charged = codingTime.costs ?? null;
     this.#isFirstStart = false;
     this.#peer = peer;
     this.life = peer.run();
@@ -158,9 +165,14 @@ export class VirtualPeer {
     this.#components.machine.slowness = slowness;
   }
 
-  #createHost(identity: Identity, shard: OwnShard, power: AbortSignal): PeerComponents['replica'] {
+  #createHost(
+    identity: Identity,
+    shard: OwnShard,
+    codingTime: CodingTime,
+    power: AbortSignal,
+  ): PeerComponents['replica'] {
     const { clock, machine, reader, trainers } = this.#components;
-    const { config, watch } = this.#init;
+    const { config, watch, coding = 'free' } = this.#init;
     const { origin } = identity;
     const createReplica = (start: Int32Array, init: ReplicaInit) => {
       const replica = watch?.replica?.(this.name, start, init) ?? new Replica(start, init);
@@ -172,7 +184,11 @@ export class VirtualPeer {
     // A crashed process saves no model.
     const saveModel = (file: Uint8Array) => (power.aborted ? null : (this.#init.saveModel?.(this.name, file) ?? null));
     if (isPlanned(strategyOf(config.exchange), config.exchange)) {
-      const send = onVirtualTime(() => trainers.createLearner(shard.number, clock), clock, machine);
+      const learner = onVirtualTime(() => trainers.createLearner(shard.number, clock), clock, machine);
+      const send = withCodingTime(learner, codingTime, () => ({
+        estimate: this.#peer?.planner.estimate ?? null,
+        peersInReach: this.#peer?.metrics.members.contributing() ?? 1,
+      }));
       const storeModel = async (bytes: Uint8Array) => ({ file: saveModel(bytes), replicaBytes: bytes.length });
       return new StreamedHost(
         { clock, reader, createReplica, onPublished, send, storeModel, pause: async () => {} },
@@ -187,7 +203,13 @@ export class VirtualPeer {
       if (!power.aborted) this.#trainer = trainer;
       return trainer;
     };
-    return new VirtualReplica(createTrainer, { clock, machine, onPublished, saveModel });
+    return new VirtualReplica(createTrainer, {
+      clock,
+      machine,
+      onPublished,
+      saveModel,
+      codingMs: (setting, computeMs) => roundCodingMs(config, coding, setting, computeMs),
+    });
   }
 
   #store(power: AbortSignal): CheckpointStore {

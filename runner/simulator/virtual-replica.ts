@@ -24,6 +24,8 @@ export interface VirtualTrainer extends HostedRunner {
 export interface VirtualReplicaInit {
   readonly clock: Clock;
   readonly machine: Machine;
+  /** See `roundCodingMs`. Defaults to 0. */
+  readonly codingMs?: (setting: RoundInput['setting'], computeMs: number) => number;
   /** Called with every frame that the peer publishes. */
   readonly onPublished?: (frame: Uint8Array) => void;
   /** Stores the peer's model file and returns its path. If omitted, the model is not saved. */
@@ -34,12 +36,14 @@ export interface VirtualReplicaInit {
 export class VirtualReplica extends QueuedHost<VirtualTrainer> {
   readonly #clock: Clock;
   readonly #machine: Machine;
+  readonly #codingMs: VirtualReplicaInit['codingMs'];
   readonly #onPublished: (frame: Uint8Array) => void;
 
   constructor(createTrainer: (checkpoint: Uint8Array | null) => VirtualTrainer, init: VirtualReplicaInit) {
     super(createTrainer, init.saveModel);
     this.#clock = init.clock;
     this.#machine = init.machine;
+    this.#codingMs = init.codingMs;
     this.#onPublished = init.onPublished ?? (() => {});
   }
 
@@ -47,8 +51,9 @@ export class VirtualReplica extends QueuedHost<VirtualTrainer> {
     return this.enqueue(async (trainer) => {
       // Time passes between the start of the round, when frames are applied, and its end, when one is published.
       const computeMs = this.#machine.stepsMs(input.setting.localSteps);
-      const end = trainer.begin(input, this.#clock.nowMs() + computeMs);
-      await sleep(this.#clock, computeMs);
+      const roundMs = computeMs + (this.#codingMs?.(input.setting, computeMs) ?? 0);
+      const end = trainer.begin(input, this.#clock.nowMs() + roundMs);
+      await sleep(this.#clock, roundMs);
       const output = await end();
       if (output.frame !== null) this.#onPublished(output.frame.bytes);
       return { ...output, computeMs };

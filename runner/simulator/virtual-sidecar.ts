@@ -115,13 +115,13 @@ export class VirtualSidecar {
       case 'exchange': {
         const waitedMs = await coding.beforeSync();
         const response = await session.handle({ ...request, blockedMs: waitedMs, waitedMs });
-        coding.charge(sidecar, true);
+        coding.charge(sidecar.activity, true);
         return response;
       }
       case 'sync': {
         await coding.beforeSync();
         const response = await session.handle(request);
-        coding.charge(sidecar, false);
+        coding.charge(sidecar.activity, false);
         return response;
       }
       case 'pool':

@@ -4,7 +4,7 @@ import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import type { Trace } from '../../protocols/transports/simulated/trace.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
-import { START_MS } from '../../scenarios/simulation.ts';
+import { type Coding, START_MS } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -22,6 +22,8 @@ export interface VirtualSwarmInit {
   readonly config: SwarmConfig;
   readonly link: LinkSettings | Links;
   readonly model: ComputeModel;
+  /** Defaults to `free`. */
+  readonly coding?: Coding | undefined;
   readonly faults?: readonly Fault[];
   /** See `PeerInit`. */
   readonly logBytes?: number;

@@ -309,7 +309,7 @@ export class SimulatedLoop {
   }
 
   async #charge(streamCosts: StreamCosts): Promise<void> {
-    this.#chargedMs = syncWorkMs(this.sidecar, this.weights.length, streamCosts);
+    this.#chargedMs = syncWorkMs(this.sidecar.activity, this.weights.length, streamCosts);
     await this.#world.pass(this.#chargedMs);
   }
 

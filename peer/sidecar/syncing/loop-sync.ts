@@ -130,6 +130,11 @@ export class LoopSync {
     return this.#partitions.isUncorrected;
   }
 
+  /** See `LoopFairness.skew`. */
+  get skew(): number {
+    return this.#partitions.fairness.skew;
+  }
+
   /** Plans the first sync. */
   begin(): void {
     this.#partitions.planFirst();

@@ -7,6 +7,7 @@ import { formatQuantity } from '../../../src/support/format.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import type { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import type { Point } from '../../report/curves.ts';
 import { optionsIn } from '../../sidecar/loop-options.ts';
 import { departureSchema } from '../../sidecar/messages.ts';
 import { failureLine, logLine } from '../../sidecar/output-lines.ts';
@@ -16,6 +17,7 @@ import type { LoopMachine } from '../../simulator/loop-machine.ts';
 import { virtualLinks } from '../../simulator/virtual-links.ts';
 import { VirtualLoops } from '../../simulator/virtual-loops.ts';
 import type { RunEvent, RunnerEvent } from '../../sinks/event-sink.ts';
+import { Series } from '../../sinks/run-metrics.ts';
 import type { SimulatedSetup } from '../../summary/simulation-lines.ts';
 import { describeFault } from '../../summary/simulation-lines.ts';
 import { copyVariables, machineShares } from '../copy-environments.ts';
@@ -42,6 +44,9 @@ export interface ScriptSimulatorInit extends Pick<ScriptScenario, 'name' | 'comm
 
 /** Runs real processes of a user's script on simulated machines. See README.md. */
 export class ScriptSimulator {
+  /** Those of the first copy by step, if its client knows them. */
+  readonly learningRates = new Series<Point>();
+  #steps = 0;
   readonly #components: ScriptComponents;
   readonly #init: ScriptSimulatorInit;
   readonly #loops: VirtualLoops<EndedCopy>;
@@ -179,6 +184,10 @@ export class ScriptSimulator {
       const startMs = systemClock.nowMs();
       const next = await copy.unlessHung('taken a step or finished', connection.respond(response));
       if (next.op === 'step') onStep?.((systemClock.nowMs() - startMs) / next.steps);
+      if (next.op === 'step' && machine.index === 0) {
+        this.#steps += next.steps;
+        if (typeof next.learningRate === 'number') this.learningRates.add({ x: this.#steps, y: next.learningRate });
+      }
       return next;
     };
     let message: ClientMessage = connection.opening;

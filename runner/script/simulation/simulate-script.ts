@@ -25,10 +25,13 @@ export async function simulateScript(
     ...scenario,
     setup,
     outputFileOf: (index) => folder.file(`output-${index}.log`),
-    log: (event) => folder.log(event),
+    log(event) {
+      folder.log(event);
+      components.onEvent?.(event);
+    },
     trace: setup.trace ? (line) => folder.trace(line) : undefined,
   });
-  return { ...(await simulator.run()), simulation: setup };
+  return { ...(await simulator.run()), simulation: setup, learningRates: simulator.learningRates.points };
 }
 
 /** Returns the scenario's step time. If that is `measured`, one copy takes a few steps, and saves its output in `folder`. */

@@ -68,6 +68,7 @@ async function simulate(
     const { survivors, replicas } = await runVirtualPeers(trainers, {
       config: swarmConfigOf(manifest),
       faults,
+      coding: simulation.coding,
       clock: time,
       link: virtualLinks(simulation.links),
       model: {

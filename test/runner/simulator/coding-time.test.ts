@@ -40,7 +40,7 @@ test.each([
     const clock = new VirtualClock(0);
     const coding = new CodingTime(clock, kind, 1e8);
     const sidecar = { activity: { peersInReach: 2, estimate: { plan: { passRounds: 12, rate: 0.02 } } } } as Sidecar;
-    const workMs = syncWorkMs(sidecar, 1e8, coding.costs!);
+    const workMs = syncWorkMs(sidecar.activity, 1e8, coding.costs!);
     const round = async () => {
       coding.charge(sidecar, isInBackground);
       await coding.beforeStep();

@@ -134,6 +134,12 @@ class ArrayWeights:
             self._release(tensor)
             indices, values = indices[count:], values[count:]
 
+    def synchronize(self) -> None:
+        self._monitor.wait()
+
+    def learning_rate(self) -> None:
+        return None
+
     def take_step_size(self) -> float | None:
         step_size = self._monitor.take()
         return None if step_size is None else step_size()

@@ -44,7 +44,10 @@ class Syncs:
 
     def advance(self, steps: int) -> None:
         if self._is_simulated:
-            self.lead(lambda peer: peer.sidecar.request("step", steps=steps))
+            # The simulator may be timing this step.
+            self._weights.synchronize()
+            rate = self._weights.learning_rate()
+            self.lead(lambda peer: peer.sidecar.request("step", steps=steps, learningRate=rate))
         self.unsynced_steps += steps
         self._announce_if_ready()
         is_streamed = self.plan["partition"] is not None

@@ -155,6 +155,12 @@ class Weights(Protocol):
 
     def apply(self, stage: int, change: Change) -> None: ...
 
+    def synchronize(self) -> None:
+        """Waits until the device has completed the last step."""
+
+    def learning_rate(self) -> float | None:
+        """Returns the largest learning rate of the last step, or None if it is not known."""
+
     def take_step_size(self) -> float | None:
         """Returns the largest step since the last sync, relative to the weights, or None if it is not known."""
 

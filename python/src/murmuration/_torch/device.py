@@ -44,10 +44,7 @@ class Link:
         """A copy would wait for the step's own kernels too, but their time is no pause, and has to be told apart."""
         if self.wait is None and self._device != CPU:
             began = time.perf_counter()
-            if self._device.type == "mps":
-                torch.mps.synchronize()
-            else:
-                torch.zeros(1, dtype=torch.float32, device=self._device).item()
+            synchronize(self._device)
             self.wait = began, time.perf_counter()
 
     def allocate(self, size: int, dtype: torch.dtype) -> Tensor:
@@ -161,6 +158,14 @@ class Download:
     @property
     def has_arrived(self) -> bool:
         return not self.host.isnan().any()
+
+
+def synchronize(device: torch.device) -> None:
+    """Waits for all work in the current queue of a device."""
+    if device.type == "mps":
+        torch.mps.synchronize()
+    else:
+        torch.zeros(1, dtype=torch.float32, device=device).item()
 
 
 class Stopwatch:

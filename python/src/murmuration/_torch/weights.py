@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -14,7 +15,7 @@ from .._core.concatenation import Slice
 from .._core.samples import PROBE_VALUES, probe_positions, spread
 from .._core.weights import Change, GradientRows, Partition, Region
 from .control_variates import ControlVariates
-from .device import CPU, Readback, Stopwatch, stream_module
+from .device import CPU, Readback, Stopwatch, stream_module, synchronize
 from .gradient_rows import GradientStage, sample_gradients
 from .group import Group
 from .layout import Layout
@@ -140,6 +141,14 @@ class TorchWeights:
             for _, run in self.layout.runs(slices):
                 self.layout.add(run, None)
         self._add_entries(self.stages[stage], change["pieces"])
+
+    def synchronize(self) -> None:
+        if self.is_accelerated:
+            synchronize(self._model.device)
+
+    def learning_rate(self) -> float | None:
+        rates = [group.get("lr") for each in self.copies.optimizers for group in each.param_groups]
+        return max((float(rate) for rate in rates if rate is not None and math.isfinite(rate)), default=None)
 
     def take_step_size(self) -> float | None:
         step_size = self.step_size.take()

@@ -1,0 +1,46 @@
+import { isSynchronous } from '../../peer/learner/strategy.ts';
+import type { SendCall } from '../../peer/learner/streamed/learner-link.ts';
+import type { StepsRequest } from '../../peer/learner/streamed/learner-runner.ts';
+import { streamCodingCost } from '../../peer/planner/round-plan.ts';
+import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
+import { strategyOf } from '../../peer/strategies.ts';
+import type { Coding } from '../../scenarios/simulation.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { referenceCosts } from '../sidecar/estimate-loop.ts';
+import type { CodingTime, SyncActivity } from './coding-time.ts';
+
+/** The approximate size of a top-k entry, with its position. */
+const BITS_PER_ENTRY = 10;
+
+/** Makes a learner under the default exchange pay for each sync, as an own loop does. */
+export function withCodingTime(send: SendCall, coding: CodingTime, activity: () => SyncActivity): SendCall {
+  if (coding.costs === undefined) return send;
+  return async (call) => {
+    if (call.method !== 'train') return send(call);
+    await coding.beforeStep();
+    const result = await send(call);
+    if ((call.argument as StepsRequest).synced !== null) {
+      await coding.beforeSync();
+      coding.charge(activity(), true);
+    }
+    return result;
+  };
+}
+
+/**
+ * Returns the time that coding adds to a round of a pinned plan or a baseline. They have no damped sum, so they pay only
+ * for one pass over the partition, and for encoding and decoding its top-k entries.
+ */
+export function roundCodingMs(
+  { exchange, layout, peers }: SwarmConfig,
+  coding: Coding,
+  { partitions, density }: ExchangeSetting,
+  computeMs: number,
+): number {
+  const strategy = strategyOf(exchange);
+  if (coding === 'free' || peers === 1 || strategy.isIsolated) return 0;
+  const pass = streamCodingCost(0);
+  const entries = density < 1 ? streamCodingCost(BITS_PER_ENTRY * density) - pass : 0;
+  const workMs = referenceCosts(layout.size / partitions).encodingMs * (pass + peers * entries);
+  return coding === 'blocking' || isSynchronous(strategy, exchange) ? workMs : Math.max(0, workMs - computeMs);
+}
