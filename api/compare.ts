@@ -1,4 +1,7 @@
-import type { SystemResult } from '../runner/trainer/compare/systems.ts';
+import type { Findings } from '../runner/compare/findings.ts';
+import type { ScriptResults } from '../runner/script/compare/results.ts';
+import type { TrainerResults } from '../runner/trainer/compare/review.ts';
+import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import { AbortError } from './errors.ts';
 import type { ScenarioOptions, ScenarioSource } from './run.ts';
 
@@ -8,8 +11,14 @@ export interface CompareOptions extends ScenarioOptions {
   readonly strategies?: readonly string[] | undefined;
   /** Python baselines to include, such as `['ddp', 'hivemind']`. They need the mode `real` or `hosts`. */
   readonly external?: readonly string[] | undefined;
-  /** The number of runs per strategy. All strategies use the same seeds. The default is 10. */
+  /** The number of runs per strategy. All strategies use the same seeds. The default is 10, and 1 for a script. */
   readonly seeds?: number | undefined;
+  /** Compares complete runs of these lengths, which replace `{length}` in a script's command, or a scenario's limit. */
+  readonly lengths?: readonly number[] | undefined;
+  /** For a script, a separate command for one machine. */
+  readonly baseline?: readonly string[] | undefined;
+  /** Whether to train again instead of reusing finished runs. */
+  readonly fresh?: boolean | undefined;
   /** The link speeds to test, such as `['10mbit', '100mbit']`. */
   readonly links?: readonly string[] | undefined;
   /** The simulated durations of a gradient step to test, such as `['5ms', '50ms']`. */
@@ -27,38 +36,32 @@ export interface CompareOptions extends ScenarioOptions {
 }
 
 /** The results for one combination of scenario, link speed and step time. */
-export interface ComparisonResult {
-  /** The scenario's name. */
-  readonly scenario: string;
-  /** How the peers were run. */
-  readonly mode: 'simulated' | 'real' | 'hosts';
-  /** The link speed, or null if the scenario's own was used. */
-  readonly link: string | null;
-  /** The step time, or null if the scenario's own was used. */
-  readonly step: string | null;
-  /** The number of seeds that were run. */
-  readonly seeds: number;
-  /** The time, bytes and samples that each strategy needed to reach the target. */
-  readonly systems: readonly SystemResult[];
-}
+export interface ComparisonResult extends TrainerResults, Findings {}
+
+/** The results of a scenario with a command, for one step time. */
+export interface ScriptComparisonResult extends ScriptResults, Findings {}
 
 /**
- * Measures how fast each exchange strategy reaches the target, as `murmur compare` does, and writes `compare.json` and
- * `compare.html`. Returns one result per combination of scenario, link speed and step time.
+ * Measures the time to target of each strategy, or of a script alone and in swarms, as `murmur compare` does, and writes `compare.json` and
+ * `compare.html`. Returns one result per combination of scenario, link speed and step time. A script's links share one result.
  *
  * @throws MurmurError if a scenario or option is invalid, or a run fails
  * @throws AbortError if `signal` is aborted
  */
-export async function compare(
+export function compare(
+  scenario: ScriptScenarioDefinition,
+  options?: CompareOptions,
+): Promise<ScriptComparisonResult[]>;
+export function compare(
   scenarios: ScenarioSource | readonly ScenarioSource[],
+  options?: CompareOptions,
+): Promise<ComparisonResult[]>;
+export async function compare(
+  scenarios: ScriptScenarioDefinition | ScenarioSource | readonly ScenarioSource[],
   options: CompareOptions = {},
-): Promise<ComparisonResult[]> {
-  const { checkOptions, libraryComponents } = await import('./support.ts');
-  const { prepareComparison, runComparison } = await import('../runner/trainer/run-comparison.ts');
-  checkOptions('compare', options);
-  const init = await prepareComparison([scenarios].flat(), options);
-  const { progress, signal = new AbortController().signal } = options;
-  const outcome = signal.aborted ? null : await runComparison(libraryComponents(progress, signal), init);
-  if (outcome === null) throw new AbortError(signal.reason);
-  return outcome.results;
+): Promise<Findings[]> {
+  const { compareSources } = await import('./compare-sources.ts');
+  const results = await compareSources([scenarios].flat(), options);
+  if (results === null) throw new AbortError(options.signal?.reason);
+  return results;
 }

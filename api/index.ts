@@ -5,6 +5,7 @@
 
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { RunEvent } from '../runner/sinks/event-sink.ts';
+export type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
 export type { PeerSummary, Summary } from '../runner/summary/summary.ts';
 export { defineScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 export type { ModelSource } from '../scenarios/schema.ts';
@@ -14,7 +15,7 @@ export { type Failure, type FailureCode, MurmurError } from '../src/support/erro
 export type { BackendName } from '../trainer/compute/compute.ts';
 export type { Evaluation } from '../trainer/inference/evaluate-path.ts';
 export { type LayerCalls, type Network, type NetworkNode, network } from '../trainer/models/network.ts';
-export { type CompareOptions, type ComparisonResult, compare } from './compare.ts';
+export { type CompareOptions, type ComparisonResult, compare, type ScriptComparisonResult } from './compare.ts';
 export { AbortError } from './errors.ts';
 export {
   type GenerateOptions,

@@ -1,6 +1,8 @@
 import type { RunEvent } from '../runner/sinks/event-sink.ts';
+import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
 import type { Summary } from '../runner/summary/summary.ts';
 import type { ScenarioDefinition } from '../scenarios/define-scenario.ts';
+import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import type { BackendName } from '../trainer/compute/compute.ts';
 import { AbortError } from './errors.ts';
 
@@ -42,13 +44,21 @@ export interface RunOptions extends ScenarioOptions {
  * @throws MurmurError if the scenario or its data are invalid, training fails, or the results cannot be written
  * @throws AbortError if `signal` is aborted
  */
-export async function run(scenario: ScenarioSource, options: RunOptions = {}): Promise<Summary> {
+export function run(scenario: ScriptScenarioDefinition, options?: RunOptions): Promise<OwnLoopSummary>;
+export function run(scenario: ScenarioSource, options?: RunOptions): Promise<Summary>;
+export async function run(
+  scenario: ScenarioSource | ScriptScenarioDefinition,
+  options: RunOptions = {},
+): Promise<Summary | OwnLoopSummary> {
   const { checkOptions, guardCallback, libraryComponents, scenarioOf, withAbsoluteFiles } = await import(
     './support.ts'
   );
   const { runScenario } = await import('../runner/trainer/run-scenario.ts');
   checkOptions('run', options);
-  const resolved = await scenarioOf(scenario, options);
+  const { runCommand, scriptOf } = await import('./script.ts');
+  const script = await scriptOf(scenario, options);
+  if (script !== null) return runCommand(script, options);
+  const resolved = await scenarioOf(scenario as ScenarioSource, options);
   if (options.signal?.aborted) throw new AbortError(options.signal.reason);
   const events = guardCallback(options.onEvent, options.signal);
   try {

@@ -1,145 +1,146 @@
-import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as Plot from '@observablehq/plot';
-import { run } from '../api/index.ts';
-import type { StrategyName } from '../peer/strategies.ts';
-import { formatBytes, formatSeconds } from '../src/support/format.ts';
+import type { ComparisonResult } from '../api/index.ts';
+import type { RowResult } from '../runner/compare/findings.ts';
+import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { formatBytes } from '../src/support/format.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
+import { cacheOutput, outputOf, readCachedOutput } from './commands.ts';
 import { COLORS, svgOf } from './svg.ts';
 
-const BATCH_SIZE = 32;
-const STEP_MS = 50;
-const MBITS = 20;
+const RATE = 'training.learningRate';
+const BATCH = 'training.batchSize';
+const PARTITIONS = 'exchange.partitions';
+/** A smaller batch would not make the step of a GPU any faster. */
+const MINIMA: Settings = { [BATCH]: 32, [PARTITIONS]: 1 };
+const SIMULATED = ['--steps=50ms', '--set=simulation.links.latencyMs=10'];
+const COMPLETE_RUNS = ['--seeds=3', '--lengths=30000,42000,60000,85000,120000,170000,240000,340000'];
+/** Only these also run as real processes. The others would spend half an hour on their links. */
+const REAL = ['adaptive', 'one-machine', 'sparseloco'];
 
-interface Settings {
-  readonly learningRate?: number;
-  readonly batchSize?: number;
-  readonly partitions?: number;
-}
+type Settings = Readonly<Record<string, number>>;
 
-interface System {
-  readonly title: string;
-  readonly strategy: StrategyName;
-  readonly candidates: readonly Settings[];
-}
+/** Each system's title, and the settings at which its search begins. */
+const SYSTEMS: Readonly<Record<string, readonly [string, Settings]>> = {
+  adaptive: ['Murmuration', {}],
+  'one-machine': ['one machine', { [RATE]: 0.025 }],
+  sparseloco: ['SparseLoCo', { [RATE]: 0.05 }],
+  dgc: ['DGC', { [RATE]: 0.05, [BATCH]: 32 }],
+  ako: ['Ako', { [RATE]: 0.1, [BATCH]: 128, [PARTITIONS]: 4 }],
+  'all-reduce': ['all-reduce', { [RATE]: 0.4, [BATCH]: 128 }],
+};
 
-/** The time from the first step to the target, which is null if it was missed. */
-interface Trial {
-  readonly seconds: number | null;
-  readonly bytes: number;
-}
-
-const atRates = (rates: readonly number[], settings: Settings = {}) =>
-  rates.map((learningRate) => ({ learningRate, ...settings }));
-
-/** The synchronous systems spend most of their time on the link, so they get larger batches. */
-const SYNCHRONOUS = [...atRates([0.2, 0.4], { batchSize: 128 }), ...atRates([0.2, 0.4], { batchSize: 256 })];
-
-const SYSTEMS: readonly System[] = [
-  { title: 'Murmuration', strategy: 'adaptive', candidates: [{}] },
-  { title: 'one machine', strategy: 'none', candidates: atRates([0.0125, 0.025, 0.05]) },
-  {
-    title: 'Ako',
-    strategy: 'ako',
-    candidates: [
-      ...atRates([0.025, 0.05], { partitions: 32 }),
-      ...atRates([0.025, 0.05], { partitions: 8 }),
-      ...atRates([0.05], { partitions: 4 }),
-    ],
-  },
-  { title: 'all-reduce', strategy: 'all-reduce', candidates: SYNCHRONOUS },
-  { title: 'parameter server', strategy: 'parameter-server', candidates: SYNCHRONOUS },
-];
-
-/** Simulates the README's scenario with the default exchange, and with the best of a few settings for each baseline. */
+/** Runs `murmur compare` on the README's scenario, with the default exchange and tuned baselines. */
 export const timeToTarget: Benchmark = {
   name: 'time-to-target',
-  minutes: 8,
+  minutes: 40,
   isOptional: true,
   async run(options) {
-    const results = [];
-    for (const system of SYSTEMS) {
-      const reached = [];
-      for (const settings of system.candidates) {
-        const trial = await trialOf(system, settings, options);
-        if (trial === null) return NOT_MEASURED;
-        if (trial.seconds !== null) reached.push({ ...trial, seconds: trial.seconds, title: system.title, settings });
-      }
-      if (reached.length === 0) throw new Error(`${system.title} never reached the target`);
-      results.push(reached.reduce((best, each) => (each.seconds < best.seconds ? each : best)));
+    const [simulatedFile, realFile] = [join(options.out, 'simulated.json'), join(options.out, 'real.json')];
+    if (!options.cachedOnly) {
+      const compare = await compareCommand(options);
+      const tuned: Record<string, string[]> = {};
+      for (const [name, [, start]] of Object.entries(SYSTEMS))
+        tuned[name] = flagsOf(name, await search(compare, name, start));
+      const commandFor = (names: string[]) => [
+        ...compare,
+        ...COMPLETE_RUNS,
+        `--strategies=${names}`,
+        ...names.flatMap((name) => tuned[name]!),
+      ];
+      await cacheOutput(simulatedFile, [...commandFor(Object.keys(SYSTEMS)), ...SIMULATED]);
+      await cacheOutput(realFile, [...commandFor(REAL), '--mode=hosts', '--seeds=1']);
     }
-    await writeFile('docs/time-to-target.svg', plotOf(results));
-    const rows = results.map(({ title, settings, seconds, bytes }) => [
-      title,
-      labelOf(settings),
-      `${seconds.toFixed(0)} s`,
-      formatBytes(bytes),
+    const [simulated] = await readCachedOutput<ComparisonResult>(simulatedFile);
+    const [real] = await readCachedOutput<ComparisonResult>(realFile);
+    if (simulated === undefined || real === undefined) return NOT_MEASURED;
+    await writeFile('docs/time-to-target.svg', plotOf(simulated.rows, real.rows));
+    const rows = simulated.rows.map((row) => [
+      titleOf(row),
+      timeText(row),
+      formatBytes(row.bytes),
+      timeText(real.rows.find(({ name }) => name === row.name)),
     ]);
-    return markdownTable([['system', 'settings', 'time', 'sent'], ...rows]);
+    return markdownTable([['system', 'simulated', 'sent', 'real processes'], ...rows]);
   },
 };
 
-function labelOf(settings: Settings): string {
-  return (
-    Object.entries(settings)
-      .map((entry) => entry.join('='))
-      .join(', ') || 'defaults'
-  );
+async function compareCommand({ out, datasets }: BenchmarkOptions): Promise<string[]> {
+  const scenario = join(out, 'mnist.ts');
+  await writeFile(scenario, /```ts\n(.*?)```/s.exec(await readFile('README.md', 'utf8'))![1]!);
+  const { module, execArgv } = ownPeerCommand();
+  const data = datasets.mnist ? [`--set=data.path=${datasets.mnist}`] : [];
+  return [
+    process.execPath,
+    ...execArgv,
+    module,
+    'compare',
+    scenario,
+    ...data,
+    '--backend=native',
+    '--links=20mbit',
+    `--out=${out}`,
+    '--json',
+  ];
 }
 
-/** Returns null if the run is not cached and must not be made. */
-async function trialOf(
-  { strategy }: System,
-  settings: Settings,
-  { datasets, out, cachedOnly }: BenchmarkOptions,
-): Promise<Trial | null> {
-  const file = join(out, `${[strategy, ...Object.values(settings)].join('-')}.json`);
-  if (existsSync(file)) return JSON.parse(await readFile(file, 'utf8'));
-  if (cachedOnly) return null;
-  const { learningRate, batchSize = BATCH_SIZE, partitions } = settings;
-  const firstMs = new Map<string, number>();
-  const summary = await run(
-    {
-      name: 'mnist',
-      mode: 'simulated',
-      backend: 'native',
-      peers: strategy === 'none' ? 1 : 4,
-      model: 'lenet-300-100',
-      data: { kind: 'mnist', path: datasets.mnist ?? null },
-      training: { batchSize, learningRate },
-      exchange: { strategy, partitions },
-      target: { value: 0.97 },
-      limits: { samples: 180_000 },
-      simulation: {
-        links: { uplinkMbits: MBITS, downlinkMbits: MBITS, latencyMs: 10 },
-        step: { ms: (STEP_MS * batchSize) / BATCH_SIZE },
-      },
-    },
-    { out, onEvent: ({ type, atMs }) => firstMs.set(type, firstMs.get(type) ?? atMs) },
-  );
-  const seconds = firstMs.has('converged') ? (firstMs.get('converged')! - firstMs.get('started')!) / 1000 : null;
-  const trial = { seconds, bytes: summary.bytes.wireSent };
-  console.log(`${strategy}, ${labelOf(settings)}: ${seconds === null ? 'missed' : formatSeconds(seconds)}`);
-  await writeFile(file, `${JSON.stringify(trial)}\n`);
-  return trial;
+function flagsOf(system: string, settings: Settings): string[] {
+  return Object.entries(settings).map(([field, value]) => `--set=${system}:${field}=${value}`);
 }
 
-function plotOf(results: readonly { readonly title: string; readonly seconds: number }[]): string {
-  const at = { x: 'seconds', y: 'title' };
+/** Halves or doubles one setting at a time, until none of that is faster. Its seed is not among the compared ones. */
+async function search(compare: readonly string[], system: string, start: Settings): Promise<Settings> {
+  const secondsOf = async (settings: Settings) => {
+    const flags = [`--strategies=${system}`, ...flagsOf(system, settings)];
+    // A miss has the exit code 3.
+    const output = await outputOf([...compare, ...SIMULATED, '--seed=0', '--seeds=1', ...flags]).catch((error) =>
+      error.code === 3 ? error.stdout : Promise.reject(error),
+    );
+    const row = (JSON.parse(output) as ComparisonResult).rows[0]!;
+    console.log(`${flags.join(' ')}: ${timeText(row)}`);
+    return row.seconds?.mean ?? Number.POSITIVE_INFINITY;
+  };
+  const neighbors = Object.entries(start).flatMap(([field, value]) =>
+    [2 * value, value / 2].filter((each) => each >= (MINIMA[field] ?? 0)).map((each) => ({ ...start, [field]: each })),
+  );
+  const seconds = neighbors.length === 0 ? 0 : await secondsOf(start);
+  for (const neighbor of neighbors) if ((await secondsOf(neighbor)) < seconds) return search(compare, system, neighbor);
+  return start;
+}
+
+function titleOf({ name }: RowResult): string {
+  return SYSTEMS[name]![0];
+}
+
+function timeText(row: RowResult | undefined): string {
+  if (row === undefined) return '';
+  return row.seconds === null ? 'missed' : `${row.seconds.mean.toFixed(row.seconds.mean < 10 ? 1 : 0)} s`;
+}
+
+function plotOf(simulated: readonly RowResult[], real: readonly RowResult[]): string {
+  const panels = { 'simulated, 50 ms per step': simulated, 'real processes that share two cores': real };
+  const bars = Object.entries(panels).flatMap(([panel, rows]) =>
+    rows.map((row) => ({ panel, title: titleOf(row), seconds: row.seconds?.mean ?? 0, row })),
+  );
+  const at = { fx: 'panel', x: 'seconds', y: 'title' };
+  const order = simulated.toSorted(
+    (a, b) => (a.seconds?.mean ?? Number.MAX_VALUE) - (b.seconds?.mean ?? Number.MAX_VALUE),
+  );
   return svgOf({
-    width: 760,
-    height: 210,
-    marginLeft: 130,
-    marginRight: 60,
+    width: 860,
+    height: 260,
+    marginLeft: 110,
+    marginTop: 30,
     marginBottom: 44,
     ariaLabel: 'Time to target',
-    x: { label: 'seconds to 97% accuracy', labelAnchor: 'center', labelArrow: 'none' },
-    y: { label: null, tickSize: 0 },
+    x: { label: 'seconds to 97% accuracy', labelAnchor: 'center', labelArrow: 'none', insetRight: 40 },
+    y: { label: null, tickSize: 0, domain: order.map(titleOf) },
+    fx: { label: null, domain: Object.keys(panels) },
     marks: [
-      Plot.barX(results, { ...at, fill: (_, index) => COLORS.at(index === 0 ? 0 : -1), sort: { y: 'x' } }),
-      Plot.text(results, { ...at, text: ({ seconds }) => `${seconds.toFixed(0)} s`, textAnchor: 'start', dx: 6 }),
+      Plot.barX(bars, { ...at, fill: ({ row }) => COLORS.at(row.name === 'adaptive' ? 0 : -1) }),
+      Plot.text(bars, { ...at, text: ({ row }) => timeText(row), textAnchor: 'start', dx: 6 }),
     ],
   });
 }

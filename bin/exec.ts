@@ -1,11 +1,11 @@
 import { Command, Option } from 'commander';
+import { type SimulationFlags, withSimulationFlags } from '../runner/script/simulation/simulation-options.ts';
 import type { LoggedTarget } from '../scenarios/script-scenario.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { parseBudget, parsePeers, parseSeed, parseStepTime, parseUplink } from './flags.ts';
 import { targetOption } from './report.ts';
 import { executeLocally } from './script/execute.ts';
-import type { SimulationFlags } from './script/simulation-flags.ts';
-import { takesSimulation, withSimulationFlags } from './script/simulation-flags.ts';
+import { takesSimulation } from './script/simulation-flags.ts';
 
 interface ExecFlags extends SimulationFlags {
   seed?: number;

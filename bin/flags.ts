@@ -2,7 +2,7 @@ import { multiaddr } from '@multiformats/multiaddr';
 import type { Command } from 'commander';
 import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { MAX_TRIALS } from '../runner/trainer/compare/exchange-trials.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { configError, MurmurError } from '../src/support/errors.ts';
 import { MAX_PEERS } from '../src/swarm-config.ts';
 import { type BackendName, backendNames } from '../trainer/compute/compute.ts';
 
@@ -72,6 +72,16 @@ export const parseUplink = quantity('--uplink', BIT_RATES, '20mbit', '1000gbit')
 export const parseLatency = quantity('--latency', { ms: 1, s: 1000 }, '30ms', '60s', 0);
 export const parseHangTimeout = whole('--timeout', 1, 86_400);
 export const parseRestarts = whole('--max-restarts', 0, 1_000_000);
+
+export function parseLengths(text: string): number[] {
+  const lengths = parseList(text).map(Number);
+  if (lengths.every((length) => length > 0 && Number.isFinite(length))) return lengths;
+  throw configError(
+    '--lengths',
+    `expected positive numbers, got ${JSON.stringify(text)}`,
+    'use a list such as 1,2,4,8',
+  );
+}
 
 export function parseList(text: string): string[] {
   return text.split(',').map((name) => name.trim());

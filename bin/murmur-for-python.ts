@@ -11,7 +11,7 @@ const PARENT_POLL_MS = 500;
 const commands: CommandGroups = {
   'Train on this machine:': {
     exec: async () => (await import('./exec.ts')).execCommand,
-    compare: async () => (await import('./script/compare.ts')).compareScriptCommand,
+    compare: async () => (await import('./comparison.ts')).compareScriptCommand,
   },
   'Train on many machines:': {
     estimate: async () => (await import('./estimate.ts')).estimateCommand,

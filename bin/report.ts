@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { parseLoggedTarget } from '../runner/summary/logged-target.ts';
+import { directionWarning, parseLoggedTarget } from '../runner/summary/logged-target.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import type { LoggedTarget } from '../scenarios/script-scenario.ts';
 import { printOwnLoopSummary, printSummary } from './exit-status.ts';
@@ -17,7 +17,11 @@ export function targetOption(): Option {
   const help =
     'report the time until a value passed to swarm.log reaches this target on most peers that log it; ' +
     'lower is better for a loss, error or perplexity, and NAME<=VALUE or NAME>=VALUE sets the direction';
-  return new Option('--target <name=value>', help).argParser(parseLoggedTarget);
+  return new Option('--target <name=value>', help).argParser((text) => {
+    const warning = directionWarning(text);
+    if (warning !== null) printNotice(`warning: ${warning}`);
+    return parseLoggedTarget(text);
+  });
 }
 
 export const reportCommand = new Command('report')

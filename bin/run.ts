@@ -2,17 +2,18 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
+import { given } from '../runner/script/simulation/simulation-options.ts';
 import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-scenario.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
+import { besideScenario } from '../scenarios/script-scenario.ts';
 import { formatQuantity } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { parseProcesses } from './flags.ts';
 import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
-import { besideScenario, refuseOptions, scriptIn } from './script/arguments.ts';
-import { given } from './script/simulation-flags.ts';
+import { refuseOptions, scriptIn } from './script/arguments.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface RunFlags extends ScenarioFlags {

@@ -1,6 +1,7 @@
 """Trains a convolutional network on MNIST in a plain PyTorch loop.
 
 murmur exec --peers 4 -- python examples/mnist.py
+murmur compare --target accuracy=0.98 --links 20mbit --steps 300ms -- python examples/mnist.py
 """
 
 import argparse
@@ -74,4 +75,6 @@ with murmuration.join(model, optimizer, max_steps=args.steps, scheduler=schedule
             swarm.log(loss=loss, accuracy=accuracy(model, test_set))
 
 # Every peer now holds the same weights and batch norm statistics.
-print(f"accuracy: {accuracy(model, test_set):.4f}")
+final = accuracy(model, test_set)
+swarm.log(accuracy=final)
+print(f"accuracy: {final:.4f}")

@@ -222,12 +222,9 @@ export const scenarioSchema = z.strictObject({
     .prefault({}),
   evaluation: z
     .strictObject({
-      everySamples: evaluation.shape.everySamples
-        .nullable()
-        .default(null)
-        .meta({
-          doc: 'Samples between two evaluations. By default, the interval grows from 16 steps, whatever the limit. Without a target, it is 1/25 of the run.',
-        }),
+      everySamples: evaluation.shape.everySamples.nullable().default(null).meta({
+        doc: 'Samples between two evaluations. By default, the interval grows from 16 steps, whatever the limit. Without a target, it is 1/25 of the run.',
+      }),
       samples: evaluation.shape.samples
         .default(2048)
         .meta({ doc: 'Size of the test subset that is evaluated during training.' }),

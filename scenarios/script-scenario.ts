@@ -1,4 +1,5 @@
-import { parse } from 'node:path';
+import { existsSync } from 'node:fs';
+import { dirname, parse, resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_RUN_NAME_LENGTH } from '../protocols/tensors/messages.ts';
 import { MurmurError } from '../src/support/errors.ts';
@@ -96,6 +97,15 @@ export function scriptIndexIn(command: readonly string[]): number {
   return command.findIndex(
     (each, index) => /^[^-].*\.(py|[cm]?[jt]s|sh)$/.test(each) && !/^-\w*c$/.test(command[index - 1] ?? ''),
   );
+}
+
+/** Finds a script next to its scenario's file, unless the working folder has it. */
+export function besideScenario(definition: ScriptScenarioDefinition, file: string): ScriptScenarioDefinition {
+  const { command } = resolveScriptScenario(definition);
+  const index = scriptIndexIn(command);
+  if (index < 0 || existsSync(command[index]!)) return definition;
+  const beside = resolve(dirname(file), command[index]!);
+  return existsSync(beside) ? { ...definition, command: command.with(index, beside) } : definition;
 }
 
 /** Returns the scenario's name, or else that of its script or program. */

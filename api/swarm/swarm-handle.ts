@@ -15,6 +15,7 @@ import type { SidecarLink } from './sidecar-client.ts';
 import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
 import { hasUncountedSteps } from './uncounted-steps.ts';
+import { sampleOf } from './weight-sample.ts';
 
 interface SwarmParts {
   readonly client: SidecarLink;
@@ -133,11 +134,12 @@ export class Swarm {
    * @throws MurmurError with the code CONFIG_INVALID, TRAINING_DIVERGED or PEER_FAILED
    */
   async step(): Promise<void> {
-    const { transfer, overwrites, client, isSimulated } = this.#open();
+    const { transfer, overwrites, client, isSimulated, model, weightNames } = this.#open();
     if (isSimulated) {
       await this.#leavingOnError(async () => {
         // The simulator may be timing this step, and a read waits for the device.
-        await sampleOf(await this.#checkedWeights());
+        model.refresh();
+        await sampleOf(model.named(weightNames));
         await client.request({ op: 'step', steps: 1 });
       });
     }

@@ -1,10 +1,9 @@
-import { constants, existsSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { constants, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { builtInNames, loadScenario } from '../../scenarios/load.ts';
 import { applyScriptOverrides } from '../../scenarios/overrides.ts';
 import type { ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
-import { hasCommand, resolveScriptScenario, scriptIndexIn } from '../../scenarios/script-scenario.ts';
+import { hasCommand } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** Returns a script's scenario, or null if the arguments are meant for the built-in trainer. Throws CONFIG_INVALID. */
@@ -21,15 +20,6 @@ export async function scriptIn(
   }
   if (first.endsWith('.json') || (await builtInNames()).includes(first) || !hasDashes) return null;
   return applyScriptOverrides({ command: [...args] }, set);
-}
-
-/** Finds a script next to its scenario's file, unless the working folder has it. */
-export function besideScenario(definition: ScriptScenarioDefinition, file: string): ScriptScenarioDefinition {
-  const { command } = resolveScriptScenario(definition);
-  const index = scriptIndexIn(command);
-  if (index < 0 || existsSync(command[index]!)) return definition;
-  const beside = resolve(dirname(file), command[index]!);
-  return existsSync(beside) ? { ...definition, command: command.with(index, beside) } : definition;
 }
 
 /** Throws CONFIG_INVALID if the user has passed one of these options. */

@@ -1,11 +1,11 @@
 import { Command } from 'commander';
 import { launchScript } from '../../runner/script/launch/launch-script.ts';
+import { given } from '../../runner/script/simulation/simulation-options.ts';
 import type { ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
 import { resolveScriptScenario } from '../../scenarios/script-scenario.ts';
 import type { HostFlags } from '../launch-flags.ts';
 import { readHostFlags, refuseLineBreaks, takesHosts } from '../launch-flags.ts';
 import { execute } from './execute.ts';
-import { given } from './simulation-flags.ts';
 
 /** The command of the Python package. */
 export const launchScriptCommand = takesHosts(

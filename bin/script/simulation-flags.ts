@@ -1,26 +1,13 @@
 import { type Command, Option } from 'commander';
-import type { ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
-import type { Coding } from '../../scenarios/simulation.ts';
 import { CODINGS } from '../../scenarios/simulation.ts';
-import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { parseHangTimeout, parseLatency } from '../flags.ts';
-
-export interface SimulationFlags {
-  /** In milliseconds, like `latency`. */
-  step?: number;
-  /** In bytes per second. */
-  uplink?: number;
-  latency?: number;
-  coding?: Coding;
-  timeout?: number;
-}
 
 /** Adds the flags that `exec` and `compare` share. */
 export function takesSimulation(command: Command): Command {
   return command
     .option('--latency <time>', "one-way latency of a script's simulated links, such as 30ms", parseLatency)
     .addOption(
-      new Option('--coding <name>', "how a simulated script pays for its sidecar's work (default: overlapped)").choices(
+      new Option('--coding <name>', 'how simulated peers pay for encoding and decoding (default: overlapped)').choices(
         CODINGS,
       ),
     )
@@ -29,27 +16,4 @@ export function takesSimulation(command: Command): Command {
       'real time without a step after which a simulated script counts as hung (default: 300)',
       parseHangTimeout,
     );
-}
-
-/** Returns the definition with the flags applied. It gets a `simulation` only if one of them is given. */
-export function withSimulationFlags(
-  definition: ScriptScenarioDefinition,
-  { step, uplink, latency, coding, timeout }: SimulationFlags,
-): ScriptScenarioDefinition {
-  if ([step, uplink, latency, coding, timeout].every((flag) => flag === undefined)) return definition;
-  const { simulation } = definition;
-  return {
-    ...definition,
-    simulation: {
-      ...simulation,
-      ...given({ coding, timeoutSeconds: timeout }),
-      step: { ...simulation?.step, ...given({ ms: step }) },
-      links: { ...simulation?.links, ...given({ latencyMs: latency, uplinkMbits: uplink && uplink / BYTES_PER_MBIT }) },
-    },
-  };
-}
-
-/** Drops the flags that were not given. */
-export function given<T extends object>(flags: T): Partial<T> {
-  return Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== undefined)) as Partial<T>;
 }

@@ -39,6 +39,11 @@ export class RunFolder {
     return new RunFolder(path);
   }
 
+  /** Opens the folder of an earlier run. */
+  static open(path: string): RunFolder {
+    return new RunFolder(path);
+  }
+
   /** Writes a value as indented JSON. */
   writeJson(name: string, value: unknown): Promise<string> {
     return this.write(name, `${JSON.stringify(value, null, 2)}\n`);
@@ -116,7 +121,11 @@ export function folderName({ name }: { readonly name: string }, startedAtMs: num
 
 /** Like `folderName`, for a name that may contain any characters. */
 export function safeFolderName(name: string, startedAtMs: number): string {
-  return folderName({ name: name.replace(/[^\w-]+/g, '_').slice(0, MAX_NAME_LENGTH) }, startedAtMs);
+  return folderName({ name: safeName(name) }, startedAtMs);
+}
+
+export function safeName(name: string): string {
+  return name.replace(/[^\w-]+/g, '_').slice(0, MAX_NAME_LENGTH);
 }
 
 /** See `RunFolder.create`. */

@@ -14,6 +14,8 @@ export interface Curve {
   readonly dash: Dash;
   /** Whether the curve is drawn bold and on top of the others. */
   readonly strong: boolean;
+  /** Whether each point is marked. */
+  readonly hasDots?: boolean;
   readonly points: readonly Point[];
 }
 
@@ -71,11 +73,12 @@ export function curvesFigure(init: CurvesInit): Figure {
   };
 }
 
-function line({ x, y }: Frame, { points, color, dash, strong }: Curve): Plot.Markish {
-  return Plot.line(
-    points.map((point) => [x(point.x), y(point.y)]),
-    { stroke: color, strokeDasharray: dashes[dash], strokeWidth: strong ? 2.6 : 1.5, clip: true },
-  );
+function line({ x, y }: Frame, { points, color, dash, strong, hasDots }: Curve): Plot.Markish {
+  const places = points.map((point) => [x(point.x), y(point.y)]);
+  return [
+    Plot.line(places, { stroke: color, strokeDasharray: dashes[dash], strokeWidth: strong ? 2.6 : 1.5, clip: true }),
+    hasDots ? Plot.dot(places, { fill: color, r: 4, clip: true }) : null,
+  ];
 }
 
 /** A horizontal line at the target, and a vertical line where the target was reached. */

@@ -1,5 +1,6 @@
 import type { LoggedTarget, ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
+import type { MergedLogs } from '../logs/merge-logs.ts';
 import { ownLoopIn } from '../logs/own-loop-logs.ts';
 import { readLog } from '../logs/read-log.ts';
 import type { ReportedOwnLoop } from '../report-own-loop.ts';
@@ -12,8 +13,7 @@ import { datedNameOf, inRunFolder } from './script-run.ts';
 /** A run of a script with its summary and its report. */
 export interface ReportedScript extends ReportedOwnLoop {
   readonly metrics: RunMetrics;
-  /** Whether copying the initial weights took long enough to be logged. */
-  readonly hasSlowStart: boolean;
+  readonly events: MergedLogs['events'];
   /** Why the run has failed, or null if it has not. */
   readonly problem: string | null;
 }
@@ -47,7 +47,7 @@ export async function reportScript(
   return {
     ...reported,
     metrics: logged.metrics,
-    hasSlowStart: logged.merged.events.some((event) => event.type === 'transfer' && event.content === 'start'),
+    events: logged.merged.events,
     problem: failure ?? folder.missing?.message ?? execProblem(copies, reported.summary),
   };
 }

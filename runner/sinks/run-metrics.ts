@@ -111,6 +111,9 @@ export class RunMetrics implements EventSink {
   /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
   trainingFromMs: number | null = null;
   trainingToMs: number | null = null;
+  /** When the last of the first peers had loaded, and when the last peer had its final model. */
+  loadedAtMs: number | null = null;
+  finishedAtMs: number | null = null;
   /** The codes of the warnings that any peer has given. */
   readonly warnings = new Set<string>();
   #finishing = false;
@@ -156,6 +159,7 @@ export class RunMetrics implements EventSink {
         if (event.state === 'left' && peer.trainingToMs === null) this.#outlived(event.member);
         break;
       case 'ready':
+        if (this.trainingFromMs === null) this.loadedAtMs = event.atMs;
         peer.shard ??= event.shard;
         peer.backend = event.backend;
         peer.parameters = event.parameters;
@@ -200,6 +204,7 @@ export class RunMetrics implements EventSink {
         if (event.code === 'TARGET_LOST') this.#resume(peer);
         break;
       case 'finished':
+        this.finishedAtMs = event.atMs;
         peer.report = event.report;
         setScores(peer, event.report);
         addPoint(peer, event.atMs, event.report);

@@ -1,6 +1,6 @@
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { isLowerBetter, POOLED_PREFIX } from '../../src/support/score-names.ts';
+import { isLowerBetter, knownGreaterIsBetter, POOLED_PREFIX } from '../../src/support/score-names.ts';
 import type { MergedLogs } from '../logs/merge-logs.ts';
 import { type EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
 import { loggedNames, peersLogging } from './logged-values.ts';
@@ -16,6 +16,13 @@ export function parseLoggedTarget(text: string): LoggedTarget {
   }
   const isLower = operator === '=' ? isLowerBetter(metric) : operator === '<=';
   return { metric, value, better: isLower ? 'lower' : 'higher' };
+}
+
+/** Returns a warning if `parseLoggedTarget` has to guess the direction, and otherwise null. */
+export function directionWarning(text: string): string | null {
+  const { metric, value, better } = parseLoggedTarget(text);
+  if (/[<>]=/.test(text) || knownGreaterIsBetter(metric) === (better === 'higher')) return null;
+  return `${metric} is not a standard metric, so ${better} is assumed to be better; write '${metric}<=${value}' or '${metric}>=${value}'`;
 }
 
 /** A pooled score takes precedence over what each peer has logged under its name. */

@@ -103,3 +103,8 @@ export function describeFailure(failure: Failure): string {
 export function isFailure(error: unknown, code?: FailureCode): error is MurmurError {
   return error instanceof MurmurError && (code === undefined || error.code === code);
 }
+
+/** Returns the CONFIG_INVALID error for a field or a flag. */
+export function configError(field: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+}

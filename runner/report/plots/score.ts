@@ -1,12 +1,11 @@
 import { metrics as directions, type Goal } from '../../../src/metrics.ts';
 import { formatScore } from '../../../src/support/format.ts';
-import type { EvaluationPoint, RunMetrics } from '../../sinks/run-metrics.ts';
-import { spread } from '../../summary/summary.ts';
+import type { EvaluationPoint } from '../../sinks/run-metrics.ts';
 import { type CurvesInit, curvesFigure, type Point } from '../curves.ts';
 import type { Figure } from '../figure.ts';
 import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
-import { overPeers } from '../over-peers.ts';
 import { bytes, type Quantity, runTime, samples, scoreIn } from '../quantity.ts';
+import { medianScores, scoresOf } from '../score-curves.ts';
 
 /**
  * The y-axis zooms in on the target. For an accuracy, it starts a fixed distance below the target. For a loss or error,
@@ -50,16 +49,6 @@ function figure(
     target: { level: value, label: `target ${formatScore(value, metric)}` },
     reachedAt,
   });
-}
-
-/** Each peer's evaluation scores, with `xOf` giving the x value of each evaluation. */
-function scoresOf({ peers }: RunMetrics, xOf: (point: EvaluationPoint) => number): Point[][] {
-  return peers.map(({ evaluations }) => evaluations.points.map((point) => ({ x: xOf(point), y: point.score })));
-}
-
-/** The curve of the median score across peers. */
-export function medianScores(metrics: RunMetrics, xOf: (point: EvaluationPoint) => number): Point[] {
-  return overPeers(scoresOf(metrics, xOf), (values) => spread(values)!.median);
 }
 
 /** The range of the y-axis around the target, where the differences between curves matter. */

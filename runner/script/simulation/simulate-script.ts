@@ -65,6 +65,6 @@ export async function stepMsOf(
   return ms;
 }
 
-function setupOf({ simulation, seed = DEFAULT_SEED }: ScriptScenario, ms: number): SimulatedSetup {
+export function setupOf({ simulation, seed = DEFAULT_SEED }: ScriptScenario, ms: number): SimulatedSetup {
   return { ...simulation, seed, step: { ...simulation.step, ms } };
 }

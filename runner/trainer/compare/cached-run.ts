@@ -1,19 +1,22 @@
-import { createHash } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../scenarios/manifest.ts';
 import { startFileOf } from '../../../scenarios/start.ts';
+import { perfect } from '../../../src/metrics.ts';
 import { manifestDigest } from '../../../src/run-identity.ts';
-import { nodeDisk } from '../../../src/support/disk.ts';
 import { linkedAbort } from '../../../src/support/linked-abort.ts';
+import { tokenizerCandidates } from '../../../trainer/data/text/text.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { fileStamps } from '../../compare/file-stamps.ts';
+import { completedText, type Progress, reachedText } from '../../compare/progress.ts';
+import { cacheKeyOf, RunCache } from '../../compare/run-cache.ts';
 import type { ProgressOutput } from '../../sinks/live-view.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
-import { COMPARED_FILE, type ComparedRun, findRun } from './compared-run.ts';
+import { type ComparedRun, comparedRunSchema, trainingSecondsOf } from './compared-run.ts';
 import type { Contestant } from './contestants.ts';
 import type { RunExtrapolator } from './extrapolation.ts';
 import type { PeerHosts } from './peer-hosts.ts';
-import type { Progress } from './progress.ts';
 
 /** The context shared by all runs of one setting. */
 export interface RunContext {
@@ -25,7 +28,11 @@ export interface RunContext {
   /** The base folder for a relative `data.path`. */
   readonly working: string;
   readonly hosts: PeerHosts | null;
+  /** See `RunCache`. */
+  readonly fresh?: boolean;
 }
+
+export type CachedRun = ComparedRun & { readonly manifest: Manifest };
 
 /** A comparison prints one line per finished run instead of each run's live table. */
 const silent: ProgressOutput = { write: () => {} };
@@ -37,23 +44,28 @@ const silent: ProgressOutput = { write: () => {} };
  * @param pacer a run of the same system and setting with another seed, used for extrapolation
  */
 export async function cachedRun(
-  { components, progress, learning, place, working, hosts }: RunContext,
+  { components, progress, learning, place, working, hosts, fresh }: RunContext,
   contestant: Contestant,
   given: Scenario,
   label: string,
   pacer?: ComparedRun,
-): Promise<ComparedRun | null> {
+): Promise<CachedRun | null> {
   const scenario = contestant.prepare(given);
   const manifest = await manifestFor(scenario, working);
   const out = join(place, contestant.name);
   const cell = { scenario, manifest, out, working, hosts };
   const { seed } = scenario;
   const setting = settingOf(manifest, scenario, contestant.name);
-  const kept = (await findRun(out, setting)) ?? (pacer ? learning.follow(cell, pacer) : null);
+  const cache = new RunCache(out, comparedRunSchema, fresh);
+  const textOf = (run: ComparedRun) =>
+    manifest.target.value === perfect[manifest.target.metric]
+      ? completedText(run.total.seconds, run.finalScore)
+      : reachedText(trainingSecondsOf(run), run.bytes);
+  const kept: ComparedRun | null = (await cache.find(setting))?.record ?? (pacer ? learning.follow(cell, pacer) : null);
   if (kept !== null) {
     if (!kept.follows) learning.add(cell, kept);
-    progress.report(label, kept, null);
-    return kept;
+    progress.report(label, textOf(kept), kept.follows ? 'extrapolated' : 'cached');
+    return { ...kept, manifest };
   }
   const { clock } = components;
   const fromMs = clock.nowMs();
@@ -66,21 +78,38 @@ export async function cachedRun(
     await count?.end();
   });
   if (result === null) return null;
-  const run = { setting, seed, ...result.measures };
-  await nodeDisk.replace(join(result.folder, COMPARED_FILE), Buffer.from(JSON.stringify(run)));
+  const run = { seed, ...result.measures };
+  await cache.save(setting, result.folder, run);
   learning.add(cell, run);
-  progress.report(label, run, clock.nowMs() - fromMs);
-  return run;
+  progress.report(label, textOf(run), clock.nowMs() - fromMs);
+  return { ...run, manifest };
 }
 
 export async function manifestFor(scenario: Scenario, working: string): Promise<Manifest> {
   return manifestOf(scenario, working, await startFileOf(scenario, working, () => {}));
 }
 
-/** Hashes everything that determines a run, including the machines and links of a simulation. */
+/** Hashes everything that determines a run, including its data files, and the machines and links of a simulation. */
 export function settingOf(manifest: Manifest, { mode, simulation, processes }: Scenario, system: string): string {
   const surroundings = mode === 'simulated' ? simulation : { processes };
-  return createHash('sha256')
-    .update(JSON.stringify([manifestDigest(manifest), mode, surroundings, system]))
-    .digest('hex');
+  const {
+    data: { path, testPath, tokens },
+    compression,
+    evaluation,
+    backend,
+  } = manifest;
+  const files = fileStamps(
+    [path ?? [], testPath ?? [], tokens && path ? tokenizerCandidates(tokens, path) : []].flat(),
+  );
+  // Data that is too large to check counts as changed.
+  return cacheKeyOf(
+    manifestDigest(manifest),
+    compression,
+    evaluation,
+    backend,
+    mode,
+    surroundings,
+    system,
+    files ? [...files] : randomUUID(),
+  );
 }

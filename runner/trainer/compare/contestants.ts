@@ -1,9 +1,10 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { StrategyName } from '../../../peer/strategies.ts';
+import { type StrategyName, strategies } from '../../../peer/strategies.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import { peersCounted } from '../../../scenarios/manifest.ts';
 import { manifestDigest } from '../../../src/run-identity.ts';
-import { isFailure } from '../../../src/support/errors.ts';
+import { configError, isFailure } from '../../../src/support/errors.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { runScenario, type ScenarioComponents } from '../run-scenario.ts';
 import { type Measures, measuresOf } from './compared-run.ts';
@@ -40,17 +41,52 @@ export function strategyContestant(strategy: StrategyName): Contestant {
     name: strategy,
     learningRate: ({ training }) => training.learningRate,
     prepare: (scenario) => ({ ...scenario, exchange: { ...scenario.exchange, strategy } }),
-    async run(components, { scenario, out, working, hosts }, sentBy) {
+    async run(components, { scenario, manifest, out, working, hosts }, sentBy) {
       const places = hosts === null ? {} : { places: hosts.places };
       const outcome = await runScenario({ ...components, ...places }, scenario, { out, working });
       const { ending } = outcome;
       if (ending.kind === 'interrupted') return null;
       // A diverged run counts as a miss, not as an error.
       if (ending.kind === 'failed' && !isFailure(ending.error, 'TRAINING_DIVERGED')) throw ending.error;
-      return { folder: outcome.folder, measures: measuresOf(outcome, sentBy) };
+      return { folder: outcome.folder, measures: measuresOf(outcome, manifest, sentBy) };
     },
   };
 }
+
+export const ONE_MACHINE = 'one-machine';
+
+/** The swarm's fastest machine, with all the data and all the samples. */
+const oneMachine: Contestant = {
+  ...strategyContestant('none'),
+  name: ONE_MACHINE,
+  prepare(scenario) {
+    const { data, exchange, limits, simulation } = scenario;
+    if (data.shards === 'own')
+      throw configError(
+        '--strategies',
+        `${ONE_MACHINE} cannot read the private data of all peers`,
+        'use none, with which each peer trains alone',
+      );
+    const step = { ...simulation.step, slowness: Math.min(...[simulation.step.slowness].flat()) };
+    return {
+      ...scenario,
+      peers: 1,
+      processes: null,
+      data: { ...data, labelsPerPeer: null },
+      exchange: { ...exchange, strategy: 'none', untrusted: false },
+      limits: { ...limits, samples: limits.samples * peersCounted(scenario) },
+      simulation: { ...simulation, step, faults: [] },
+    };
+  },
+};
+
+/** The values of `--strategies`. */
+export const strategyContestants = new Map(
+  [...[...strategies.keys()].map((name) => strategyContestant(name as StrategyName)), oneMachine].map((each) => [
+    each.name,
+    each,
+  ]),
+);
 
 export function externalContestant(system: ExternalName): Contestant {
   return {

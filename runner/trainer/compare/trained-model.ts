@@ -1,18 +1,15 @@
-import { readdir, readFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import * as z from 'zod';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { nodeDisk } from '../../../src/support/disk.ts';
 import { withPlainWeights } from '../../../trainer/formats/interchange/plain-weights.ts';
 import { type Container, parametersOf } from '../../../trainer/formats/mur/container.ts';
 import { openContainer } from '../../../trainer/machine/container-file.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
+import { RunCache } from '../../compare/run-cache.ts';
 import { runScenario, type ScenarioComponents, type ScenarioPaths } from '../run-scenario.ts';
 import { manifestFor, settingOf } from './cached-run.ts';
 
-const schema = z.strictObject({
-  /** A hash of all settings that determine the training. */
-  setting: z.string(),
+const schema = z.object({
   /** The model file of median size, relative to the run's folder. */
   file: z.string(),
   /** The accuracy of the saved model on the whole test set, or null if the task has no accuracy. */
@@ -25,10 +22,7 @@ const schema = z.strictObject({
   denseBytes: z.number(),
 });
 
-/** The results file in a run's folder. It lets an interrupted comparison resume. */
-const RESULTS_FILE = 'trained.json';
-
-export interface TrainedModel extends Omit<z.output<typeof schema>, 'setting' | 'file'> {
+export interface TrainedModel extends Omit<z.output<typeof schema>, 'file'> {
   readonly container: Container;
 }
 
@@ -42,8 +36,12 @@ export async function trainedModel(
   paths: ScenarioPaths,
 ): Promise<TrainedModel | null> {
   const setting = settingOf(await manifestFor(scenario, paths.working), scenario, 'network');
-  const kept = await findModel(paths.out, setting);
-  if (kept !== null) return kept;
+  const cache = new RunCache(paths.out, schema);
+  const kept = await cache.find(setting);
+  if (kept !== null) {
+    const { file, ...measures } = kept.record;
+    return { container: await openContainer(join(kept.folder, file)), ...measures };
+  }
   const { clock } = components;
   const fromMs = clock.nowMs();
   const { ending, summary, folder } = await runScenario(
@@ -63,29 +61,8 @@ export async function trainedModel(
     seconds: (clock.nowMs() - fromMs) / 1000,
     denseBytes: denseBytes!,
   };
-  const record = { setting, file: relative(folder, file!), ...measures };
-  await nodeDisk.replace(join(folder, RESULTS_FILE), Buffer.from(JSON.stringify(record)));
+  await cache.save(setting, folder, { file: relative(folder, file!), ...measures });
   return { container, ...measures };
-}
-
-async function findModel(out: string, setting: string): Promise<TrainedModel | null> {
-  for (const name of await readdir(out).catch(() => [])) {
-    const text = await readFile(join(out, name, RESULTS_FILE), 'utf8').catch(() => null);
-    const kept = text === null ? null : parsed(text);
-    if (kept?.setting !== setting) continue;
-    const { setting: _, file, ...measures } = kept;
-    return { container: await openContainer(join(out, name, file)), ...measures };
-  }
-  return null;
-}
-
-/** Returns null for an invalid or incompatible file, so that the model is trained again. */
-function parsed(text: string): z.output<typeof schema> | null {
-  try {
-    return schema.parse(JSON.parse(text));
-  } catch {
-    return null;
-  }
 }
 
 /** Counts multiply-adds per sample. Each nonzero weight is used once per position of its layer's output. */

@@ -1,12 +1,12 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { Progress } from '../../compare/progress.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
 import { cachedRun, manifestFor } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { strategyContestant } from './contestants.ts';
 import { type ExchangeTrial, exchangeTrials, fastest } from './exchange-trials.ts';
 import { RunExtrapolator } from './extrapolation.ts';
-import { Progress } from './progress.ts';
 
 export interface TuneExchangeInit {
   readonly scenario: Scenario;
@@ -35,7 +35,8 @@ export async function tuneExchange(
   { scenario, trials, folder, working }: TuneExchangeInit,
 ): Promise<TunedExchange | null> {
   const isAdaptive = scenario.exchange.strategy === 'adaptive';
-  const progress = new Progress(components, (isAdaptive ? 2 : 1) + trials);
+  const progress = new Progress(components.progress);
+  progress.expect((isAdaptive ? 2 : 1) + trials);
   const context = { components, progress, learning: new RunExtrapolator(), place: folder, working, hosts: null };
   const adaptive = isAdaptive
     ? await cachedRun(context, strategyContestant('adaptive'), { ...scenario, control: null }, 'adaptive')

@@ -42,7 +42,7 @@ test.each([
     const sidecar = { activity: { peersInReach: 2, estimate: { plan: { passRounds: 12, rate: 0.02 } } } } as Sidecar;
     const workMs = syncWorkMs(sidecar.activity, 1e8, coding.costs!);
     const round = async () => {
-      coding.charge(sidecar, isInBackground);
+      coding.charge(sidecar.activity, isInBackground);
       await coding.beforeStep();
       await sleep(clock, workMs / 4);
       return coding.beforeSync();

@@ -46,6 +46,16 @@ export function compresses(budget: CompressionBudget | null): budget is Compress
   return bytes !== undefined || density < 1 || levels !== null || quantizerOf(quantizer).round !== undefined;
 }
 
+/** Names the kind of replica that a budget gives, or returns null for a dense one. */
+export function describeBudget(budget: CompressionBudget | null): string | null {
+  if (budget?.loss !== undefined) return `allowed loss ${budget.loss}`;
+  const final = budget?.student?.budget ?? budget;
+  if (!compresses(final)) return null;
+  const { bytes, density, levels, quantizer } = final;
+  if (bytes !== undefined) return `${bytes} bytes`;
+  return [density < 1 && `density ${density}`, levels && `${levels} levels`, quantizer].filter(Boolean).join(', ');
+}
+
 /** Returns the largest drop in score that any peer's goal allows. */
 export function maxAllowedLoss({ compression: { enabled, goal = [] } }: Pick<Manifest, 'compression'>): number {
   const aims = enabled ? [goal].flat().map(fileGoal) : [];

@@ -115,6 +115,9 @@ export async function externalRun(
     samplesPerSecond: (1000 * last.samples) / (last.atMs - begunMs),
     byTime: scores.map((each) => ({ x: secondsAt(each), y: each.score })),
     byBytes: sentBy ? scores.map(({ atMs, score }) => ({ x: sentBy(atMs), y: score })) : [],
+    total: { seconds: (last.atMs - begunMs) / 1000, bytes: sentBy?.(last.atMs) ?? null, samples: last.samples },
+    replicas: [],
+    warnings: [],
   };
 }
 

@@ -18,7 +18,9 @@ function place(line: string, seed: number, strategy = 'all-reduce', simulation: 
 function run(seed: number, end: number, reached = true): ComparedRun {
   const samples = 1000 * seed;
   return {
-    setting: `${seed}`,
+    total: { seconds: 0, bytes: null, samples: null },
+    replicas: [],
+    warnings: [],
     seed,
     seconds: reached ? end : null,
     loadingSeconds: 0,

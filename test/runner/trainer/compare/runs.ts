@@ -1,12 +1,13 @@
 import type { ComparedRun } from '../../../../runner/trainer/compare/compared-run.ts';
-import type { Comparison, System } from '../../../../runner/trainer/compare/systems.ts';
 
 /** Builds a system from the times of its runs. Null is a run that missed the target. */
-export function system(name: string, times: readonly (number | null)[]): System {
+export function system(name: string, times: readonly (number | null)[]) {
   const runs = times.map((seconds, index): ComparedRun => {
     const reached = seconds !== null;
     return {
-      setting: `${name}-${index}`,
+      total: { seconds: 0, bytes: null, samples: null },
+      replicas: [],
+      warnings: [],
       seed: index + 1,
       seconds,
       loadingSeconds: 0.5,
@@ -19,9 +20,4 @@ export function system(name: string, times: readonly (number | null)[]): System 
     };
   });
   return { name, rate: null, runs };
-}
-
-export function comparisonOf(...systems: readonly System[]): Comparison {
-  const target = { metric: 'accuracy', value: 0.95, replicaBytes: null } as const;
-  return { scenario: 'digits', mode: 'simulated', link: '10mbit', step: null, target, systems };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isSettled, trimmedMean } from '../../../../runner/trainer/compare/trimmed-mean.ts';
+import { isSettled, trimmedMean } from '../../../runner/compare/trimmed-mean.ts';
 
 test('drops the fastest and slowest run, and gives a confidence interval for the rest', () => {
   const estimate = trimmedMean([10, 1, 2, 3, 4, 5, 6, 7, 8, 9])!;

@@ -1,0 +1,38 @@
+import { join } from 'shlex';
+import { runComparison } from '../runner/compare/compare.ts';
+import type { ComparedWorkload } from '../runner/compare/comparison.ts';
+import type { Findings } from '../runner/compare/findings.ts';
+import { scriptWorkload } from '../runner/script/compare/workload.ts';
+import { trainerWorkload } from '../runner/trainer/compare/workload.ts';
+import { configError } from '../src/support/errors.ts';
+import type { CompareOptions } from './compare.ts';
+import type { ScenarioSource } from './run.ts';
+import { scriptComponents, scriptOf } from './script.ts';
+import { checkOptions, libraryComponents } from './support.ts';
+
+/** Implements `compare`. Returns null if it is aborted. */
+export async function compareSources(sources: readonly unknown[], options: CompareOptions): Promise<Findings[] | null> {
+  checkOptions('compare', options);
+  const { progress, signal = new AbortController().signal, ...flags } = options;
+  const components = libraryComponents(progress, signal);
+  const script = sources.length === 1 ? await scriptOf(sources[0], options) : null;
+  if (script === null && options.baseline)
+    throw configError('baseline', 'applies only to a script', 'add one-machine to the strategies');
+  const workload: ComparedWorkload = script
+    ? scriptWorkload(scriptComponents(progress, signal), script, { ...flags, peers: undefined })
+    : await trainerWorkload(components, sources as ScenarioSource[], flags);
+  const files = sources.map((source) => (typeof source === 'string' ? source : 'SCENARIO'));
+  return (await runComparison(components, workload, ['compare', ...files, ...argumentsOf(flags)]))?.results ?? null;
+}
+
+/** Returns the flags of `murmur compare` that correspond to the options. */
+function argumentsOf({ set = [], baseline, ...rest }: CompareOptions): string[] {
+  const flags = [
+    ...Object.entries({ ...rest, baseline: baseline && join([...baseline]) }),
+    ...set.map((text) => ['set', text]),
+  ];
+  return flags.flatMap(([name, value]) => {
+    if (value === undefined || value === false) return [];
+    return value === true ? `--${name}` : [`--${name}`, String(value)];
+  });
+}

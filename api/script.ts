@@ -1,0 +1,69 @@
+/** What `run` and `compare` do with a scenario that has a command. */
+import { reportScript, runScript } from '../runner/script/run-script.ts';
+import { NO_OUTPUT, type ScriptComponents } from '../runner/script/script-run.ts';
+import { given } from '../runner/script/simulation/simulation-options.ts';
+import { requireLogged } from '../runner/summary/logged-target.ts';
+import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
+import { loadScenario } from '../scenarios/load.ts';
+import { applyScriptOverrides } from '../scenarios/overrides.ts';
+import {
+  besideScenario,
+  hasCommand,
+  resolveScriptScenario,
+  type ScriptScenarioDefinition,
+} from '../scenarios/script-scenario.ts';
+import { configError, MurmurError } from '../src/support/errors.ts';
+import { AbortError } from './errors.ts';
+import type { RunOptions, ScenarioOptions } from './run.ts';
+import { guardCallback } from './support.ts';
+
+const TRAINER_OPTIONS = ['backend', 'processes', 'tune'];
+
+/** Returns the definition with its overrides, or null for a scenario of the trainer. Throws CONFIG_INVALID. */
+export async function scriptOf(source: unknown, options: ScenarioOptions): Promise<ScriptScenarioDefinition | null> {
+  const loaded: unknown = typeof source === 'string' ? await loadScenario(source) : source;
+  if (!hasCommand(loaded)) return null;
+  const refused = TRAINER_OPTIONS.find((name) => name in given(options));
+  if (refused !== undefined) throw configError(refused, 'applies only to the built-in trainer', 'remove this option');
+  const { seed, peers, set = [] } = options;
+  return {
+    ...applyScriptOverrides(typeof source === 'string' ? besideScenario(loaded, source) : loaded, set),
+    ...given({ seed, peers }),
+  };
+}
+
+export function scriptComponents(progress: RunOptions['progress'], signal: AbortSignal): ScriptComponents {
+  return {
+    output: progress ? { stdout: progress, stderr: progress } : NO_OUTPUT,
+    notify: (line) => progress?.write(`${line}\n`),
+    signal,
+  };
+}
+
+export async function runCommand(definition: ScriptScenarioDefinition, options: RunOptions): Promise<OwnLoopSummary> {
+  const scenario = resolveScriptScenario({ ...definition, ...given({ mode: options.mode }) });
+  const events = guardCallback(options.onEvent, options.signal);
+  const throwIfStopped = () => {
+    events.rethrow();
+    if (events.signal.aborted) throw new AbortError(events.signal.reason);
+  };
+  try {
+    throwIfStopped();
+    const components = { ...scriptComponents(options.progress, events.signal), onEvent: events.call };
+    const ran = runScript(components, scenario, options.out ?? 'runs');
+    const { summary, metrics, problem } = await ran
+      .then((run) => reportScript(run, scenario.target))
+      .finally(throwIfStopped);
+    if (problem !== null)
+      throw new MurmurError({
+        code: 'PEER_FAILED',
+        peer: summary.scenario,
+        problem,
+        hint: `the results are in ${(await ran).folder.path}`,
+      });
+    if (scenario.target !== null) requireLogged(scenario.target, metrics);
+    return summary;
+  } finally {
+    events.stop();
+  }
+}

@@ -1,0 +1,118 @@
+import { Command, Option } from 'commander';
+import { split } from 'shlex';
+import { runComparison } from '../runner/compare/compare.ts';
+import type { ComparedWorkload, Run } from '../runner/compare/comparison.ts';
+import { tableOf } from '../runner/compare/findings.ts';
+import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../runner/script/compare/workload.ts';
+import type { ProgressOutput } from '../runner/sinks/live-view.ts';
+import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
+import { configError } from '../src/support/errors.ts';
+import { exitStatus } from './exit-status.ts';
+import { parseLengths, parseList, parsePeers, parseSeed, parseSeeds, parseStepTime } from './flags.ts';
+import { columns, printNotice } from './output.ts';
+import { targetOption } from './report.ts';
+import { withScriptComponents } from './script/execute.ts';
+import { takesSimulation } from './script/simulation-flags.ts';
+
+export interface CompareFlags extends ScriptCompareOptions {
+  json?: boolean;
+}
+
+/** Adds the flags that both packages have. */
+export function takesComparison(command: Command, strategies: readonly string[] = [OWN_STRATEGY]): Command {
+  return takesSimulation(
+    command
+      .option('--peers <n>', 'number of peers; for a script also a list, such as 2,4,8', (text) =>
+        parseList(text).map(parsePeers),
+      )
+      .option('--links <rates>', 'link speeds to test, such as 10mbit,100mbit', parseList)
+      .option('--steps <times>', 'simulated durations of a gradient step, such as 5ms,50ms', parseList)
+      .addOption(new Option('--step <time>').argParser(parseStepTime).conflicts('steps').hideHelp())
+      .option(
+        '--lengths <list>',
+        "compare complete runs of these lengths, which replace {length} in a script's command, or a scenario's limit",
+        parseLengths,
+      )
+      .option(
+        '--baseline <command>',
+        'a separate command for one machine, such as "python train.py --all-sites"',
+        parseBaseline,
+      )
+      .option('--fresh', 'train again instead of reusing finished runs')
+      .option('--seed <n>', 'the first seed', parseSeed)
+      .option(
+        '--seeds <n>',
+        'runs per system, all with the same seeds (default: 1 for a script, otherwise 10)',
+        parseSeeds,
+      )
+      .option(
+        '--strategies <names>',
+        `strategies to compare, or one-machine; a script has only ${OWN_STRATEGY} (default: ${strategies.join(', ')})`,
+        parseList,
+      )
+      .option('--external <names>', 'Python baselines for the built-in trainer, such as ddp,hivemind', parseList)
+      .addOption(
+        new Option('--mode <name>', 'run peers on a virtual clock, in local processes, or in network namespaces')
+          .choices(['simulated', 'real', 'hosts'])
+          .default('simulated'),
+      )
+      .addOption(targetOption().argParser(String)),
+  )
+    .option('--out <folder>', 'parent folder for the results', 'runs')
+    .option('--json', 'print the results as JSON on standard output, and progress on standard error');
+}
+
+/** The command of the Python package. */
+export const compareScriptCommand = takesComparison(
+  new Command('compare')
+    .description('measure whether your training script reaches a target faster in a swarm than on one machine')
+    .usage('--target <name=value> [options] -- <command...>')
+    .argument('<command...>', 'the program and its arguments, such as python train.py; no shell is used'),
+).action(async (command: string[], flags: CompareFlags) => {
+  process.exitCode = await compareScript({ command }, flags);
+});
+
+/** Returns the exit status. */
+export function compareScript(definition: ScriptScenarioDefinition, flags: CompareFlags): Promise<number> {
+  const { json = false } = flags;
+  return withScriptComponents(json, (components) =>
+    compareAndPrint(
+      { progress: components.output.stdout, interrupt: components.signal },
+      scriptWorkload(components, definition, flags),
+      json,
+    ),
+  );
+}
+
+/** Returns the exit status. */
+export async function compareAndPrint<R extends Run>(
+  components: { readonly progress: ProgressOutput; readonly interrupt: AbortSignal },
+  workload: ComparedWorkload<R>,
+  json: boolean,
+): Promise<number> {
+  const outcome = await runComparison(components, workload, process.argv.slice(2));
+  if (outcome === null) {
+    printNotice('interrupted; run the same command again to resume');
+    return exitStatus.failed;
+  }
+  for (const { comparison, findings } of outcome.sections) {
+    const table = columns(tableOf(comparison, findings), ['system']);
+    const warnings = findings.warnings.map((warning) => `Warning: ${warning}`);
+    components.progress.write(
+      `\n${[comparison.title, ...table, '', findings.verdict, '', ...warnings, ...findings.notes].join('\n')}\n`,
+    );
+  }
+  components.progress.write(`\npage  ${outcome.pageFile}\n`);
+  if (json) process.stdout.write(`${JSON.stringify(outcome.json)}\n`);
+  return outcome.results.some(({ rows }) => rows.some(({ reached }) => reached > 0))
+    ? exitStatus.reached
+    : exitStatus.notReached;
+}
+
+function parseBaseline(text: string): string[] {
+  try {
+    return split(text);
+  } catch {
+    throw configError('--baseline', 'has an unclosed quote or escape', 'write it as in a shell');
+  }
+}

@@ -1,0 +1,29 @@
+import { join } from 'shlex';
+import type { Doubt } from './comparison.ts';
+import { LENGTH_PLACEHOLDER, lengthIndexIn } from './lengths.ts';
+
+/** Returns the command line of `murmur` with these arguments, in which some flags are added or replaced. */
+export function commandWith(args: readonly string[], flags: Doubt['flags']): string {
+  const end = args.includes('--') ? args.indexOf('--') : args.length;
+  const isReplaced = (word = '') => word.startsWith('--') && word !== '--set' && word.slice(2) in flags;
+  const isValue = (before = '') => isReplaced(before) && flags[before.slice(2)] !== true;
+  const kept = args
+    .slice(0, end)
+    .filter((word, index) => word !== '--fresh' && !isReplaced(word.split('=')[0]) && !isValue(args[index - 1]));
+  const added = Object.entries(flags).flatMap(([name, value]) => (value === true ? `--${name}` : [`--${name}`, value]));
+  const script = args.slice(end);
+  return join([
+    'murmur',
+    ...kept,
+    ...added,
+    ...('lengths' in flags && script.length > 0 ? withPlaceholder(script) : script),
+  ]);
+}
+
+function withPlaceholder(script: readonly string[]): readonly string[] {
+  if (script.some((word) => word.includes(LENGTH_PLACEHOLDER))) return script;
+  const index = lengthIndexIn(script);
+  return index < 0
+    ? [...script, '--epochs', LENGTH_PLACEHOLDER]
+    : script.with(index, script[index]!.replace(/\d+$/, LENGTH_PLACEHOLDER));
+}

@@ -1,0 +1,43 @@
+import { join } from 'node:path';
+import { nodeDisk } from '../../src/support/disk.ts';
+import type { ProgressOutput } from '../sinks/live-view.ts';
+import type { ComparedWorkload, Run } from './comparison.ts';
+import { type Findings, findingsOf } from './findings.ts';
+import { runGrid } from './grid.ts';
+import type { Section } from './page.ts';
+import { Progress } from './progress.ts';
+
+export interface ComparisonOutcome<Json> {
+  readonly sections: readonly Section[];
+  /** One for each setting. */
+  readonly results: (Json & Findings)[];
+  /** The content of `compare.json`, which is a list only if there are several settings. */
+  readonly json: object;
+  readonly pageFile: string;
+}
+
+/**
+ * Runs a comparison, and writes `compare.json` and `compare.html`. Returns null if it is interrupted.
+ *
+ * @param args The arguments with which `murmur` runs it.
+ */
+export async function runComparison<R extends Run, Json extends object>(
+  { progress, interrupt }: { readonly progress: ProgressOutput; readonly interrupt: AbortSignal },
+  workload: ComparedWorkload<R, Json>,
+  args: readonly string[],
+): Promise<ComparisonOutcome<Json> | null> {
+  if (interrupt.aborted) return null;
+  const comparisons = await runGrid(workload, new Progress(progress)).catch((error) =>
+    interrupt.aborted ? null : Promise.reject(error),
+  );
+  if (comparisons === null || interrupt.aborted) return null;
+  const sections = comparisons.map((comparison) => ({ comparison, findings: findingsOf(comparison, args) }));
+  const results = sections.map(({ comparison, findings }) => ({ ...comparison.json, ...findings }));
+  const json = results.length === 1 ? results[0]! : results;
+  await nodeDisk.replace(join(workload.folder, 'compare.json'), Buffer.from(`${JSON.stringify(json, null, 2)}\n`));
+  // Imported lazily, because the charting library is slow to load.
+  const { comparisonPage } = await import('./page.ts');
+  const pageFile = join(workload.folder, 'compare.html');
+  await nodeDisk.replace(pageFile, Buffer.from(comparisonPage(sections)));
+  return { sections, results, json, pageFile };
+}

@@ -1,0 +1,40 @@
+/** Suggests values for `--lengths`. */
+import type { Comparison, Doubt } from './comparison.ts';
+import { ascending } from './grid.ts';
+import type { SeedResult } from './rows.ts';
+
+export const LENGTH_PLACEHOLDER = '{length}';
+/** The guess for a script whose command names no length. */
+export const DEFAULT_EPOCHS = 8;
+
+export function ownLengths({ length }: Comparison): Doubt['flags'] {
+  return flagOf([1 / 8, 1 / 4, 1 / 2, 1, 2].map((factor) => Math.ceil(factor * length)));
+}
+
+export function longerLengths({ length, lengths }: Comparison): Doubt['flags'] {
+  const longest = lengths.at(-1) ?? length;
+  return flagOf([...(lengths.length > 0 ? lengths : [Math.ceil(length / 2), length]), 2 * longest, 4 * longest]);
+}
+
+/** Adds a length below that of each result. It is a whole number unless none is left. */
+export function finerLengths({ lengths }: Comparison, results: readonly SeedResult[]): Doubt['flags'] {
+  const between = results.map(({ run }) => (run.length! + (lengths[lengths.indexOf(run.length!) - 1] ?? 0)) / 2);
+  const whole = between.map(Math.ceil).filter((length) => !lengths.includes(length));
+  return flagOf([...lengths, ...(whole.length > 0 && lengths.every(Number.isInteger) ? whole : between)]);
+}
+
+/** Returns the index of the word that probably sets a script's length, or -1. */
+export function lengthIndexIn(command: readonly string[]): number {
+  const named = command.findIndex((word, index) =>
+    /^-*((num|n|max|total|train)[-_])*(epochs?|steps|iters|iterations)=\d+$/i.test(
+      word.includes('=') ? word : `${command[index - 1]}=${word}`,
+    ),
+  );
+  return named >= 0
+    ? named
+    : command.findIndex((word, index) => /^\d+$/.test(word) && !command[index - 1]?.startsWith('-'));
+}
+
+function flagOf(lengths: readonly number[]): Doubt['flags'] {
+  return { lengths: ascending(lengths).join() };
+}

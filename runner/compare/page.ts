@@ -1,0 +1,132 @@
+import { formatBytes, formatCount, formatSeconds } from '../../src/support/format.ts';
+import { printable } from '../../src/support/printable.ts';
+import { type Bar, barsFigure } from '../report/bars.ts';
+import { peerColors } from '../report/colors.ts';
+import { curvesFigure, type Point } from '../report/curves.ts';
+import type { Figure } from '../report/figure.ts';
+import { overPeers } from '../report/over-peers.ts';
+import { escapeHtml, figureSection, page, table } from '../report/page.ts';
+import { bytes, type Quantity, rate, runTime, samples, steps } from '../report/quantity.ts';
+import { spread } from '../summary/summary.ts';
+import type { Comparison } from './comparison.ts';
+import { type Findings, tableOf } from './findings.ts';
+import { costOf, type Row, rowsOf, type SeedResult } from './rows.ts';
+
+const SENT = bytes('bytes sent by all peers');
+/** The first scores would squeeze all others, so the axis shows this multiple of their median distance from the target. */
+const SHOWN_DISTANCES = 6;
+
+export interface Section {
+  readonly comparison: Comparison;
+  readonly findings: Findings;
+}
+
+/** Renders all settings as one self-contained page. */
+export function comparisonPage(sections: readonly Section[]): string {
+  return page(`Comparison: ${sections[0]!.comparison.title}`, sections.map(sectionOf).join('\n'));
+}
+
+function sectionOf({ comparison, findings }: Section): string {
+  const { verdict, command, warnings, notes } = findings;
+  const [head, ...rows] = tableOf(comparison, findings);
+  return [
+    `<h1>${escapeHtml(comparison.title)}</h1>`,
+    `<p><strong>${escapeHtml(command === null ? verdict : verdict.slice(0, -command.length))}</strong></p>`,
+    ...(command === null ? [] : [`<p><code>${escapeHtml(command)}</code></p>`]),
+    ...warnings.map((warning) => `<p><strong>Warning:</strong> ${escapeHtml(warning)}</p>`),
+    table(head!, rows),
+    `<p>${escapeHtml(notes.join(' '))}</p>`,
+    ...figuresOf(comparison).map(figureSection),
+  ].join('\n');
+}
+
+function figuresOf(comparison: Comparison): Figure[] {
+  const { unit, lengths, target } = comparison;
+  const metric = printable(target.metric);
+  const rows = rowsOf(comparison);
+  const colors = peerColors(rows.length);
+  const bars = (
+    title: string,
+    x: Quantity,
+    select: (result: SeedResult) => number | null,
+    format: (value: number) => string,
+  ) => {
+    const barOf = ({ name, results, seconds }: Row, index: number): Bar => {
+      const value = costOf(results, select);
+      return {
+        name: printable(name),
+        color: colors[index]!,
+        value,
+        text: value ? format(value.mean) : seconds ? 'not measured' : 'not reached',
+      };
+    };
+    return barsFigure(title, x, rows.map(barOf));
+  };
+  const median =
+    (key: 'byTime' | 'byBytes') =>
+    ({ results }: Row) => [
+      overPeers(
+        results.map((result) => result[key]),
+        (values) => spread(values)!.median,
+      ),
+    ];
+  return [
+    bars('Time to target', runTime, ({ seconds }) => seconds, formatSeconds),
+    ...(lengths.length > 0
+      ? [
+          scoresFigure(comparison, `Final ${metric} vs. time`, runTime, ({ results }) =>
+            results.map(({ byLength }) => byLength),
+          ),
+        ]
+      : [
+          scoresFigure(comparison, `Median ${metric} vs. time`, runTime, median('byTime')),
+          scoresFigure(comparison, `Median ${metric} vs. bytes sent`, SENT, median('byBytes')),
+        ]),
+    bars('Bytes sent to target', SENT, (result) => result.bytes, formatBytes),
+    bars(
+      `Statistical efficiency: ${unit} to target`,
+      { samples, steps }[unit],
+      (result) => result.samples,
+      formatCount,
+    ),
+    bars(`Hardware efficiency: ${unit} per second`, rate(unit), ({ run }) => run.samplesPerSecond, formatCount),
+  ];
+}
+
+function scoresFigure(
+  comparison: Comparison,
+  title: string,
+  x: Quantity,
+  curvesOf: (row: Row) => readonly (readonly Point[])[],
+): Figure {
+  const { metric, value } = comparison.target;
+  const rows = rowsOf(comparison);
+  const legend = peerColors(rows.length).map((color, index) => ({ label: rows[index]!.name, color }));
+  const hasDots = comparison.lengths.length > 0;
+  const curves = rows.flatMap((row, index) =>
+    curvesOf(row).map((points) => ({
+      ...legend[index]!,
+      label: null,
+      dash: 'solid' as const,
+      strong: false,
+      hasDots,
+      points,
+    })),
+  );
+  const scores = [value, ...curves.flatMap(({ points }) => points.map(({ y }) => y))];
+  const { min, max } = spread(scores)!;
+  const reach =
+    SHOWN_DISTANCES * spread(scores.map((score) => Math.abs(score - value)))!.median || Number.POSITIVE_INFINITY;
+  return curvesFigure({
+    title,
+    description: `${title}, for each system`,
+    legend,
+    x,
+    y: { name: printable(metric), units: [[1, '']] },
+    curves,
+    isLogarithmic: true,
+    yFrom: Math.max(min, value - reach),
+    yTo: Math.min(max, value + reach),
+    target: { level: value, label: `target ${value}` },
+  });
+}

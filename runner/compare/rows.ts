@@ -1,0 +1,89 @@
+import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
+import type { Point } from '../report/curves.ts';
+import type { Comparison, MeasuredSystem, ReplicaResult, Run, Trial } from './comparison.ts';
+import { NOISE_DEVIATIONS, shortfallOf } from './crossing.ts';
+import { type Estimate, trimmedMean } from './trimmed-mean.ts';
+
+/** The result of one kind of replica with one seed. */
+export interface SeedResult<R extends Run = Run> extends ReplicaResult {
+  /** The shortest run that has met the target, or else the longest. */
+  readonly run: R & Trial;
+  /** With lengths, the final score of each run against its time. */
+  readonly byLength: readonly Point[];
+}
+
+/** One kind of replica of one system. */
+export interface Row {
+  readonly name: string;
+  readonly system: MeasuredSystem;
+  readonly replica: string | null;
+  readonly results: readonly SeedResult[];
+  /** Null if too many seeds have missed the target. */
+  readonly seconds: Estimate | null;
+}
+
+export function rowsOf({ systems, target }: Pick<Comparison, 'systems' | 'target'>): Row[] {
+  const areDense = systems.flatMap(replicasOf).every((replica) => replica === null);
+  return systems.flatMap((system) =>
+    replicasOf(system).map((replica) => {
+      const results = system.seeds.flatMap((runs) => resultOf(runs, target, replica) ?? []);
+      const name = areDense ? system.name : `${system.name} (${replica ?? 'dense'})`;
+      return { name, system, replica, results, seconds: costOf(results, ({ seconds }) => seconds) };
+    }),
+  );
+}
+
+/** Estimates a cost over the seeds. That of a miss is null, and counts as infinite. */
+export function costOf<T>(results: readonly T[], select: (result: T) => number | null): Estimate | null {
+  const estimate = trimmedMean(results.map((result) => select(result) ?? Number.POSITIVE_INFINITY));
+  return estimate?.low == null ? estimate : { ...estimate, low: Math.max(0, estimate.low) };
+}
+
+/** Returns the result of shard 0's kind of replica in the runs of one seed. */
+export function mainResultOf<R extends Run>(runs: readonly (R & Trial)[], target: LoggedTarget): SeedResult<R> {
+  return resultOf(runs, target, runs.at(-1)!.replicas[0]!.replica)!;
+}
+
+function replicasOf({ seeds }: MeasuredSystem): (string | null)[] {
+  return [...new Set(seeds.flat().flatMap(({ replicas }) => replicas.map(({ replica }) => replica)))];
+}
+
+function resultOf<R extends Run>(
+  runs: readonly (R & Trial)[],
+  target: LoggedTarget,
+  replica: string | null,
+): SeedResult<R> | null {
+  const results = runs.flatMap((run) =>
+    run.replicas.filter((each) => each.replica === replica).map((each) => ({ ...each, run, byLength: [] })),
+  );
+  if (results.length === 0) return null;
+  return runs[0]!.length === null ? results[0]! : shortestComplete(results, target);
+}
+
+function shortestComplete<R extends Run>(results: readonly SeedResult<R>[], target: LoggedTarget): SeedResult<R> {
+  const shortfalls = (deviations: number) =>
+    results.map(({ run, finalScore, finalNoise }) => ({
+      x: run.total.seconds,
+      y: shortfallOf(finalScore, target) + deviations * finalNoise,
+    }));
+  const firstMeeting = (deviations: number) => results[shortfalls(deviations).findIndex(({ y }) => y <= 0)];
+  const [reached, certain] = [firstMeeting(0), firstMeeting(NOISE_DEVIATIONS)];
+  return {
+    ...(reached ?? results.at(-1)!),
+    ...(reached?.run.total ?? { seconds: null, bytes: null, samples: null }),
+    earliest: interpolatedSeconds(shortfalls(-NOISE_DEVIATIONS)),
+    latest: certain?.run.total.seconds ?? Number.POSITIVE_INFINITY,
+    isNoisy: firstMeeting(-NOISE_DEVIATIONS) !== certain,
+    byLength: results.flatMap(({ run, finalScore }) =>
+      finalScore === null ? [] : { x: run.total.seconds, y: finalScore },
+    ),
+  };
+}
+
+/** Returns the time of a length between those that have run. Scores are about linear in the logarithm of the time. */
+function interpolatedSeconds(shortfalls: readonly Point[]): number {
+  const index = shortfalls.findIndex(({ y }) => y <= 0);
+  if (index <= 0) return index === 0 ? 0 : shortfalls.at(-1)!.x;
+  const [missed, met] = [shortfalls[index - 1]!, shortfalls[index]!];
+  return Math.min(met.x, missed.x * (met.x / missed.x) ** (missed.y / (missed.y - met.y) || 0) || 0);
+}

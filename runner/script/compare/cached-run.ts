@@ -1,0 +1,98 @@
+import * as z from 'zod';
+import type { ScriptScenario } from '../../../scenarios/script-scenario.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import { systemClock } from '../../../src/support/system-clock.ts';
+import { cacheKeyOf, RunCache } from '../../compare/run-cache.ts';
+import { createFreshFolder, RunFolder, safeName } from '../../local/run-folder.ts';
+import { type ReportedScript, reportScript, runScript } from '../run-script.ts';
+import { NO_OUTPUT, type ScriptComponents } from '../script-run.ts';
+import { setupOf, stepMsOf } from '../simulation/simulate-script.ts';
+import { ScriptInputs } from './inputs.ts';
+
+const recordSchema = z.object({
+  copies: z.array(z.object({ index: z.int(), outputFile: z.string() })),
+  learningRates: z.array(z.object({ x: z.number(), y: z.number() })),
+  hasOutputs: z.boolean(),
+});
+
+export interface ScriptContext {
+  readonly components: ScriptComponents;
+  /** That of the comparison. */
+  readonly folder: string;
+  /** See `RunCache`. */
+  readonly fresh: boolean;
+}
+
+export interface CachedScript extends ReportedScript, z.output<typeof recordSchema> {
+  /** Null if the run was reused. */
+  readonly tookMs: number | null;
+  /** False if there are too many files to notice a change. */
+  readonly isReusable: boolean;
+}
+
+/** Runs a script, unless that has been done. A target does not end its run, so one run serves all targets. */
+export async function cachedScript(
+  { components, folder, fresh }: ScriptContext,
+  scenario: ScriptScenario,
+  label: string,
+): Promise<CachedScript> {
+  const { target, simulation, mode } = scenario;
+  const cache = new RunCache(folder, recordSchema, fresh);
+  const inputs = new ScriptInputs(scenario.command, folder);
+  const isReusable = inputs.fingerprint !== null;
+  const keyOf = () =>
+    cacheKeyOf({ ...scenario, target: null, simulation: { ...simulation, timeoutSeconds: null } }, inputs.fingerprint);
+  const found = isReusable ? await cache.find(keyOf()) : null;
+  if (found !== null) {
+    const copies = found.record.copies.map((copy) => ({ ...copy, exit: { code: 0, signal: null } }));
+    const setup = mode === 'simulated' && { simulation: setupOf(scenario, Number(simulation.step.ms)) };
+    return {
+      ...found.record,
+      ...(await reportScript({ folder: RunFolder.open(found.folder), copies, ...setup }, target)),
+      tookMs: null,
+      isReusable,
+    };
+  }
+  components.output.stdout.write(`running ${label}\n`);
+  const startMs = systemClock.nowMs();
+  let hasOutputs = false;
+  const ran = await runScript(
+    { ...components, output: NO_OUTPUT },
+    scenario,
+    folder,
+    safeName(label.replaceAll(/[ ,]+/g, '-')),
+  ).finally(() => {
+    hasOutputs = inputs.recordOutputs();
+  });
+  components.signal.throwIfAborted();
+  const reported = await reportScript(ran, target);
+  if (ran.failure !== undefined || ran.copies.some(({ exit }) => exit?.code !== 0))
+    throw new MurmurError({
+      code: 'PEER_FAILED',
+      peer: label,
+      problem: reported.problem!,
+      hint: 'the same command resumes the comparison',
+    });
+  const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs });
+  if (ran.folder.missing === null) await cache.save(keyOf(), ran.folder.path, record);
+  return { ...record, ...reported, tookMs: systemClock.nowMs() - startMs, isReusable };
+}
+
+/** Like `stepMsOf`. A measured time is cached too, because no run could be reused with another one. */
+export async function cachedStepMs(
+  { components, folder, fresh }: ScriptContext,
+  scenario: ScriptScenario,
+): Promise<number> {
+  if (scenario.simulation.step.ms !== 'measured') return scenario.simulation.step.ms;
+  const cache = new RunCache(folder, z.object({ ms: z.number().gt(0) }), fresh);
+  const inputs = new ScriptInputs(scenario.command, folder);
+  const keyOf = () => cacheKeyOf(scenario.command, inputs.fingerprint);
+  const found = inputs.fingerprint === null ? null : await cache.find(keyOf());
+  if (found !== null) return found.record.ms;
+  const timing = await createFreshFolder(folder, 'timing');
+  const ms = await stepMsOf({ ...components, output: NO_OUTPUT }, scenario, timing).finally(() =>
+    inputs.recordOutputs(),
+  );
+  await cache.save(keyOf(), timing, { ms });
+  return ms;
+}

@@ -1,0 +1,137 @@
+import { join } from 'shlex';
+import { runNameOf, type ScriptScenario } from '../../../scenarios/script-scenario.ts';
+import type { Setting, System } from '../../compare/comparison.ts';
+import { orDefault } from '../../compare/grid.ts';
+import { DEFAULT_EPOCHS, LENGTH_PLACEHOLDER, lengthIndexIn } from '../../compare/lengths.ts';
+import type { Link } from '../../compare/links.ts';
+import { completedText, type Progress, reachedText } from '../../compare/progress.ts';
+import { requireLogged } from '../../summary/logged-target.ts';
+import { goalText } from '../../summary/logged-values.ts';
+import { CODING_TEXTS, describeFaults, rangeText } from '../../summary/simulation-lines.ts';
+import { DEFAULT_SEED } from '../simulation/simulate-script.ts';
+import { cachedScript, type ScriptContext } from './cached-run.ts';
+import { type Assumptions, doubtsOf, warningsOf } from './doubts.ts';
+import { type MeasuredScript, measureScript } from './measure-script.ts';
+import { type ScriptResults, systemResults } from './results.ts';
+
+export interface ScriptSettingInit extends Omit<Assumptions, 'hasBaseline'> {
+  readonly scenario: ScriptScenario;
+  readonly baseline: readonly string[] | undefined;
+  /** The sizes of the swarms, in ascending order. */
+  readonly peers: readonly number[];
+  /** If empty, the scenario's links apply. */
+  readonly links: readonly Link[];
+  readonly lengths: readonly number[];
+  /** Null for real peers. */
+  readonly stepMs: number | null;
+}
+
+interface Contestant {
+  readonly name: string;
+  readonly linkMbits: number | null;
+  readonly scenario: ScriptScenario;
+}
+
+/** One machine and each swarm on each link, with one step time. */
+export function scriptSetting(
+  context: ScriptContext,
+  progress: Progress,
+  init: ScriptSettingInit,
+): Setting<MeasuredScript, ScriptResults> {
+  const { scenario, target, baseline, stepMs } = init;
+  const { coding, faults, links } = scenario.simulation;
+  const simulation = stepMs === null ? null : { stepMs, latencyMs: links.latencyMs, coding, faults };
+  const contestants = contestantsOf(init);
+  const systemOf = ({ name, scenario }: Contestant): System<MeasuredScript> => ({
+    name,
+    isBaseline: scenario.peers === 1,
+    async run({ seed, length }, label) {
+      const script = await cachedScript(context, { ...withLength(scenario, length), seed }, label);
+      // A short run may end before its first score.
+      const mustLog =
+        length === null || length === init.lengths.at(-1) || script.metrics.peers.some(({ logged }) => logged.size > 0);
+      if (mustLog && !script.metrics.peers.some(({ finalScores }) => finalScores.has(target.metric)))
+        requireLogged(target, script.metrics);
+      const run = measureScript(script, target);
+      const { seconds, bytes, finalScore } = run.replicas[0]!;
+      progress.report(
+        label,
+        length === null ? reachedText(seconds, bytes) : completedText(run.total.seconds, finalScore),
+        script.tookMs ?? 'cached',
+      );
+      return run;
+    },
+  });
+  const name = runNameOf(scenario);
+  const assumptions = { ...init, hasBaseline: baseline !== undefined };
+  return {
+    title: `${name}: time to ${goalText(target)}${stepMs === null ? '' : `, with steps of ${stepMs} ms`}`,
+    target,
+    unit: 'steps',
+    firstSeed: scenario.seed ?? DEFAULT_SEED,
+    length: Number(scenario.command[lengthIndexIn(scenario.command)]?.split('=').at(-1)) || DEFAULT_EPOCHS,
+    systems: contestants.map(systemOf),
+    moreScores: { advice: `log ${target.metric} more often`, flags: {} },
+    review(systems) {
+      const described = systems.map((system, index) => ({
+        ...system,
+        ...contestants[index]!,
+        peers: contestants[index]!.scenario.peers,
+      }));
+      return {
+        doubts: doubtsOf(systems, assumptions),
+        warnings: warningsOf(systems, assumptions),
+        notes: notesOn(simulation, baseline),
+        json: { name, target, simulation, systems: systemResults(described, target) },
+      };
+    },
+  };
+}
+
+export function withLength(scenario: ScriptScenario, length: number | null): ScriptScenario {
+  return {
+    ...scenario,
+    command: scenario.command.map((word) =>
+      length === null ? word : word.replaceAll(LENGTH_PLACEHOLDER, `${length}`),
+    ),
+  };
+}
+
+function contestantsOf({ scenario, baseline, peers: sizes, links, stepMs }: ScriptSettingInit): Contestant[] {
+  const simulation = {
+    ...scenario.simulation,
+    step: { ...scenario.simulation.step, ms: stepMs ?? ('measured' as const) },
+  };
+  const swarms = sizes.flatMap((peers) =>
+    orDefault(links).map((link) => {
+      const rates = link && { uplinkMbits: link.mbits, downlinkMbits: link.mbits };
+      return {
+        name: `${peers} peers${link ? ` at ${link.name}` : ''}`,
+        linkMbits: link?.mbits ?? null,
+        scenario: { ...scenario, peers, simulation: { ...simulation, links: { ...simulation.links, ...rates } } },
+      };
+    }),
+  );
+  // The swarm has to beat its fastest machine.
+  const step = { ...simulation.step, slowness: Math.min(...[simulation.step.slowness].flat()) };
+  const alone = {
+    ...scenario,
+    command: [...(baseline ?? scenario.command)],
+    peers: 1,
+    budget: null,
+    simulation: { ...simulation, step, faults: [] },
+  };
+  return [{ name: 'one machine', linkMbits: null, scenario: alone }, ...swarms];
+}
+
+function notesOn(simulation: ScriptResults['simulation'], baseline: readonly string[] | undefined): string[] {
+  return [
+    simulation === null
+      ? 'The peers were real processes, which shared this machine.'
+      : `The clock and the network were simulated, with a latency of ${rangeText(simulation.latencyMs)} ms. Coding time was ${CODING_TEXTS[simulation.coding]}.`,
+    ...(simulation?.faults.length ? [`The swarms had these faults: ${describeFaults(simulation.faults)}.`] : []),
+    baseline
+      ? `One machine ran ${join([...baseline])}.`
+      : "One machine ran the same command as the only peer. If that reads only one site's data, pass --baseline.",
+  ];
+}

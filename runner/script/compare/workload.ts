@@ -1,0 +1,108 @@
+import { join } from 'node:path';
+import { resolveScriptScenario, runNameOf, type ScriptScenarioDefinition } from '../../../scenarios/script-scenario.ts';
+import { configError } from '../../../src/support/errors.ts';
+import { formatList } from '../../../src/support/format.ts';
+import type { ComparedWorkload, GridOptions } from '../../compare/comparison.ts';
+import { ascending, orDefault } from '../../compare/grid.ts';
+import { LENGTH_PLACEHOLDER } from '../../compare/lengths.ts';
+import { parseLinks } from '../../compare/links.ts';
+import { parseSteps } from '../../compare/step-times.ts';
+import { safeName } from '../../local/run-folder.ts';
+import { faultsOf } from '../../simulator/faults.ts';
+import { directionWarning, parseLoggedTarget } from '../../summary/logged-target.ts';
+import type { ScriptComponents } from '../script-run.ts';
+import { given, type SimulationFlags, withSimulationFlags } from '../simulation/simulation-options.ts';
+import type { MeasuredScript } from './measure-script.ts';
+import type { ScriptResults } from './results.ts';
+
+/** The only strategy of a script's sidecar. */
+export const OWN_STRATEGY = 'adaptive';
+
+export interface ScriptCompareOptions extends GridOptions, SimulationFlags {
+  /** See `parseLoggedTarget`. */
+  readonly target?: string | undefined;
+  /** The sizes of the swarms. */
+  readonly peers?: readonly number[] | undefined;
+  /** The command of one machine. */
+  readonly baseline?: readonly string[] | undefined;
+}
+
+/** Compares a script alone and in swarms, with one setting per step time. Throws CONFIG_INVALID. */
+export function scriptWorkload(
+  components: ScriptComponents,
+  definition: ScriptScenarioDefinition,
+  options: ScriptCompareOptions,
+): ComparedWorkload<MeasuredScript, ScriptResults> {
+  const { seed, seeds = 1, out = 'runs', fresh = false, baseline, target: text } = options;
+  const mode = modeOf(definition, options);
+  const overrides = given({ seed, target: text === undefined ? undefined : parseLoggedTarget(text) });
+  const scenario = resolveScriptScenario(withSimulationFlags({ ...definition, ...overrides, mode }, options));
+  const { target } = scenario;
+  if (target === null)
+    throw configError(
+      '--target',
+      'is needed to compare a script',
+      'name a value that it passes to swarm.log, as in --target loss=2.1',
+    );
+  const peers = ascending(options.peers ?? [scenario.peers]).filter((count) => count > 1);
+  if (peers.length === 0)
+    throw configError('--peers', 'one machine is always included', 'name a swarm of at least 2 peers');
+  // A fault may name a peer that the smallest swarm lacks.
+  for (const count of peers) faultsOf(scenario.simulation.faults, count);
+  const lengths = ascending(options.lengths);
+  requirePlaceholder(scenario.command, lengths, 'the command');
+  if (baseline) requirePlaceholder(baseline, lengths, "the baseline's command");
+  const links = [...new Set(options.links)].flatMap(parseLinks);
+  const steps = orDefault((options.steps ?? []).flatMap(parseSteps));
+  const guess = text === undefined ? null : directionWarning(text);
+  if (guess !== null) components.notify(`warning: ${guess}`);
+  const context = { components, folder: join(out, `compare-${safeName(runNameOf(scenario))}`), fresh };
+  return {
+    folder: context.folder,
+    seeds,
+    lengths,
+    systems: steps.length * (1 + peers.length * orDefault(links).length),
+    async *settings(progress) {
+      // Imported lazily, because the simulator loads the whole engine.
+      const { cachedStepMs } = await import('./cached-run.ts');
+      const { scriptSetting, withLength } = await import('./setting.ts');
+      for (const step of steps) {
+        const stepMs =
+          mode === 'real'
+            ? null
+            : (step?.ms ?? (await cachedStepMs(context, withLength(scenario, lengths.at(-1) ?? null))));
+        yield scriptSetting(context, progress, { scenario, target, guess, baseline, peers, links, lengths, stepMs });
+      }
+    },
+  };
+}
+
+function modeOf(definition: ScriptScenarioDefinition, options: ScriptCompareOptions): 'real' | 'simulated' {
+  const { mode = 'simulated', links = [], steps = [] } = options;
+  for (const flag of ['strategies', 'external'] as const) {
+    const refused = (options[flag] ?? []).filter((name) => name !== OWN_STRATEGY);
+    const hint = `a script always uses ${OWN_STRATEGY}, so compare the others on a scenario of the built-in trainer`;
+    if (refused.length > 0)
+      throw configError(`--${flag}`, `${formatList(refused)} cannot serve a script's own training loop`, hint);
+  }
+  if (mode === 'hosts')
+    throw configError('--mode', 'a script cannot run in network namespaces', 'use simulated or real');
+  if (mode === 'real' && (links.length + steps.length > 0 || withSimulationFlags(definition, options) !== definition))
+    throw configError('--mode', 'real peers have no simulated links or steps', 'use --mode simulated');
+  return mode;
+}
+
+function requirePlaceholder(command: readonly string[], lengths: readonly number[], name: string): void {
+  if (lengths.length > 0 && !command.some((word) => word.includes(LENGTH_PLACEHOLDER)))
+    throw configError(
+      '--lengths',
+      `${name} has no ${LENGTH_PLACEHOLDER}`,
+      `put it where the length goes, as in python train.py --epochs ${LENGTH_PLACEHOLDER}`,
+    );
+  if (lengths.length === 0 && command.includes(LENGTH_PLACEHOLDER))
+    throw configError(
+      '--lengths',
+      `is needed, because ${name} has ${LENGTH_PLACEHOLDER}`,
+      'add a list such as --lengths 1,2,4,8',
+    );
+}

@@ -1,0 +1,106 @@
+import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import { formatList } from '../../../src/support/format.ts';
+import type { MeasuredSystem, Review } from '../../compare/comparison.ts';
+import { costOf, mainResultOf } from '../../compare/rows.ts';
+import { type Estimate, trimmedMean } from '../../compare/trimmed-mean.ts';
+import { CODING_TEXTS } from '../../summary/simulation-lines.ts';
+import type { TrainerSettingInit } from './setting.ts';
+import type { TrainerRun } from './trainer-run.ts';
+import { formatRate, TUNING_RUNS } from './tune-learning-rate.ts';
+
+export interface Conditions {
+  /** The scenario's name. */
+  readonly scenario: string;
+  /** How the peers were run. */
+  readonly mode: 'simulated' | 'real' | 'hosts';
+  /** The link speed, or null if the scenario's own was used. */
+  readonly link: string | null;
+  /** The step time, or null if the scenario's own was used. */
+  readonly step: string | null;
+}
+
+/** The keys of `compare.json` that only the trainer has. */
+export interface TrainerResults extends Conditions {
+  /** The number of seeds that were run. */
+  readonly seeds: number;
+  /** The time, bytes and samples that each strategy needed to reach the target. */
+  readonly systems: readonly SystemResult[];
+}
+
+interface Mean {
+  readonly mean: number;
+}
+
+/** One system's results, as written to `compare.json`. A mean is null if too many runs missed the target. */
+export interface SystemResult {
+  readonly name: string;
+  /** The tuned learning rate. Omitted if the scenario's was used. */
+  readonly tunedRate?: number;
+  readonly runs: number;
+  /** The number of runs that missed the target. */
+  readonly missed: number;
+  /** The number of runs that were extrapolated instead of measured. Omitted if there are none. */
+  readonly followed?: number;
+  /** The time from the first step to the target, by which systems are compared. */
+  readonly trainingSeconds: Estimate | null;
+  /** The time to the target, including loading. */
+  readonly timeToTargetSeconds: Estimate | null;
+  /** The part of the time to target that was spent before the first step. */
+  readonly loadingSeconds: Mean | null;
+  readonly bytesToTarget: Mean | null;
+  readonly samplesToTarget: Mean | null;
+  readonly finalScore: Mean | null;
+}
+
+interface ReviewInit extends Pick<TrainerSettingInit, 'conditions' | 'entries'> {
+  readonly target: LoggedTarget;
+  /** The tuned learning rates by system. */
+  readonly rates: ReadonlyMap<string, number>;
+}
+
+export function reviewOf(measured: readonly MeasuredSystem<TrainerRun>[], init: ReviewInit): Review<TrainerResults> {
+  const systems = measured.map((system) => resultOf(system, init));
+  const json = { ...init.conditions, seeds: Math.max(...systems.map(({ runs }) => runs)), systems };
+  return { doubts: [], warnings: [], notes: notesOn(systems, init), json };
+}
+
+function resultOf({ name, seeds }: MeasuredSystem<TrainerRun>, { target, rates }: ReviewInit): SystemResult {
+  const results = seeds.map((runs) => mainResultOf(runs, target));
+  const followed = results.filter(({ run }) => run.follows).length;
+  const mean = (estimate: Estimate | null): Mean | null => estimate && { mean: estimate.mean };
+  return {
+    name,
+    ...(rates.has(name) && { tunedRate: rates.get(name)! }),
+    runs: results.length,
+    missed: results.filter(({ seconds }) => seconds === null).length,
+    ...(followed > 0 && { followed }),
+    trainingSeconds: costOf(results, ({ seconds }) => seconds),
+    timeToTargetSeconds: costOf(results, ({ seconds, run }) => seconds && seconds + (run.loadingSeconds ?? 0)),
+    loadingSeconds: mean(trimmedMean(results.flatMap(({ run }) => run.loadingSeconds ?? []))),
+    bytesToTarget: mean(costOf(results, ({ bytes }) => bytes)),
+    samplesToTarget: mean(costOf(results, ({ samples }) => samples)),
+    finalScore: mean(trimmedMean(results.flatMap(({ finalScore }) => finalScore ?? []))),
+  };
+}
+
+function notesOn(systems: readonly SystemResult[], { conditions, entries, rates }: ReviewInit): string[] {
+  const notes = entries.flatMap(({ contestant, overrides }) =>
+    overrides.length > 0 ? `The settings of ${contestant.name} are ${formatList(overrides)}.` : [],
+  );
+  if (rates.size > 0) {
+    const tuned = formatList([...rates].map(([name, rate]) => `${formatRate(rate)} for ${name}`));
+    notes.push(`Each learning rate was tuned in ${TUNING_RUNS} runs on a separate seed: ${tuned}.`);
+  } else if (notes.length === 0) {
+    const exception = systems.some(({ name }) => name === 'hivemind')
+      ? ', which hivemind divides by the square root of the number of peers'
+      : '';
+    notes.push(`All systems use the scenario's learning rate${exception}; --tune gives each its own.`);
+  }
+  const coding = entries[0]?.scenario.simulation.coding;
+  if (conditions.mode === 'simulated' && coding) notes.push(`Coding time was ${CODING_TEXTS[coding]}.`);
+  const extrapolated = systems.filter(({ followed }) => followed).map(({ name }) => name);
+  const reason = 'link speed and step time change how long a synchronous round takes, but not its result';
+  if (extrapolated.length > 0)
+    notes.push(`Most times for ${formatList(extrapolated)} are extrapolated from other runs, because ${reason}.`);
+  return notes;
+}

@@ -1,0 +1,94 @@
+import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import { type MetricName, metrics, perfect } from '../../../src/metrics.ts';
+import type { Setting, System } from '../../compare/comparison.ts';
+import { cachedRun, manifestFor, type RunContext } from './cached-run.ts';
+import type { ComparedRun } from './compared-run.ts';
+import { type Contestant, ONE_MACHINE } from './contestants.ts';
+import { type Conditions, reviewOf, type TrainerResults } from './review.ts';
+import { type TrainerRun, trainerRunOf } from './trainer-run.ts';
+import { formatRate, tunedRate } from './tune-learning-rate.ts';
+
+/** The number of evaluations that is suggested if a comparison needs more. */
+const MANY_EVALUATIONS = 200;
+
+export interface Entry {
+  readonly contestant: Contestant;
+  readonly scenario: Scenario;
+  /** The assignments that apply only to this system. */
+  readonly overrides: readonly string[];
+}
+
+export interface TrainerSettingInit {
+  /** The scenario without any system's own overrides. */
+  readonly common: Scenario;
+  readonly conditions: Conditions;
+  readonly entries: readonly Entry[];
+  /** Whether to tune each system's learning rate first. */
+  readonly tune: boolean;
+}
+
+/** Returns null if the tuning is interrupted. */
+export async function trainerSetting(
+  context: RunContext,
+  init: TrainerSettingInit,
+): Promise<Setting<TrainerRun, TrainerResults> | null> {
+  const { common, conditions, entries, tune } = init;
+  const {
+    target: { metric, value },
+    limits,
+  } = await manifestFor(common, context.working);
+  const target = { metric, value, better: metrics[metric] };
+  const rates = new Map<string, number>();
+  const systems: System<TrainerRun>[] = [];
+  for (const { contestant, scenario } of entries) {
+    const { name } = contestant;
+    const withRate = (learningRate: number, seed: number) => ({
+      ...scenario,
+      seed,
+      training: { ...scenario.training, learningRate },
+    });
+    // None of the compared runs has this seed.
+    const tuningSeed = (scenario.seed + 2 ** 31) % 2 ** 32;
+    const tryRate = (rate: number) =>
+      cachedRun(context, contestant, withRate(rate, tuningSeed), `${name}, learning rate ${formatRate(rate)}`);
+    const given = contestant.learningRate(scenario);
+    const rate = tune ? await tunedRate(given, metric, tryRate) : given;
+    if (rate === null) return null;
+    if (tune) rates.set(name, rate);
+    let pacer: ComparedRun | undefined;
+    systems.push({
+      name,
+      isBaseline: name === ONE_MACHINE,
+      async run({ seed, length }, label) {
+        const trial = length === null ? withRate(rate, seed) : completeRun(withRate(rate, seed), length, metric);
+        const run = await cachedRun(context, contestant, trial, label, pacer);
+        if (run === null) return null;
+        if (length === null) pacer ??= run;
+        return trainerRunOf(run, target);
+      },
+    });
+  }
+  const { scenario, link, step, mode } = conditions;
+  const interval = Math.min(limits.samples / MANY_EVALUATIONS, (common.evaluation.everySamples ?? limits.samples) / 4);
+  return {
+    title: [scenario, link && `${link} links`, step && `${step} per step`, mode].filter(Boolean).join(', '),
+    target,
+    unit: 'samples',
+    firstSeed: common.seed,
+    length: common.limits.epochs ?? common.limits.samples,
+    systems,
+    moreScores: { flags: { set: `evaluation.everySamples=${Math.ceil(interval)}` } },
+    review: (measured) => reviewOf(measured, { ...init, target, rates }),
+  };
+}
+
+/** Returns a scenario that trains for a length in the unit of its limit, and evaluates only at the end. */
+function completeRun(scenario: Scenario, length: number, metric: MetricName): Scenario {
+  const { limits, target, evaluation } = scenario;
+  return {
+    ...scenario,
+    limits: { ...limits, ...(limits.epochs === undefined ? { samples: Math.ceil(length) } : { epochs: length }) },
+    target: { ...target, value: perfect[metric] },
+    evaluation: { ...evaluation, everySamples: 2 ** 36 },
+  };
+}
