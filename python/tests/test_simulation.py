@@ -51,3 +51,74 @@ def test_the_seed_of_a_scenario_differs_by_shard_and_keeps_that_of_the_script():
     own = "random.seed(0); numpy.random.seed(0);"
     assert draw("0") == draw("0", "numpy.random.rand();") != draw("1")
     assert draw("0", own) == draw("1", own)
+
+
+# The learning rate decays by epoch, and shard 0 may compress its replica.
+EPOCHS_SCRIPT = """
+import gc; gc.disable()
+import os, sys, murmuration, torch
+
+torch.manual_seed(0)
+points = torch.randn(512, 64)
+targets = points @ torch.randn(64, 64) / 8
+loader = torch.utils.data.DataLoader(torch.utils.data.TensorDataset(points, targets), 32, shuffle=True)
+model = torch.nn.Linear(64, 64)
+optimizer = torch.optim.Adam(model.parameters(), lr=0.01)
+scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, int(sys.argv[1]))
+small = {"sparsity": 0.9, "max_steps": 48} if "small" in sys.argv and os.environ["MURMUR_SHARD"] == "0" else {}
+with murmuration.join(model, optimizer, loader=loader, **small) as swarm:
+    for epoch in range(int(sys.argv[1])):
+        for inputs, outputs in loader:
+            optimizer.zero_grad()
+            (model(inputs) - outputs).square().mean().backward()
+            optimizer.step()
+            swarm.log(loss=(model(points) - targets).square().mean())
+        scheduler.step()
+"""
+
+GPU_SCRIPT = """
+import os
+del os.environ["MURMUR_SEED"]  # The simulated GPU has no generator.
+import murmuration, simulated_gpu, torch
+
+gpu = simulated_gpu.install()
+model = torch.nn.ParameterList([torch.randn(64, 64).to("sim:0")])
+
+class Shrink(torch.optim.Optimizer):
+    def step(self):
+        model[0].data.add_(model[0].data, alpha=-0.01)
+
+optimizer = Shrink(model.parameters(), {})
+with murmuration.join(model, optimizer):
+    for _ in range(19):
+        gpu.compute(0.1, model[0].device)
+        optimizer.step()
+"""
+
+
+def result_of(folder, flags, script, *arguments):
+    command = [sys.executable, "-m", "murmuration", *flags, "--json", "--", sys.executable, "-c", script, *arguments]
+    paths = os.pathsep.join(str(ROOT / each) for each in ("python/src", "python/benchmarks"))
+    environment = {**os.environ, "PYTHONPATH": paths}
+    ran = subprocess.run(command, cwd=folder, env=environment, check=False, stdout=subprocess.PIPE, timeout=TIMEOUT)
+    return json.loads(ran.stdout)
+
+
+COMPARE = ["compare", "--peers=2", "--steps=300ms", "--target=loss=0.5"]
+
+
+def test_a_rate_that_decays_by_epoch_gets_no_verdict_without_lengths(tmp_path):
+    result = result_of(tmp_path, COMPARE, EPOCHS_SCRIPT, "4")
+    assert result["reasons"] == ["SCHEDULES_DIFFER"]
+    assert "the learning rates of 2 peers and one machine follow different schedules" in result["verdict"]
+
+
+def test_a_dense_peer_is_not_compared_with_a_compressed_machine(tmp_path):
+    result = result_of(tmp_path, COMPARE, EPOCHS_SCRIPT, "6", "small")
+    assert result["reasons"] == ["REPLICAS_DIFFER"]
+    rows = [(row["replica"], row["reached"]) for row in result["rows"]]
+    assert rows == [("sparsity 0.9", 0), ("sparsity 0.9", 0), (None, 1)]
+
+
+def test_a_timed_step_includes_the_work_of_its_gpu(tmp_path):
+    assert result_of(tmp_path, ["exec", "--peers=1", "--uplink=20mbit"], GPU_SCRIPT)["simulation"]["step"]["ms"] >= 95

@@ -1,4 +1,4 @@
-import { join } from 'shlex';
+import { join, split } from 'shlex';
 import type { Doubt } from './comparison.ts';
 import { LENGTH_PLACEHOLDER, lengthIndexIn } from './lengths.ts';
 
@@ -12,12 +12,15 @@ export function commandWith(args: readonly string[], flags: Doubt['flags']): str
     .filter((word, index) => word !== '--fresh' && !isReplaced(word.split('=')[0]) && !isValue(args[index - 1]));
   const added = Object.entries(flags).flatMap(([name, value]) => (value === true ? `--${name}` : [`--${name}`, value]));
   const script = args.slice(end);
-  return join([
-    'murmur',
-    ...kept,
-    ...added,
-    ...('lengths' in flags && script.length > 0 ? withPlaceholder(script) : script),
-  ]);
+  if (!('lengths' in flags)) return join(['murmur', ...kept, ...added, ...script]);
+  const options = kept
+    .flatMap((word) => /^(--baseline)=(.*)$/s.exec(word)?.slice(1) ?? word)
+    .map((word, index, words) => (words[index - 1] === '--baseline' ? baselineWithPlaceholder(word) : word));
+  return join(['murmur', ...options, ...added, ...(script.length > 0 ? withPlaceholder(script) : [])]);
+}
+
+function baselineWithPlaceholder(command: string): string {
+  return join([...withPlaceholder(split(command))]).replace(`'${LENGTH_PLACEHOLDER}'`, LENGTH_PLACEHOLDER);
 }
 
 function withPlaceholder(script: readonly string[]): readonly string[] {

@@ -95,6 +95,8 @@ export interface Setting<R extends Run = Run, Json = object> {
   readonly unit: 'samples' | 'steps';
   /** The workload's own length, in the unit of `--lengths`. */
   readonly length: number;
+  /** That of a script, which takes its length as an argument. */
+  readonly command?: readonly string[];
   readonly systems: readonly System<R>[];
   /** How to get more scores from a run. */
   readonly moreScores: Pick<Doubt, 'advice' | 'flags'>;
@@ -108,6 +110,8 @@ export interface ComparedWorkload<R extends Run = Run, Json = object> {
   readonly seeds: number;
   /** In ascending order. If there are any, only complete runs count. */
   readonly lengths: readonly number[];
+  /** Whether a system's remaining seeds are skipped once it has too many misses for a mean. */
+  readonly skipsHopeless: boolean;
   /** The number of systems in all settings together. */
   readonly systems: number;
   /** Prepares each setting in turn, and releases it afterward. */

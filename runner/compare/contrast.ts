@@ -36,7 +36,7 @@ export function contrast(comparison: Comparison, row: Row, other: Row): Contrast
   const bounded = (result: SeedResult) =>
     result.seconds !== null || result.isNoisy || result.run.length !== null
       ? result
-      : { ...result, earliest: extrapolatedSeconds(result.byTime, comparison.target) };
+      : { ...result, earliest: Math.max(result.earliest, extrapolatedSeconds(result.byTime, comparison.target)) };
   const pairs = row.results.flatMap((own) =>
     other.results.filter(({ run }) => run.seed === own.run.seed).map((each): Pair => [bounded(own), bounded(each)]),
   );
@@ -51,6 +51,7 @@ export function contrast(comparison: Comparison, row: Row, other: Row): Contrast
 }
 
 const worstRatio = ([own, other]: Pair) => other.earliest / own.latest;
+const measuredRatio = ([own, other]: Pair) => (other.seconds ?? other.earliest) / (own.seconds ?? own.latest);
 const bestRatio = ([own, other]: Pair) => other.latest / own.earliest;
 
 function showGain(ratios: readonly number[]): boolean {
@@ -73,7 +74,10 @@ function whyUndecided(comparison: Comparison, row: Row, other: Row, pairs: reado
     const reason = `the training of ${missing.name} ends before the target, and too soon to compare`;
     return { code: 'RUN_TOO_SHORT', reason, flags: longerLengths(comparison) };
   }
-  const open = pairs.filter((pair) => worstRatio(pair) < MIN_SPEED_UP && !(bestRatio(pair) < MIN_SPEED_UP));
+  const isOpen = (pair: Pair) =>
+    (worstRatio(pair) < MIN_SPEED_UP && !(bestRatio(pair) < MIN_SPEED_UP)) ||
+    (worstRatio(pair) < CLEAR_SPEED_UP && measuredRatio(pair) >= CLEAR_SPEED_UP);
+  const open = pairs.filter(isOpen);
   if (2 * open.length <= pairs.length) {
     const flags = { seeds: `${Math.max(MIN_SUGGESTED_SEEDS, 2 * pairs.length)}` };
     return {

@@ -22,7 +22,9 @@ export function shortfallOf(score: number | null, { value, better }: LoggedTarge
 /** Estimates the standard deviation of the scores around an index. A curve that is monotonic or smooth has none. */
 export function noiseOf(curve: readonly Point[], target: LoggedTarget, around: number): number {
   const differences = (values: readonly number[]) => values.slice(1).map((value, index) => value - values[index]!);
-  const window = curve.slice(Math.max(0, around - NOISE_WINDOW), around + NOISE_WINDOW);
+  // In a short curve, the rise after overfitting would pass for noise.
+  const end = around + (curve.length < NOISE_WINDOW ? 2 : NOISE_WINDOW);
+  const window = curve.slice(Math.max(0, around - NOISE_WINDOW), end);
   const changes = differences(window.map(({ y }) => shortfallOf(y, target)));
   const bend = spread(differences(changes).map(Math.abs))?.median;
   if (bend === undefined) return 0;
@@ -49,6 +51,8 @@ export function crossingOf(curve: readonly Point[], target: LoggedTarget): Cross
   let [low, high] = [peak, peak];
   while (low > 0 && !isBelowPeak(low - 1, NOISE_DEVIATIONS)) low--;
   while (high + 1 < sums.length && !isBelowPeak(high + 1, NOISE_DEVIATIONS)) high++;
+  // A score that has met the target may be a real optimum, even if the trend never gets there.
+  if (peak === curve.length && first >= 0) low = Math.min(low, first);
   return {
     seconds: curve[peak]?.x ?? null,
     earliest: curve[low - 1]?.x ?? 0,

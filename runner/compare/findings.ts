@@ -4,6 +4,7 @@ import { rangeText } from '../summary/simulation-lines.ts';
 import type { Comparison } from './comparison.ts';
 import { type SpeedUp, speedUpOf } from './contrast.ts';
 import { costOf, type Row, rowsOf } from './rows.ts';
+import { scheduleWarning } from './schedules.ts';
 import { type Estimate, trimmedMean } from './trimmed-mean.ts';
 import { type Verdict, verdictOf } from './verdict.ts';
 
@@ -52,10 +53,12 @@ export function findingsOf(comparison: Comparison, args: readonly string[]): Fin
       ? 'There was one seed; pass --seeds for more.'
       : `Figures are means of ${formatQuantity(seeds, 'seed')}.`,
   ];
+  const verdict = verdictOf(comparison, args);
+  const schedule = verdict.outcome === 'pays' ? scheduleWarning(baseline!, rows) : null;
   return {
-    ...verdictOf(comparison, args),
+    ...verdict,
     rows: rows.map((row) => resultOf(row, baseline)),
-    warnings: [...new Set(comparison.warnings), ...warnings],
+    warnings: [...new Set(comparison.warnings), ...(schedule === null ? [] : [schedule]), ...warnings],
     notes: [...notes, ...comparison.notes],
   };
 }

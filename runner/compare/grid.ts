@@ -21,7 +21,7 @@ export async function runGrid<R extends Run, Json>(
         const times = system.seeds.map(
           (runs) => mainResultOf(runs, setting.target).seconds ?? Number.POSITIVE_INFINITY,
         );
-        const isHopeless = isSettled(times, seeds) && !system.isBaseline;
+        const isHopeless = workload.skipsHopeless && !system.isBaseline && isSettled(times, seeds);
         const runs = isHopeless ? [] : await runSeed(system, setting, setting.firstSeed + turn, lengths);
         if (runs === null) return null;
         if (!isHopeless) system.seeds.push(runs);

@@ -23,6 +23,23 @@ export function finerLengths({ lengths }: Comparison, results: readonly SeedResu
   return flagOf([...lengths, ...(whole.length > 0 && lengths.every(Number.isInteger) ? whole : between)]);
 }
 
+/** Returns what a script needs before it can run with the suggested flags, if anything. */
+export function lengthsAdvice(
+  { command, lengths }: Comparison,
+  flags: Doubt['flags'],
+  args: readonly string[],
+): string | undefined {
+  const suggested = flags['lengths'];
+  if (command === undefined || typeof suggested !== 'string') return;
+  if (lengths.length > 0)
+    return lengths.every(Number.isInteger) && suggested.includes('.')
+      ? 'let the script accept a fractional length, or count its length in steps'
+      : undefined;
+  if (!args.includes('--')) return `put ${LENGTH_PLACEHOLDER} where the scenario's command sets the script's length`;
+  if (lengthIndexIn(command) < 0) return `pass ${LENGTH_PLACEHOLDER} to the argument that sets the script's length`;
+  return;
+}
+
 /** Returns the index of the word that probably sets a script's length, or -1. */
 export function lengthIndexIn(command: readonly string[]): number {
   const named = command.findIndex((word, index) =>

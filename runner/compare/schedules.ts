@@ -5,6 +5,8 @@ import type { Row, SeedResult } from './rows.ts';
 
 /** Runs have one schedule if their learning rates, or else their steps, differ by less than this fraction of the peak. */
 const TOLERANCE = 0.1;
+/** A rate that halves within this last fraction of the steps to the target has probably caused the crossing. */
+const SUDDEN_DECAY = 0.1;
 
 /** A score improves when the learning rate decays, so the schedule may decide when a run crosses the target. */
 export function scheduleDoubt(comparison: Comparison, row: Row, other: Row, showsNoGain: boolean): Doubt | null {
@@ -20,11 +22,35 @@ export function scheduleDoubt(comparison: Comparison, row: Row, other: Row, show
   const decisive = own.run.learningRates.filter(({ x }) => x <= Math.min(stepOf(own), stepOf(theirs)));
   if (decisive.some(({ x }) => Math.abs(ownRate(x) - theirRate(x)) > TOLERANCE))
     return doubt(`the learning rates of ${names} follow different schedules, over ${steps}`);
+  const theirStep = stepOf(theirs);
+  if (
+    !showsNoGain &&
+    crossesAfterDecay(theirs, own) &&
+    theirRate(theirStep) < theirRate((1 - SUDDEN_DECAY) * theirStep) / 2
+  )
+    return doubt(
+      `${other.name} reaches the target only when its learning rate drops, and may gain from a shorter schedule`,
+    );
   const endsBetter = shortfallOf(own.finalScore, comparison.target) < shortfallOf(theirs.finalScore, comparison.target);
   const isHeldBack = showsNoGain && other.system.isBaseline && endsBetter && ownRate(stepOf(own)) < 1 / 2;
   return isHeldBack
     ? doubt(`the target is reached only as the learning rate decays, so ${row.name} may gain from a shorter schedule`)
     : null;
+}
+
+/** Warns if a shorter schedule would probably help one machine more than a swarm. */
+export function scheduleWarning(baseline: Row, rows: readonly Row[]): string | null {
+  const [alone] = baseline.results;
+  if (alone!.run.length !== null || !rows.some(({ results }) => crossesAfterDecay(alone!, results[0]!))) return null;
+  const problem = `The learning rate of ${baseline.name} has decayed by the time that it reaches the target`;
+  return `${problem}, so the speed-up may be smaller with --lengths.`;
+}
+
+/** Whether one run reaches the target with less than half of the relative learning rate with which another does. */
+function crossesAfterDecay(one: SeedResult, another: SeedResult): boolean {
+  const rateOf = (result: SeedResult) => relativeRate(result.run)(stepOf(result));
+  const areKnown = [one, another].every(({ seconds, run }) => seconds !== null && run.learningRates.length > 0);
+  return areKnown && rateOf(one) < rateOf(another) / 2;
 }
 
 function stepOf({ samples, run }: SeedResult): number {

@@ -3,7 +3,7 @@ import { goalText } from '../summary/logged-values.ts';
 import { commandWith } from './command-line.ts';
 import type { Comparison, Doubt } from './comparison.ts';
 import { contrast, speedUpOf } from './contrast.ts';
-import { LENGTH_PLACEHOLDER, lengthIndexIn, longerLengths } from './lengths.ts';
+import { lengthsAdvice, longerLengths } from './lengths.ts';
 import { type Row, rowsOf } from './rows.ts';
 
 /** The answer of a comparison. */
@@ -26,14 +26,7 @@ export function verdictOf(comparison: Comparison, args: readonly string[]): Verd
   if ('outcome' in answer) return { ...answer, reasons: [], command: null };
   const doubts = answer.filter(({ code }, index) => answer.findIndex((each) => each.code === code) === index);
   const flags: Doubt['flags'] = Object.assign({}, ...doubts.map((doubt) => doubt.flags));
-  const steps = doubts.flatMap(({ advice }) => advice ?? []);
-  if (
-    'lengths' in flags &&
-    comparison.lengths.length === 0 &&
-    args.includes('--') &&
-    lengthIndexIn(args.slice(args.indexOf('--'))) < 0
-  )
-    steps.push(`pass ${LENGTH_PLACEHOLDER} to the argument that sets the script's length`);
+  const steps = [...doubts.map(({ advice }) => advice), lengthsAdvice(comparison, flags, args)].filter(Boolean);
   const command = commandWith(args, flags);
   const remedy = [...new Set(steps), `${steps.length > 0 ? 'then ' : ''}run: ${command}`].join('; ');
   return {

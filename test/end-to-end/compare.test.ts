@@ -41,7 +41,7 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
     'dense, seed 1: ',
   ]);
   expect(lines).toHaveLength(4);
-  expect(second.stderr).toMatch(/partial won: it reached accuracy 60.00 % .* times as fast as dense/);
+  expect(second.stderr).toMatch(/partial won: accuracy >= 0.6 takes .* times as fast as dense/);
 
   const result = JSON.parse(second.stdout);
   expect(result).toMatchObject({ scenario: 'small', mode: 'simulated', link: '10mbit', seeds: 2 });

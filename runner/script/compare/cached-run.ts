@@ -55,15 +55,12 @@ export async function cachedScript(
   }
   components.output.stdout.write(`running ${label}\n`);
   const startMs = systemClock.nowMs();
-  let hasOutputs = false;
   const ran = await runScript(
     { ...components, output: NO_OUTPUT },
     scenario,
     folder,
     safeName(label.replaceAll(/[ ,]+/g, '-')),
-  ).finally(() => {
-    hasOutputs = inputs.recordOutputs();
-  });
+  ).finally(() => inputs.recordOutputs());
   components.signal.throwIfAborted();
   const reported = await reportScript(ran, target);
   if (ran.failure !== undefined || ran.copies.some(({ exit }) => exit?.code !== 0))
@@ -73,8 +70,8 @@ export async function cachedScript(
       problem: reported.problem!,
       hint: 'the same command resumes the comparison',
     });
-  const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs });
-  if (ran.folder.missing === null) await cache.save(keyOf(), ran.folder.path, record);
+  const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs: inputs.hasOutputs });
+  if (ran.folder.missing === null && !inputs.haveChanged) await cache.save(keyOf(), ran.folder.path, record);
   return { ...record, ...reported, tookMs: systemClock.nowMs() - startMs, isReusable };
 }
 

@@ -56,6 +56,8 @@ export function warningsOf(systems: Systems, { target, guess }: Assumptions): st
           !run.isFinalScored &&
           run.pooledWeight === null &&
           `The script does not log ${target.metric} after finish, so its last value stands for the final model's.`,
+        run.hasStoppedScoring &&
+          `With ${name}, ${target.metric} is missing or not finite at the end; training may have diverged.`,
         run.hasSlowStart && 'Peers had to download the initial weights first; a fixed seed for the model avoids that.',
         !run.isReusable &&
           `The script's folders have more than ${formatCount(MAX_STAMPED_FILES)} files, which are too many to check for changes, so no run is reused.`,
@@ -65,27 +67,25 @@ export function warningsOf(systems: Systems, { target, guess }: Assumptions): st
   return [guess !== null && `${guess}.`, ...warnings].filter((warning) => warning !== false);
 }
 
-/** A guess holds if training moves the score that way. */
+/** A guess holds if training moves one machine's score that way. */
 function directionDoubts(systems: Systems, { target, guess }: Assumptions): Doubt[] {
-  const improves = ({ replicas }: MeasuredScript) =>
-    replicas.some(
-      ({ byTime, finalScore }) =>
-        byTime.length > 1 && shortfallOf(finalScore, target) < shortfallOf(byTime[0]!.y, target),
-    );
-  if (guess === null || systems.every(({ seeds }) => improves(seeds[0]!.at(-1)!))) return [];
+  const { byTime } = systems[0]!.seeds[0]!.at(-1)!.replicas[0]!;
+  const gain = byTime.length > 1 ? shortfallOf(byTime[0]!.y, target) - shortfallOf(byTime.at(-1)!.y, target) : 0;
+  if (guess === null || gain > 0) return [];
   const { metric, value, better } = target;
+  const seemsLower = (better === 'lower') === (gain === 0);
   const reason = `${metric} is not a standard metric, and the runs do not confirm that ${better} is better`;
   return [
     {
       code: 'DIRECTION_UNKNOWN',
       reason,
       advice: 'check the direction of the target',
-      flags: { target: `${metric}${better === 'lower' ? '>=' : '<='}${value}` },
+      flags: { target: `${metric}${seemsLower ? '<=' : '>='}${value}` },
     },
   ];
 }
 
-function resumeDoubts(systems: Systems, { hasBaseline }: Assumptions): Doubt[] {
+function resumeDoubts(systems: Systems, { hasBaseline, target }: Assumptions): Doubt[] {
   const doubt = (reason: string): Doubt[] => [
     { code: 'RUN_RESUMED', reason, advice: "turn off the script's automatic resuming", flags: { fresh: true } },
   ];
@@ -96,17 +96,29 @@ function resumeDoubts(systems: Systems, { hasBaseline }: Assumptions): Doubt[] {
       .find((join) => join?.resumedAt)?.resumedAt;
     if (step !== undefined) return doubt(`with ${name}, the script resumed a checkpoint at step ${step}`);
   }
-  // A script may also load weights without passing their step. Only Python scripts are known to follow the seed.
-  const runs = systems
-    .slice(hasBaseline ? 1 : 0)
-    .flatMap(({ seeds }) => seeds.flat())
-    .filter(({ summary }) => summary.backend !== 'typescript');
-  const differ = runs.some(
-    (run) => run.joins[0]?.initialWeights !== runs.find(({ seed }) => seed === run.seed)!.joins[0]?.initialWeights,
+  // A script may also load weights without passing their step.
+  const runs = systems.flatMap(({ seeds }, index) =>
+    seeds.flat().map((run) => ({ ...run, isOwnCommand: hasBaseline && index === 0 })),
   );
-  return differ && runs.some(({ hasOutputs }) => hasOutputs)
+  const mayHaveLoaded = runs.some((run) =>
+    runs.some((other) => {
+      if (!other.hasOutputs || other.seed !== run.seed) return false;
+      if (other.joins[0]?.initialWeights === run.joins[0]?.initialWeights) return false;
+      // Only runs of one Python command are known to get equal weights from a seed.
+      const areSeeded = run.summary.backend !== 'typescript' && run.isOwnCommand === other.isOwnCommand;
+      return areSeeded || startsTrained(run, other, target);
+    }),
+  );
+  return mayHaveLoaded
     ? doubt("runs with one seed began with different weights, so one may have loaded another's files")
     : [];
+}
+
+/** Whether a run's first score is as good as that of another one after half of its training. */
+function startsTrained(run: MeasuredScript, other: MeasuredScript, target: LoggedTarget): boolean {
+  const scores = other.replicas[0]!.byTime;
+  const [first, halfway] = [run.replicas[0]!.byTime[0], scores[scores.length >> 1]];
+  return first !== undefined && scores.length > 2 && shortfallOf(first.y, target) <= shortfallOf(halfway!.y, target);
 }
 
 function dataDoubts(

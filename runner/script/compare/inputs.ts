@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { fstatSync, readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { basename, isAbsolute, join, resolve } from 'node:path';
+import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { fileStamps, namesIn, statsOf } from '../../compare/file-stamps.ts';
 import { jsonIn } from '../../logs/read-log.ts';
@@ -14,10 +14,16 @@ const LOG_FILE = /\.(log|out|err|swp)$/;
 const CONFIG_FILE = /\.(ya?ml|toml|json|ini|cfg)$/;
 /** Variables that matter even if the script does not name them. */
 const VARIABLES = /^(MURMUR_|OMP_|CUDA_|PYTHON|KERAS_|XLA_)/;
+/** A path that leads out of the working folder, but not to a folder of the system as a whole. */
+const OUTSIDE_PATH = /^((\.\.|~|[A-Z]:)[/\\]\w|\/(?!(proc|sys|dev)\b|(tmp|usr|bin|lib|etc|var|run|home)\/?$)\w)/;
 const PYTHON_TIMEOUT_MS = 30_000;
 
 /** Tracks what a script's results may depend on. See runner/compare/README.md. */
 export class ScriptInputs {
+  /** Whether the run has written any file. */
+  hasOutputs = false;
+  /** Whether a file that counted as an input has changed during the run. The user may have edited it. */
+  haveChanged = false;
   readonly #folder: string;
   readonly #sources: readonly string[];
   readonly #paths: readonly string[];
@@ -39,9 +45,10 @@ export class ScriptInputs {
     );
     const values = variables.flatMap(([name, value]) => (VARIABLES.test(name) ? [] : value!));
     const literals = [...text.split(/['"`\n]/), ...text.split(/\s/), ...values].filter((word) =>
-      /^(\.\.|~|\/(?!proc\/|sys\/|dev\/)\w[^/]*|[A-Z]:)[/\\]\w/.test(word),
+      OUTSIDE_PATH.test(word),
     );
-    this.#paths = ['.', ...this.#sources, ...args, ...literals].map((path) => path.replace(/^~/, homedir()));
+    const folders = ['.', ...this.#sources.map(dirname), ...(process.env['PYTHONPATH']?.split(delimiter) ?? [])];
+    this.#paths = [...folders, ...args, ...literals].map((path) => path.replace(/^~/, homedir()));
     this.#environment = [Object.fromEntries(variables), packagesOf(command)];
     this.#outputs = z.record(z.string(), z.string()).safeParse(jsonIn(smallText(this.#outputsFile))).data ?? {};
     this.#stamps = this.#scan();
@@ -57,18 +64,19 @@ export class ScriptInputs {
     );
   }
 
-  /** Call after a run, even a failed one. Returns whether it has written any file. */
-  recordOutputs(): boolean {
+  /** Call after a run, even a failed one. */
+  recordOutputs(): void {
     const before = this.#stamps;
     const after = before && this.#scan();
-    if (before === null || after === null) return false;
+    if (before === null || after === null) return;
     const written = [...after].filter(([path, stamp]) => before.get(path) !== stamp && !this.#sources.includes(path));
     for (const [path, stamp] of written) {
+      this.haveChanged ||= before.has(path) && before.get(path) !== this.#outputs[path];
       this.#outputs[path] = stamp;
       before.delete(path);
     }
-    if (written.length > 0 && statsOf(this.#folder)) writeFileSync(this.#outputsFile, JSON.stringify(this.#outputs));
-    return written.length > 0;
+    this.hasOutputs = written.length > 0;
+    if (this.hasOutputs && statsOf(this.#folder)) writeFileSync(this.#outputsFile, JSON.stringify(this.#outputs));
   }
 
   get #outputsFile(): string {

@@ -3,6 +3,7 @@ import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../../src/support/score-names.ts';
 import type { ReplicaResult, Run } from '../../compare/comparison.ts';
 import { crossingOf, majorityCrossing, noiseOf } from '../../compare/crossing.ts';
+import type { Point } from '../../report/curves.ts';
 import { overPeers, sum } from '../../report/over-peers.ts';
 import type { PeerMetrics } from '../../sinks/run-metrics.ts';
 import { endingOf } from '../../summary/endings.ts';
@@ -14,6 +15,8 @@ import type { CachedScript } from './cached-run.ts';
 const ROUNDING = 1e-3;
 /** With fewer scores, the last one is taken for a validation score instead of a batch's. */
 const MIN_NOISY_SCORES = 20;
+/** Clients skip scores that are not finite. A silence this many times as long as any before it shows that. */
+const SILENT_GAPS = 3;
 
 export interface MeasuredScript
   extends Run,
@@ -22,6 +25,8 @@ export interface MeasuredScript
   readonly joins: readonly (OwnLoopRun | undefined)[];
   /** Whether copying the initial weights took long enough to be logged. */
   readonly hasSlowStart: boolean;
+  /** Whether the scores end long before the training does. */
+  readonly hasStoppedScoring: boolean;
   /** The mean of `skew` over the logged events. */
   readonly skew: number;
   /** Whether the final scores are those of the final model. */
@@ -57,6 +62,9 @@ export function measureScript(script: CachedScript, given: LoggedTarget): Measur
       peers.filter((peer) => kindOf(peer) === kind),
     ),
   );
+  const main = kinds.length === 1 && kinds[0] === null ? [asSummarized(replicas[0]!, script)] : replicas;
+  const trainingSeconds = summary.trainingSeconds ?? 0;
+  const hasStopped = (result: ReplicaResult) => result.seconds === null && endsEarly(result.byTime, trainingSeconds);
   const sameWeights = peers
     .filter((peer) => kindOf(peer) === null)
     .flatMap((peer) => (isPooled ? peer.logged.get(SITE_PREFIX + name)?.last.score : peer.finalScores.get(name)) ?? []);
@@ -71,7 +79,8 @@ export function measureScript(script: CachedScript, given: LoggedTarget): Measur
     hasOutputs,
     isReusable,
     learningRates,
-    replicas: kinds.length === 1 && kinds[0] === null ? [asSummarized(replicas[0]!, script)] : replicas,
+    replicas: main.map((each) => (hasStopped(each) ? { ...each, earliest: trainingSeconds, finalScore: null } : each)),
+    hasStoppedScoring: main.some(hasStopped),
     total: {
       seconds: ((metrics.finishedAtMs ?? events.at(-1)!.atMs) - joinedAtMs) / 1000,
       bytes: summary.bytes.wireSent,
@@ -134,6 +143,11 @@ function replicaResult(
       (values) => median(values)!,
     ),
   };
+}
+
+function endsEarly(curve: readonly Point[], trainingSeconds: number): boolean {
+  const longestGap = spread(curve.map(({ x }, index) => x - (curve[index - 1]?.x ?? 0)))?.max;
+  return longestGap !== undefined && trainingSeconds - curve.at(-1)!.x > SILENT_GAPS * longestGap;
 }
 
 /** Keeps the time of the run's own summary, unless that is due to a lucky score. */

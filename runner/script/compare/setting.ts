@@ -24,6 +24,8 @@ export interface ScriptSettingInit extends Omit<Assumptions, 'hasBaseline'> {
   readonly lengths: readonly number[];
   /** Null for real peers. */
   readonly stepMs: number | null;
+  /** That of the baseline's command, if it has been timed. */
+  readonly baselineStepMs: number | null;
 }
 
 interface Contestant {
@@ -48,8 +50,7 @@ export function scriptSetting(
     async run({ seed, length }, label) {
       const script = await cachedScript(context, { ...withLength(scenario, length), seed }, label);
       // A short run may end before its first score.
-      const mustLog =
-        length === null || length === init.lengths.at(-1) || script.metrics.peers.some(({ logged }) => logged.size > 0);
+      const mustLog = length === null || length === init.lengths.at(-1);
       if (mustLog && !script.metrics.peers.some(({ finalScores }) => finalScores.has(target.metric)))
         requireLogged(target, script.metrics);
       const run = measureScript(script, target);
@@ -70,6 +71,7 @@ export function scriptSetting(
     unit: 'steps',
     firstSeed: scenario.seed ?? DEFAULT_SEED,
     length: Number(scenario.command[lengthIndexIn(scenario.command)]?.split('=').at(-1)) || DEFAULT_EPOCHS,
+    command: scenario.command,
     systems: contestants.map(systemOf),
     moreScores: { advice: `log ${target.metric} more often`, flags: {} },
     review(systems) {
@@ -81,7 +83,7 @@ export function scriptSetting(
       return {
         doubts: doubtsOf(systems, assumptions),
         warnings: warningsOf(systems, assumptions),
-        notes: notesOn(simulation, baseline),
+        notes: notesOn(simulation, init),
         json: { name, target, simulation, systems: systemResults(described, target) },
       };
     },
@@ -97,7 +99,8 @@ export function withLength(scenario: ScriptScenario, length: number | null): Scr
   };
 }
 
-function contestantsOf({ scenario, baseline, peers: sizes, links, stepMs }: ScriptSettingInit): Contestant[] {
+function contestantsOf(init: ScriptSettingInit): Contestant[] {
+  const { scenario, baseline, peers: sizes, links, stepMs, baselineStepMs } = init;
   const simulation = {
     ...scenario.simulation,
     step: { ...scenario.simulation.step, ms: stepMs ?? ('measured' as const) },
@@ -113,7 +116,8 @@ function contestantsOf({ scenario, baseline, peers: sizes, links, stepMs }: Scri
     }),
   );
   // The swarm has to beat its fastest machine.
-  const step = { ...simulation.step, slowness: Math.min(...[simulation.step.slowness].flat()) };
+  const slowness = Math.min(...[simulation.step.slowness].flat());
+  const step = { ...simulation.step, ms: baselineStepMs ?? simulation.step.ms, slowness };
   const alone = {
     ...scenario,
     command: [...(baseline ?? scenario.command)],
@@ -124,14 +128,15 @@ function contestantsOf({ scenario, baseline, peers: sizes, links, stepMs }: Scri
   return [{ name: 'one machine', linkMbits: null, scenario: alone }, ...swarms];
 }
 
-function notesOn(simulation: ScriptResults['simulation'], baseline: readonly string[] | undefined): string[] {
+function notesOn(simulation: ScriptResults['simulation'], { baseline, baselineStepMs }: ScriptSettingInit): string[] {
+  const baselineStep = baselineStepMs === null ? "as long as a peer's" : `${baselineStepMs} ms`;
   return [
     simulation === null
       ? 'The peers were real processes, which shared this machine.'
       : `The clock and the network were simulated, with a latency of ${rangeText(simulation.latencyMs)} ms. Coding time was ${CODING_TEXTS[simulation.coding]}.`,
     ...(simulation?.faults.length ? [`The swarms had these faults: ${describeFaults(simulation.faults)}.`] : []),
     baseline
-      ? `One machine ran ${join([...baseline])}.`
+      ? `One machine ran ${join([...baseline])}${simulation === null ? '' : `, and each of its steps took ${baselineStep}`}.`
       : "One machine ran the same command as the only peer. If that reads only one site's data, pass --baseline.",
   ];
 }

@@ -61,17 +61,20 @@ export function scriptWorkload(
     folder: context.folder,
     seeds,
     lengths,
+    skipsHopeless: false,
     systems: steps.length * (1 + peers.length * orDefault(links).length),
     async *settings(progress) {
       // Imported lazily, because the simulator loads the whole engine.
       const { cachedStepMs } = await import('./cached-run.ts');
       const { scriptSetting, withLength } = await import('./setting.ts');
+      const stepMsOf = (command: readonly string[]) =>
+        cachedStepMs(context, withLength({ ...scenario, command: [...command] }, lengths.at(-1) ?? null));
+      const init = { scenario, target, guess, baseline, peers, links, lengths };
       for (const step of steps) {
-        const stepMs =
-          mode === 'real'
-            ? null
-            : (step?.ms ?? (await cachedStepMs(context, withLength(scenario, lengths.at(-1) ?? null))));
-        yield scriptSetting(context, progress, { scenario, target, guess, baseline, peers, links, lengths, stepMs });
+        const stepMs = mode === 'real' ? null : (step?.ms ?? (await stepMsOf(scenario.command)));
+        const isTimed = mode !== 'real' && step === null && scenario.simulation.step.ms === 'measured';
+        const baselineStepMs = isTimed && baseline ? await stepMsOf(baseline) : null;
+        yield scriptSetting(context, progress, { ...init, stepMs, baselineStepMs });
       }
     },
   };

@@ -180,10 +180,16 @@ export class ScriptSimulator {
       defaults: { name, budget: budget ?? optionsIn(process.env).budget },
       resultsFile: copy.resultsFile,
     });
+    // A script may also send requests within a step, such as a `log` before the optimizer's update.
+    let stepMs = 0;
     const respond = async (response: object) => {
       const startMs = systemClock.nowMs();
       const next = await copy.unlessHung('taken a step or finished', connection.respond(response));
-      if (next.op === 'step') onStep?.((systemClock.nowMs() - startMs) / next.steps);
+      stepMs += systemClock.nowMs() - startMs;
+      if (next.op === 'step') {
+        onStep?.(stepMs / next.steps);
+        stepMs = 0;
+      }
       if (next.op === 'step' && machine.index === 0) {
         this.#steps += next.steps;
         if (typeof next.learningRate === 'number') this.learningRates.add({ x: this.#steps, y: next.learningRate });

@@ -60,6 +60,7 @@ export async function trainerWorkload(
     folder,
     seeds,
     systems,
+    skipsHopeless: true,
     lengths: ascending(options.lengths),
     async *settings(progress) {
       if (tune) progress.expect(systems * TUNING_RUNS);

@@ -1,0 +1,172 @@
+/** @module-tag slow */
+import { mkdir, readFile } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import { compare, run } from '../../api/index.ts';
+import { BuiltMurmur } from './built-murmur.ts';
+import { Workplace } from './workplace.ts';
+
+const entry = new URL('../../dist/api/swarm.js', import.meta.url).href;
+const workplace = new Workplace();
+const node = process.execPath;
+
+/** Random coordinate descent on a quadratic. The parts can use `swarm`, `fs`, `w`, `loss`, `noise` and `length`. */
+function script({
+  start = '',
+  options = '',
+  optimum = '1',
+  score = 'await swarm.log({ loss: loss() })',
+  end = '',
+} = {}) {
+  return `
+import fs from 'node:fs';
+import { joinSwarm } from '${entry}';
+
+const w = new Float32Array(256);
+const length = Number(process.argv[2] ?? 60);
+${start}
+const swarm = await joinSwarm({ tensors: { w }, ${options} });
+let state = 1 + 7919 * swarm.shard + 104729 * Number(process.env.MURMUR_SEED ?? 0);
+const noise = () => (state = (state * 48271) % 2147483647) / 2 ** 30 - 1;
+const optimum = (i) => ${optimum};
+const loss = () => w.reduce((sum, value, i) => sum + (optimum(i) - value) ** 2, 0) / w.length;
+for (let step = 1; step <= length; step++) {
+  for (let i = 0; i < w.length; i++) if (noise() > 0.9) w[i] += 0.4 * (optimum(i) - w[i]);
+  await swarm.step();
+  ${score};
+}
+await swarm.finish();
+${end}`;
+}
+
+let projects = 0;
+
+/** Returns a function that compares a script in a folder of its own. */
+async function project(files: Record<string, string>) {
+  const name = `project-${projects++}`;
+  await mkdir(workplace.path(name));
+  for (const [file, text] of Object.entries(files)) await workplace.write(`${name}/${file}`, text);
+  const folder = workplace.path(name);
+  const compareWith = async (flags: string[], ...args: string[]) => {
+    const common = ['compare', '--peers=2', '--steps=300ms', '--target=loss=0.3', '--json'];
+    const ended = await new BuiltMurmur([...common, ...flags, '--', node, 'train.mjs', ...args], folder).ended;
+    expect(ended.stdout, ended.stderr).not.toBe('');
+    return { ...JSON.parse(ended.stdout), reused: ended.stderr.match(/reused from/g)?.length ?? 0 };
+  };
+  return Object.assign(compareWith, { folder: name });
+}
+
+const compared = async (text: string, ...flags: string[]) => (await project({ 'train.mjs': text }))(flags);
+
+test('a plain case gets a plain answer, and its runs are reused until an input changes', async () => {
+  const text = script({ start: "fs.readFileSync('rows.csv');", end: "fs.writeFileSync('model.bin', w);" });
+  const compareWith = await project({ 'train.mjs': text, 'rows.csv': '1' });
+  const first = await compareWith([]);
+  expect(first).toMatchObject({ outcome: 'pays', command: null, warnings: [], reused: 0 });
+  expect(await compareWith([])).toEqual({ ...first, reused: 2 });
+  expect(await compareWith(['--target=loss=0.4'])).toMatchObject({ target: { value: 0.4 }, reused: 2 });
+  await workplace.write(`${compareWith.folder}/rows.csv`, '2');
+  expect(await compareWith([])).toMatchObject({ reused: 0 });
+});
+
+test('epochs that end at other times give no verdict, and lengths settle it', async () => {
+  const byEpoch = 'if (step % (length / swarm.peers) === 0) await swarm.log({ loss: loss() })';
+  const compareWith = await project({
+    'train.mjs': script({ score: byEpoch, end: 'await swarm.log({ loss: loss() });' }),
+  });
+  expect(await compareWith([], '60')).toMatchObject({ outcome: 'cannot-tell', reasons: ['SCORES_SPARSE'] });
+  const { outcome, rows } = await compareWith(['--lengths=14,22,40'], '{length}');
+  expect([outcome, rows]).toMatchObject(['pays', [{ lengths: [40] }, { lengths: [22] }]]);
+  expect(rows[1].seconds.mean).toBeGreaterThan(22 * 0.3);
+});
+
+test('a length may end before its first validation', async () => {
+  const score = 'await swarm.log(step % 20 === 0 ? { loss: loss() } : { other: 1 })';
+  const { rows } = await (await project({ 'train.mjs': script({ score }) }))(['--lengths=5,40'], '{length}');
+  expect(rows).toMatchObject([{ lengths: [40] }, { lengths: [40] }]);
+});
+
+test("sites with their own data need a pooled score, and then a baseline with all sites' data", async () => {
+  const pooled = 'if (step % 2 === 0) await swarm.evaluate(() => ({ loss: loss() }), { weight: 100 })';
+  const own = await compared(
+    script({ optimum: 'i % 2 === swarm.shard ? 1 : 1 + swarm.shard', end: 'await swarm.log({ loss: loss() });' }),
+  );
+  expect(own.reasons).toContain('SCORES_NOT_POOLED');
+
+  const sites = script({ optimum: '1 + swarm.shard / 20', score: pooled });
+  const compareWith = await project({ 'train.mjs': sites, 'all.mjs': script({ score: pooled }) });
+  expect(await compareWith([])).toMatchObject({
+    reasons: ['DATA_DIFFERS'],
+    command: expect.stringContaining('--baseline'),
+  });
+  const { outcome, notes, verdict } = await compareWith([`--baseline="${node}" all.mjs`]);
+  expect([outcome, notes], verdict).toEqual([
+    'pays',
+    expect.arrayContaining([expect.stringMatching(/^One machine ran .*all.mjs/)]),
+  ]);
+});
+
+test('lucky batches do not decide', async () => {
+  const { systems, warnings } = await compared(
+    script({ score: 'await swarm.log({ loss: loss() + 0.6 * Math.sin(step * step) })' }),
+  );
+  expect(warnings).toContainEqual(expect.stringContaining('loss is noisy'));
+  const summaryFile = systems[0].runs[0].reportFile.replace('report.html', 'summary.json');
+  const lucky = JSON.parse(await readFile(workplace.path(`project-${projects - 1}/${summaryFile}`), 'utf8'));
+  expect(systems[0].timeToTargetSeconds).toBeGreaterThan(2 * lucky.timeToTargetSeconds);
+});
+
+test('a guessed direction is announced, and needs the runs to confirm it', async () => {
+  const compareWith = await project({
+    'train.mjs': script({ score: 'await swarm.log({ ce: loss(), top1: 1 - loss() })' }),
+  });
+  expect(await compareWith(['--target=ce=0.3'])).toMatchObject({
+    reasons: ['DIRECTION_UNKNOWN'],
+    command: expect.stringContaining("--target 'ce<=0.3'"),
+  });
+  expect(await compareWith(['--target=top1=0.7'])).toMatchObject({
+    outcome: 'pays',
+    warnings: [expect.stringContaining('higher is assumed to be better')],
+  });
+});
+
+test.each([
+  ['passes its step', "step: fs.existsSync('last') ? 60 : undefined"],
+  ['loads only the weights', ''],
+])('a script that resumes a checkpoint and %s gets no verdict', async (_, options) => {
+  const start = "if (fs.existsSync('last')) w.set(JSON.parse(fs.readFileSync('last', 'utf8')));";
+  const text = script({ start, options, end: "fs.writeFileSync('last', JSON.stringify([...w]));" });
+  expect(await compared(text)).toMatchObject({ outcome: 'cannot-tell', reasons: ['RUN_RESUMED'] });
+});
+
+test('a swarm whose scores become NaN does not pay', async () => {
+  const score = 'await swarm.log({ loss: swarm.peers > 1 && step > 8 ? NaN : loss() })';
+  const { outcome, warnings } = await compared(script({ score }));
+  expect([outcome, warnings]).toEqual(['does-not-pay', [expect.stringContaining('may have diverged')]]);
+  const page = await readFile(workplace.path(`project-${projects - 1}/runs/compare-train/compare.html`), 'utf8');
+  expect(page).toContain('may have diverged');
+});
+
+test('the script and the baseline are each timed, with the work before a log', async () => {
+  const busy = (ms: number) =>
+    script({ score: `await new Promise((done) => setTimeout(done, ${ms})); await swarm.log({ loss: loss() })` });
+  const { folder: name } = await project({ 'train.mjs': busy(10), 'all.mjs': busy(30) });
+  const flags = ['--peers=2', '--target=loss=0.9', '--lengths=20', `--baseline="${node}" all.mjs {length}`, '--json'];
+  const { stdout } = await new BuiltMurmur(
+    ['compare', ...flags, '--', node, 'train.mjs', '{length}'],
+    workplace.path(name),
+  ).ended;
+  const { simulation, notes } = JSON.parse(stdout);
+  expect(simulation.stepMs).toBeGreaterThanOrEqual(9);
+  expect(Number(/each of its steps took ([\d.]+) ms/.exec(notes.join())![1])).toBeGreaterThanOrEqual(29);
+});
+
+test('the library runs and compares a scenario with a command', async () => {
+  const { folder: name } = await project({ 'train.mjs': script() });
+  const command = [node, workplace.path(`${name}/train.mjs`)];
+  const scenario = { command, peers: 2, target: { metric: 'loss', value: 0.3 }, simulation: { step: { ms: 300 } } };
+  const out = workplace.path('library');
+  const summary = await run(scenario, { out });
+  const [result] = await compare(scenario, { out });
+  expect([summary.converged, result!.outcome]).toEqual([true, 'pays']);
+  expect(result!.systems[1]!.timeToTargetSeconds).toBe(summary.timeToTargetSeconds);
+});

@@ -1,0 +1,49 @@
+import type { Comparison, MeasuredSystem, ReplicaResult, Run, Trial } from '../../../runner/compare/comparison.ts';
+
+export const TARGET = { metric: 'loss', value: 2, better: 'lower' } as const;
+const RUN_SECONDS = 50;
+
+/** A run of 50 steps of one second, with a score after each. It has missed the target if `seconds` is null. */
+export function runOf(
+  seconds: number | null,
+  replica: Partial<ReplicaResult> = {},
+  run: Partial<Run & Trial> = {},
+): Run & Trial {
+  const scoreAt = (x: number) => (seconds === null ? 3 : 2 + (seconds - x) / 100);
+  const byTime = Array.from({ length: RUN_SECONDS }, (_, index) => ({ x: index + 1, y: scoreAt(index + 1) }));
+  const result: ReplicaResult = {
+    ...{ replica: null, seconds, isNoisy: false, finalScore: scoreAt(RUN_SECONDS), finalNoise: 0 },
+    ...{ earliest: seconds === null ? RUN_SECONDS : 0.98 * seconds, latest: seconds ?? Number.POSITIVE_INFINITY },
+    ...{ bytes: seconds && 1000 * seconds, samples: seconds, byTime, byBytes: byTime },
+    ...replica,
+  };
+  return {
+    ...{
+      seed: 1,
+      length: null,
+      replicas: [result],
+      total: { seconds: RUN_SECONDS, bytes: 50_000, samples: RUN_SECONDS },
+    },
+    ...{ steps: RUN_SECONDS, learningRates: [], samplesPerStep: 1, samplesPerSecond: 1, warnings: [] },
+    ...run,
+  };
+}
+
+/** Each seed is a time to target, a run, or the runs of several lengths. */
+export function systemOf(name: string, ...seeds: (number | null | (Run & Trial) | (Run & Trial)[])[]): MeasuredSystem {
+  const runsOf = (seed: (typeof seeds)[number]) =>
+    [seed === null || typeof seed === 'number' ? runOf(seed) : seed].flat();
+  return {
+    name,
+    isBaseline: name === 'one machine',
+    seeds: seeds.map((seed, index) => runsOf(seed).map((run) => ({ ...run, seed: index + 1 }))),
+  };
+}
+
+export function comparisonOf(systems: readonly MeasuredSystem[], rest: Partial<Comparison> = {}): Comparison {
+  return {
+    ...{ title: 'toy', target: TARGET, unit: 'steps', length: 8, lengths: [], systems },
+    ...{ moreScores: { advice: 'log more often', flags: {} }, doubts: [], warnings: [], notes: [], json: {} },
+    ...rest,
+  };
+}

@@ -1,0 +1,55 @@
+import { parseHTML } from 'linkedom';
+import { expect, test } from 'vitest';
+import type { Comparison } from '../../../runner/compare/comparison.ts';
+import { findingsOf, tableOf } from '../../../runner/compare/findings.ts';
+import { comparisonPage } from '../../../runner/compare/page.ts';
+import { comparisonOf, runOf, systemOf, TARGET } from './comparisons.ts';
+
+const pageOf = (comparison: Comparison) =>
+  comparisonPage([{ comparison, findings: findingsOf(comparison, ['compare']) }]);
+const strategies = comparisonOf([systemOf('fast', 10, 11, 9, 10.4, 9.6), systemOf('slow', null, null)]);
+
+test('the table shows times, confidence intervals and misses', () => {
+  expect(tableOf(strategies, findingsOf(strategies, []))).toEqual([
+    ['system', 'time to target', '95% interval', 'reached', 'final loss', 'sent', 'steps'],
+    ['fast', '10.0 s', expect.stringMatching(/^\d.\d\d s to 1\d.\d s$/), '5 of 5', '1.6', '10 kB', '10'],
+    ['slow', 'not reached', '–', '0 of 2', '3', '–', '–'],
+  ]);
+});
+
+test('the confidence interval of a time is never negative', () => {
+  const [row] = findingsOf(comparisonOf([systemOf('one', 21, 27)]), []).rows;
+  expect(row!.seconds).toEqual({ mean: 24, low: 0, high: expect.closeTo(24 + 12.706 * 3) });
+});
+
+test('the page has the verdict and all figures, and no external resources', () => {
+  const page = pageOf(strategies);
+  expect(page).toContain('Only fast reaches the target');
+  expect([...page.matchAll(/<h2>(.*?)<\/h2>/g)].map(([, title]) => title)).toEqual([
+    'Time to target',
+    'Median loss vs. time',
+    'Median loss vs. bytes sent',
+    'Bytes sent to target',
+    'Statistical efficiency: steps to target',
+    'Hardware efficiency: steps per second',
+  ]);
+  expect(page).not.toMatch(/<script|src=|href=|NaN/);
+});
+
+test('with lengths, the page plots the final score against time', () => {
+  const runs = [3, 1].map((finalScore, index) => runOf(1, { finalScore }, { length: index + 1 }));
+  expect(pageOf(comparisonOf([systemOf('one', runs)], { lengths: [1, 2] }))).toContain('<h2>Final loss vs. time</h2>');
+});
+
+test.each([[null], [0], [20]])("warnings reach the page, and users' names stay text, with a time of %s", (seconds) => {
+  const systems = [
+    systemOf('one machine', seconds),
+    systemOf('<u>', runOf(seconds, {}, { warnings: ['LINK_TOO_SLOW'] })),
+  ];
+  const page = pageOf(
+    comparisonOf(systems, { title: '<b>', target: { ...TARGET, metric: '<i>' }, warnings: ['<s> is odd.'] }),
+  );
+  expect(page).toMatch(/Warning:.* is odd.*Warning:.*LINK_TOO_SLOW/s);
+  expect(parseHTML(page).document.querySelectorAll('b, s, u, i:not([style])')).toHaveLength(0);
+  expect(page).not.toContain('NaN');
+});
