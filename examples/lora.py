@@ -2,6 +2,7 @@
 
 pip install transformers accelerate peft
 murmur exec --peers 4 -- python examples/lora.py --text book.txt
+murmur compare --target eval_loss=4 --peers 2 --steps 300ms -- python examples/lora.py --text book.txt --steps 40
 """
 
 import argparse
@@ -14,6 +15,7 @@ from transformers import AutoModelForCausalLM, AutoTokenizer, Trainer, TrainingA
 from murmuration.transformers import SwarmCallback
 
 CONTEXT = 128
+VALIDATION_CHUNKS = 8
 
 parser = argparse.ArgumentParser(description="Fine-tune a language model on a text file with LoRA.")
 parser.add_argument("--text", type=Path, required=True, help="a UTF-8 text file, the same on every peer")
@@ -25,8 +27,10 @@ args = parser.parse_args()
 tokenizer = AutoTokenizer.from_pretrained(args.model)
 tokens = torch.tensor(tokenizer(args.text.read_text(encoding="utf-8"), verbose=False).input_ids)
 dataset = [{"input_ids": chunk, "labels": chunk} for chunk in tokens.split(CONTEXT) if len(chunk) == CONTEXT]
-if not dataset:
-    parser.error(f"{args.text} has fewer than {CONTEXT} tokens")
+if len(dataset) < 2:
+    parser.error(f"{args.text} has fewer than {2 * CONTEXT} tokens")
+held_out = min(VALIDATION_CHUNKS, len(dataset) // 2)
+training, validation = dataset[:-held_out], dataset[-held_out:]
 
 model = AutoModelForCausalLM.from_pretrained(args.model)
 model = get_peft_model(model, LoraConfig(task_type="CAUSAL_LM", r=8, lora_alpha=16, target_modules="all-linear"))
@@ -37,11 +41,13 @@ settings = TrainingArguments(
     per_device_train_batch_size=4,
     learning_rate=1e-3,
     logging_steps=10,
+    eval_strategy="steps",
+    eval_steps=0.1,
     save_strategy="no",
     disable_tqdm=True,
 )
 callback = SwarmCallback(max_steps="auto")
-trainer = Trainer(model=model, args=settings, train_dataset=dataset, callbacks=[callback])
+trainer = Trainer(model=model, args=settings, train_dataset=training, eval_dataset=validation, callbacks=[callback])
 trainer.train()
 
 # Every peer holds the same adapter.
