@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as Plot from '@observablehq/plot';
@@ -7,29 +8,36 @@ import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { formatBytes } from '../src/support/format.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
-import { cacheOutput, outputOf, readCachedOutput } from './commands.ts';
+import { outputOf, readCachedOutput } from './commands.ts';
 import { COLORS, svgOf } from './svg.ts';
 
 const RATE = 'training.learningRate';
 const BATCH = 'training.batchSize';
 const PARTITIONS = 'exchange.partitions';
+/** The settings of the README's scenario. */
+const SCENARIO = { batchSize: 32, samples: 180_000 };
 /** A smaller batch would not make the step of a GPU any faster. */
-const MINIMA: Settings = { [BATCH]: 32, [PARTITIONS]: 1 };
+const MINIMA: Settings = { [BATCH]: SCENARIO.batchSize, [PARTITIONS]: 1 };
 const SIMULATED = ['--steps=50ms', '--set=simulation.links.latencyMs=10'];
-const COMPLETE_RUNS = ['--seeds=3', '--lengths=30000,42000,60000,85000,120000,170000,240000,340000'];
+const LENGTHS = [30_000, 42_000, 60_000, 85_000, 120_000, 170_000, 240_000, 340_000];
+const MODES: Readonly<Record<string, readonly string[]>> = {
+  simulated: [...SIMULATED, '--seeds=3'],
+  real: ['--mode=hosts', '--seeds=1'],
+};
 /** Only these also run as real processes. The others would spend half an hour on their links. */
 const REAL = ['adaptive', 'one-machine', 'sparseloco'];
 
 type Settings = Readonly<Record<string, number>>;
+type Result = RowResult & { readonly settings: string };
 
 /** Each system's title, and the settings at which its search begins. */
 const SYSTEMS: Readonly<Record<string, readonly [string, Settings]>> = {
   adaptive: ['Murmuration', {}],
   'one-machine': ['one machine', { [RATE]: 0.025 }],
   sparseloco: ['SparseLoCo', { [RATE]: 0.05 }],
-  dgc: ['DGC', { [RATE]: 0.05, [BATCH]: 32 }],
-  ako: ['Ako', { [RATE]: 0.1, [BATCH]: 128, [PARTITIONS]: 4 }],
+  dgc: ['DGC', { [RATE]: 0.1, [BATCH]: 32 }],
   'all-reduce': ['all-reduce', { [RATE]: 0.4, [BATCH]: 128 }],
+  ako: ['Ako', { [RATE]: 0.05, [PARTITIONS]: 4 }],
 };
 
 /** Runs `murmur compare` on the README's scenario, with the default exchange and tuned baselines. */
@@ -38,32 +46,39 @@ export const timeToTarget: Benchmark = {
   minutes: 40,
   isOptional: true,
   async run(options) {
-    const [simulatedFile, realFile] = [join(options.out, 'simulated.json'), join(options.out, 'real.json')];
+    const fileOf = (name: string, mode: string) => join(options.out, `${name}-${mode}.json`);
+    const names = Object.keys(SYSTEMS);
     if (!options.cachedOnly) {
       const compare = await compareCommand(options);
-      const tuned: Record<string, string[]> = {};
-      for (const [name, [, start]] of Object.entries(SYSTEMS))
-        tuned[name] = flagsOf(name, await search(compare, name, start));
-      const commandFor = (names: string[]) => [
-        ...compare,
-        ...COMPLETE_RUNS,
-        `--strategies=${names}`,
-        ...names.flatMap((name) => tuned[name]!),
-      ];
-      await cacheOutput(simulatedFile, [...commandFor(Object.keys(SYSTEMS)), ...SIMULATED]);
-      await cacheOutput(realFile, [...commandFor(REAL), '--mode=hosts', '--seeds=1']);
+      for (const name of names) {
+        const isMissing = (mode: string) => !existsSync(fileOf(name, mode));
+        const modes = Object.keys(MODES).filter((mode) => isMissing(mode) && (mode !== 'real' || REAL.includes(name)));
+        if (modes.length === 0) continue;
+        const { settings, row } = await search(compare, name, SYSTEMS[name]![1]);
+        // Even with a schedule of its own, a run needs more than half of the samples that the search took.
+        const lengths = LENGTHS.filter((length) => length > (row.samples ?? SCENARIO.samples) / 2);
+        for (const mode of modes) {
+          const command = [...compare, ...flagsOf(name, settings), `--lengths=${lengths}`, ...MODES[mode]!];
+          await writeFile(
+            fileOf(name, mode),
+            JSON.stringify({ ...(await rowOf(command)), settings: settingsText(settings) }),
+          );
+        }
+      }
     }
-    const [simulated] = await readCachedOutput<ComparisonResult>(simulatedFile);
-    const [real] = await readCachedOutput<ComparisonResult>(realFile);
-    if (simulated === undefined || real === undefined) return NOT_MEASURED;
-    await writeFile('docs/time-to-target.svg', plotOf(simulated.rows, real.rows));
-    const rows = simulated.rows.map((row) => [
+    const rowsIn = async (mode: string) =>
+      (await Promise.all(names.map((name) => readCachedOutput<Result>(fileOf(name, mode))))).flat();
+    const [simulated, real] = [await rowsIn('simulated'), await rowsIn('real')];
+    if (simulated.length < names.length || real.length < REAL.length) return NOT_MEASURED;
+    await writeFile('docs/time-to-target.svg', plotOf(simulated, real));
+    const rows = simulated.map((row) => [
       titleOf(row),
+      row.settings,
       timeText(row),
       formatBytes(row.bytes),
-      timeText(real.rows.find(({ name }) => name === row.name)),
+      timeText(real.find(({ name }) => name === row.name)),
     ]);
-    return markdownTable([['system', 'simulated', 'sent', 'real processes'], ...rows]);
+    return markdownTable([['system', 'settings', 'simulated', 'sent', 'real processes'], ...rows]);
   },
 };
 
@@ -87,27 +102,43 @@ async function compareCommand({ out, datasets }: BenchmarkOptions): Promise<stri
 }
 
 function flagsOf(system: string, settings: Settings): string[] {
-  return Object.entries(settings).map(([field, value]) => `--set=${system}:${field}=${value}`);
+  const assignments = Object.entries(settings).map(([field, value]) => `--set=${system}:${field}=${value}`);
+  return [`--strategies=${system}`, ...assignments];
+}
+
+async function rowOf(command: readonly string[]): Promise<RowResult> {
+  // A miss has the exit code 3.
+  const output = await outputOf(command).catch((error) => (error.code === 3 ? error.stdout : Promise.reject(error)));
+  const row = (JSON.parse(output) as ComparisonResult).rows[0]!;
+  console.log(`murmur ${command.slice(command.indexOf('compare')).join(' ')}: ${timeText(row)}`);
+  return row;
 }
 
 /** Halves or doubles one setting at a time, until none of that is faster. Its seed is not among the compared ones. */
-async function search(compare: readonly string[], system: string, start: Settings): Promise<Settings> {
-  const secondsOf = async (settings: Settings) => {
-    const flags = [`--strategies=${system}`, ...flagsOf(system, settings)];
-    // A miss has the exit code 3.
-    const output = await outputOf([...compare, ...SIMULATED, '--seed=0', '--seeds=1', ...flags]).catch((error) =>
-      error.code === 3 ? error.stdout : Promise.reject(error),
-    );
-    const row = (JSON.parse(output) as ComparisonResult).rows[0]!;
-    console.log(`${flags.join(' ')}: ${timeText(row)}`);
-    return row.seconds?.mean ?? Number.POSITIVE_INFINITY;
+async function search(
+  compare: readonly string[],
+  system: string,
+  start: Settings,
+): Promise<{ settings: Settings; row: RowResult }> {
+  const tryOut = (settings: Settings) => {
+    const scale = Math.sqrt((settings[BATCH] ?? SCENARIO.batchSize) / SCENARIO.batchSize);
+    // A larger batch needs more samples.
+    const limit = scale > 1 ? { 'limits.samples': Math.round(scale * SCENARIO.samples) } : {};
+    return rowOf([...compare, ...SIMULATED, '--seed=0', '--seeds=1', ...flagsOf(system, { ...settings, ...limit })]);
   };
+  const secondsOf = ({ seconds }: RowResult) => seconds?.mean ?? Number.POSITIVE_INFINITY;
   const neighbors = Object.entries(start).flatMap(([field, value]) =>
     [2 * value, value / 2].filter((each) => each >= (MINIMA[field] ?? 0)).map((each) => ({ ...start, [field]: each })),
   );
-  const seconds = neighbors.length === 0 ? 0 : await secondsOf(start);
-  for (const neighbor of neighbors) if ((await secondsOf(neighbor)) < seconds) return search(compare, system, neighbor);
-  return start;
+  const row = await tryOut(start);
+  for (const neighbor of neighbors)
+    if (secondsOf(await tryOut(neighbor)) < secondsOf(row)) return search(compare, system, neighbor);
+  return { settings: start, row };
+}
+
+function settingsText(settings: Settings): string {
+  const assignments = Object.entries(settings).map(([field, value]) => `${field.split('.').at(-1)}=${value}`);
+  return assignments.join(', ') || 'defaults';
 }
 
 function titleOf({ name }: RowResult): string {
