@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { bundledPackages, NOTICES_FILE, noticesOf, packageIn, WEBRTC_LIBRARIES } from './build-notices.ts';
 
-const PACKAGE = 'python/src/murmuration';
+export const PACKAGE = 'python/src/murmuration';
 export const SIMD_ADDONS = ['avx2', 'avx512'].map((build) => `src/compute/simd/simd-${build}.node`);
 
 /** Loads the optional native addon of WebRTC with `require`, so that it is needed only once WebRTC is used. */
@@ -40,6 +40,7 @@ export async function bundleForPython(): Promise<void> {
       sidecar: 'runner/sidecar/sidecar-process.ts',
       'pool-worker': 'runner/sidecar/pool-worker.ts',
       'model-file': 'runner/sidecar/model-file-process.ts',
+      agent: 'runner/ssh/agent/main.ts',
       murmur: 'bin/murmur-for-python.ts',
     },
     outdir: PACKAGE,

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
 import { bundledPackages, NOTICES_FILE, noticesOf } from './build-notices.ts';
-import { buildConstants, bundleForPython, optionalAddon, SIMD_ADDONS } from './build-python.ts';
+import { buildConstants, bundleForPython, optionalAddon, PACKAGE, SIMD_ADDONS } from './build-python.ts';
 import { VERSION } from './src/version.ts';
 
 const require = createRequire(import.meta.url);
@@ -195,6 +195,7 @@ const external = 'runner/trainer/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 writeFileSync(join(made, NOTICES_FILE), noticesOf(bundledPackages(metafile)));
 await bundleForPython();
+cpSync(join(PACKAGE, 'agent.mjs'), join(made, 'runner/ssh/agent.mjs'));
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
 if (existsSync('dist')) renameSync('dist', join(staging, 'former'));
 renameSync(made, 'dist');

@@ -16,6 +16,10 @@ export const commands: CommandGroups = {
     estimate: async () => (await import('./estimate.ts')).estimateCommand,
     key: async () => (await import('./key.ts')).keyCommand,
     launch: async () => (await import('./launch.ts')).launchCommand,
+    attach: async () => (await import('./launch/reattach.ts')).attachCommand,
+    status: async () => (await import('./launch/reattach.ts')).statusCommand,
+    stop: async () => (await import('./launch/reattach.ts')).stopCommand,
+    fetch: async () => (await import('./launch/reattach.ts')).fetchCommand,
     peer: async () => (await import('./peer.ts')).peerCommand,
     relay: async () => (await import('./relay.ts')).relayCommand,
     invite: async () => (await import('./invite.ts')).inviteCommand,
@@ -41,5 +45,6 @@ Examples:
   murmur run quickstart                     train a model with four peers on this machine
   murmur run quickstart --mode simulated    simulate the same run in one process
   murmur exec --peers 4 -- python train.py  run four copies of your own training script
+  murmur launch quickstart --hosts hosts    train it on the machines in a host file
   murmur plan quickstart                    write manifest.json for a multi-machine run
   murmur peer --help                        show how to start a peer on each machine`;

@@ -16,7 +16,11 @@ const commands: CommandGroups = {
   'Train on many machines:': {
     estimate: async () => (await import('./estimate.ts')).estimateCommand,
     key: async () => (await import('./key.ts')).keyCommand,
-    launch: async () => (await import('./script/launch.ts')).launchScriptCommand,
+    launch: async () => (await import('./launch/start.ts')).launchScriptCommand,
+    attach: async () => (await import('./launch/reattach.ts')).attachCommand,
+    status: async () => (await import('./launch/reattach.ts')).statusCommand,
+    stop: async () => (await import('./launch/reattach.ts')).stopCommand,
+    fetch: async () => (await import('./launch/reattach.ts')).fetchCommand,
     relay: async () => (await import('./relay.ts')).relayCommand,
     invite: async () => (await import('./invite.ts')).inviteCommand,
     doctor: async () => (await import('./doctor.ts')).doctorCommand(null),

@@ -37,13 +37,16 @@ async function argumentsToCome(): Promise<readonly string[]> {
   process.once('disconnect', exit);
   // The parent may already have exited, and the thread below would keep this process alive.
   if (!process.connected) exit();
-  const message = once(process, 'message') as Promise<[{ readonly args: readonly string[] }]>;
+  const message = once(process, 'message') as Promise<
+    [{ readonly args: readonly string[]; readonly variables?: object }]
+  >;
   const { prepareReplicaThread } = await import('../trainer/learner/threads/replica-threads.ts');
   prepareReplicaThread();
   await import('./peer.ts');
   await import('../trainer/learner/run-peers.ts');
   await import('../protocols/transports/libp2p/network.ts');
-  const [{ args }] = await message;
+  const [{ args, variables }] = await message;
+  Object.assign(process.env, variables);
   process.off('disconnect', exit);
   return args;
 }

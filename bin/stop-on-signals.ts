@@ -12,11 +12,20 @@ export interface StopSignal {
   readonly release: () => void;
 }
 
+interface StopOptions {
+  readonly requests?: readonly NodeJS.Signals[];
+  /** Whether to go on when the terminal closes or standard output breaks. */
+  readonly outlivesTerminal?: boolean;
+}
+
 /**
  * Returns a signal that aborts on any of `requests`, when the terminal closes, or when standard output breaks. A second
  * request at least one second later exits the process immediately.
  */
-export function stopOnSignals(requests: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM']): StopSignal {
+export function stopOnSignals({
+  requests = ['SIGINT', 'SIGTERM'],
+  outlivesTerminal = false,
+}: StopOptions = {}): StopSignal {
   const controller = new AbortController();
   const { signal } = controller;
   let isRequested = false;
@@ -37,15 +46,17 @@ export function stopOnSignals(requests: readonly NodeJS.Signals[] = ['SIGINT', '
     ask();
   };
   for (const name of requests) process.on(name, ask);
-  process.on('SIGHUP', begin);
+  const hangUp = () => outlivesTerminal || begin();
+  process.on('SIGHUP', hangUp);
   const leaveOutput = onLostOutput(({ code }) => {
+    if (outlivesTerminal) return;
     if (!signal.aborted)
       process.stderr.write(`murmur: cannot write to standard output (${code}); stopping gracefully\n`);
     begin();
   });
   const release = () => {
     for (const name of requests) process.off(name, ask);
-    process.off('SIGHUP', begin);
+    process.off('SIGHUP', hangUp);
     leaveOutput();
   };
   return { signal, orphaned, release };
@@ -59,7 +70,7 @@ export function stopOnSignalsOrParentExit(): Pick<StopSignal, 'signal' | 'releas
   // Ctrl-C reaches the whole process group. Ignore it, because the parent decides when to stop its children.
   const ignore = () => {};
   process.on('SIGINT', ignore);
-  const { signal, orphaned, release } = stopOnSignals(['SIGTERM']);
+  const { signal, orphaned, release } = stopOnSignals({ requests: ['SIGTERM'] });
   if (connected) process.once('disconnect', orphaned);
   else orphaned();
   return {

@@ -25,11 +25,13 @@ export interface ReportedRun {
 /**
  * Builds a run's results folder, like that of `runScenario`, from its peers' logs or from an `events.jsonl`. Time
  * counts from when the first peer started listening, on the clock that most machines agree with. Throws CONFIG_INVALID.
+ *
+ * @param out The run's folder, or the path in which to create one.
  */
 export async function reportRun(
   manifest: Manifest,
   files: readonly string[],
-  out: string,
+  out: string | RunFolder,
   modelFolder?: string,
 ): Promise<ReportedRun> {
   const read = await readLogs(files);
@@ -53,7 +55,7 @@ export async function reportRun(
   const startedAtMs = Math.min(events[0]!.atMs, ...starts);
 
   const metrics = new RunMetrics(manifest, rows);
-  const folder = await RunFolder.create(out, folderName(manifest, startedAtMs));
+  const folder = out instanceof RunFolder ? out : await RunFolder.create(out, folderName(manifest, startedAtMs));
   const sinks = runSinks({ folder, metrics, view: null });
   sinks.event({ atMs: startedAtMs, peer: 'runner', type: 'run-started', manifest: manifestDigest(manifest) });
   for (const event of events) sinks.event(event);

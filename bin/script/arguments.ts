@@ -26,7 +26,7 @@ export async function scriptIn(
 export function refuseOptions(
   command: Command,
   names: readonly string[],
-  purpose: 'a script' | 'the built-in trainer',
+  purpose: 'a script' | 'a scenario or a script' | 'the built-in trainer',
 ): void {
   const name = names.find((each) => command.getOptionValueSource(each) === 'cli');
   if (name === undefined) return;

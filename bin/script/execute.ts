@@ -1,5 +1,5 @@
-import { reportScript, runScript } from '../../runner/script/run-script.ts';
-import type { ScriptComponents, ScriptRun } from '../../runner/script/script-run.ts';
+import { type ReportedScript, reportScript, runScript } from '../../runner/script/run-script.ts';
+import type { ScriptComponents } from '../../runner/script/script-run.ts';
 import { requireLogged } from '../../runner/summary/logged-target.ts';
 import type { ScriptScenario, ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
 import { resolveScriptScenario } from '../../scenarios/script-scenario.ts';
@@ -21,31 +21,31 @@ export async function withScriptComponents<T>(
   }
 }
 
-/** Runs copies of a script, prints their summary, and returns the exit status. */
-export function execute(
-  { target }: ScriptScenario,
-  json: boolean,
-  run: (components: ScriptComponents) => Promise<ScriptRun>,
-): Promise<number> {
-  return withScriptComponents(json, async (components) => {
-    const { summary, reportFile, remarks, metrics, ...reported } = await reportScript(await run(components), target);
-    for (const remark of remarks) printNotice(remark);
-    const status = printOwnLoopSummary(summary, reportFile, json);
-    const problem = components.signal.aborted ? 'the run was interrupted' : reported.problem;
-    if (problem !== null) {
-      printNotice(problem);
-      return exitStatus.failed;
-    }
-    if (target !== null) requireLogged(target, metrics);
-    return status;
-  });
+/** Prints the summary of a run, and returns the exit status. */
+export function printScript(
+  { summary, reportFile, remarks, metrics, problem }: ReportedScript,
+  { target, json, isInterrupted }: Pick<ScriptScenario, 'target'> & { json: boolean; isInterrupted: boolean },
+): number {
+  for (const remark of remarks) printNotice(remark);
+  const status = printOwnLoopSummary(summary, reportFile, json);
+  const failure = isInterrupted ? 'the run was interrupted' : problem;
+  if (failure !== null) {
+    printNotice(failure);
+    return exitStatus.failed;
+  }
+  if (target !== null) requireLogged(target, metrics);
+  return status;
 }
 
-/** Like `execute`, on this machine. */
+/** Runs copies of a script on this machine, prints their summary, and returns the exit status. */
 export function executeLocally(
   definition: ScriptScenarioDefinition,
   { out, json = false }: { out: string; json?: boolean },
 ): Promise<number> {
   const scenario = resolveScriptScenario(definition);
-  return execute(scenario, json, (components) => runScript(components, scenario, out));
+  const { target } = scenario;
+  return withScriptComponents(json, async (components) => {
+    const reported = await reportScript(await runScript(components, scenario, out), target);
+    return printScript(reported, { target, json, isInterrupted: components.signal.aborted });
+  });
 }

@@ -21,6 +21,8 @@ import { SwarmNode } from './swarm-node.ts';
 
 export interface EngineComponents extends SwarmNodeComponents {
   readonly replica: ReplicaHost;
+  /** See `BootstrapComponents`. */
+  readonly arePeersStarting?: (() => boolean) | undefined;
   /** Stores the peer's checkpoints. If omitted, no checkpoints are written. */
   readonly checkpoints?: CheckpointStore | undefined;
   /** Awaited between the slices of long work, if the replica shares this thread with the network. */

@@ -12,6 +12,8 @@ export interface StartupComponents {
   readonly clock: Clock;
   readonly checkpoints: Checkpointer;
   readonly replica: ReplicaHost;
+  /** See `BootstrapComponents`. */
+  readonly arePeersStarting?: (() => boolean) | undefined;
 }
 
 /** The points at which a client takes part in the startup. */
@@ -45,13 +47,13 @@ export interface StartupInit extends StartupHooks {
  * catches up with them. Throws JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `ReplicaHost.start`.
  */
 export async function startUp(components: StartupComponents, init: StartupInit): Promise<void> {
-  const { node, clock, checkpoints, replica } = components;
+  const { node, clock, checkpoints, replica, arePeersStarting } = components;
   const { members, connector, exchange, reporter } = node;
   const { network } = node.metrics;
   const { config, shard, signal, absorb } = init;
   const { feeds, catchUp } = exchange;
   const bootstrap = new Bootstrap(
-    { network, clock, members, connector, reporter, feeds },
+    { network, clock, members, connector, reporter, feeds, arePeersStarting },
     { planned: config.peers, shard: () => shard.known, byGossip: isGossip(config), signal },
   );
   await checkpoints.load();

@@ -43,6 +43,8 @@ export interface BootstrapComponents {
   readonly members: Members;
   readonly connector: Connector;
   readonly reporter: EventReporter;
+  /** Whether the missing peers are known to be alive. No timeout applies while they are. */
+  readonly arePeersStarting?: (() => boolean) | undefined;
   /** Reports whether this peer has caught up on another peer's updates. Null if no updates are exchanged. */
   readonly feeds: { isCaughtUp(owner: PeerName): boolean };
 }
@@ -91,7 +93,7 @@ export class Bootstrap {
   async join(addresses: readonly string[]): Promise<void> {
     const { clock, members } = this.#components;
     const end = linkedAbort(this.#signal);
-    const timeout = new Timeout(clock, this.#timeoutMs);
+    const timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
     const stopReporting = this.#startReporting();
     const reaching = addresses.map((address) => this.#reach(address, end.signal));
     const isMet = () => members.live().length > 0;
@@ -121,7 +123,7 @@ export class Bootstrap {
   async waitForPeers(ready: (caughtUp: boolean) => void): Promise<boolean> {
     const { clock, members } = this.#components;
     const signal = this.#signal;
-    const timeout = new Timeout(clock, this.#timeoutMs);
+    const timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
     const stopReporting = this.#startReporting();
     // Add one abort listener up front instead of one per wait, because every status message ends a wait.
     const onAbort = () => timeout.notify();

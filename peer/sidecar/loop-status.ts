@@ -69,7 +69,7 @@ export class LoopStatusBoard {
   /** Call after the steps of a sync have been counted. It ends the run once the swarm has done its work. */
   advance(steps: number): void {
     this.schedule?.advance(steps);
-    if (this.schedule?.isComplete) this.stop();
+    if (this.schedule?.isComplete || this.#monitor.restarted?.isOver) this.stop();
     if (this.schedule === null && !this.isDone) this.#warnIfAlone(steps);
   }
 

@@ -57,6 +57,8 @@ export interface SidecarComponents {
   /** See `StreamCostMeter.charged`. */
   readonly chargedCosts?: StreamCosts | undefined;
   readonly memory?: () => MemoryUse;
+  /** See `BootstrapComponents`. */
+  readonly arePeersStarting?: (() => boolean) | undefined;
   /** Defaults to no threads. */
   readonly pool?: JobPool;
 }
@@ -72,6 +74,8 @@ export interface SidecarInit {
   readonly broadcastsBuffers: boolean;
   /** Whether the loop's weights are on an accelerator. Defaults to false. */
   readonly isAccelerated?: boolean | undefined;
+  /** Whether a supervisor has started the script again after a failure. Defaults to false. */
+  readonly isRestarted?: boolean;
   readonly shard: OwnShard;
   readonly identity: Identity;
   readonly join: readonly string[];

@@ -18,6 +18,7 @@ import type { Outcome } from './finishing/final-model.ts';
 import type { LoopEnding, SidecarResult } from './finishing/loop-ending.ts';
 import type { LoopProbe } from './guards/loop-probe.ts';
 import type { PaceWarnings } from './guards/pace-warnings.ts';
+import { RestartedLoop } from './guards/restarted-loop.ts';
 import type { StepMonitor } from './guards/step-monitor.ts';
 import { type StartSource, startLoop } from './joining/loop-startup.ts';
 import type { BestModel, SharedTensors } from './joining/shared-tensors.ts';
@@ -162,6 +163,8 @@ export class Sidecar {
     if (schedule !== null) this.#stepOffset = Math.floor(schedule.progress.steps) - node.metrics.swarm.own;
     await this.evaluation.start(this.tensors.regions.start!.digest);
     this.#monitor.isLate = source.kind === 'swarm';
+    if (this.#init.isRestarted && schedule === null && this.status.hasMetRunningPeer)
+      this.#monitor.restarted = new RestartedLoop(node);
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     this.sync.begin();
     await this.#compression?.refreshIfDue();

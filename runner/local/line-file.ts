@@ -18,14 +18,18 @@ export class LineFile {
   #waiting: Buffer[] = [];
   #waitingBytes = 0;
   /** The number of bytes in the file. */
-  #length = 0;
+  #length: number;
   #writing: Promise<void> | null = null;
   /** The error of the last write, or null if it succeeded. */
   #trouble: NodeJS.ErrnoException | null = null;
   #hasEnded = false;
 
-  /** @param onTrouble called for every failed write */
-  constructor(path: string, onTrouble: (error: NodeJS.ErrnoException) => void) {
+  /**
+   * @param onTrouble called for every failed write
+   * @param length the bytes of an existing file to keep
+   */
+  constructor(path: string, onTrouble: (error: NodeJS.ErrnoException) => void, length = 0) {
+    this.#length = length;
     this.path = path;
     this.#onTrouble = onTrouble;
   }
@@ -64,7 +68,7 @@ export class LineFile {
   async #writeLines(bytes: Buffer): Promise<number> {
     let written = 0;
     try {
-      this.#file ??= await open(this.path, 'w');
+      this.#file ??= await open(this.path, this.#length === 0 ? 'w' : 'r+');
       while (written < bytes.length) {
         const { bytesWritten } = await this.#file.write(bytes, written, bytes.length - written, this.#length + written);
         written += bytesWritten;

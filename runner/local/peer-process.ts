@@ -6,6 +6,7 @@ import { describeFailure, type Failure, type FailureCode, MurmurError } from '..
 import { parseEvent } from './event-schema.ts';
 import { LineSplitter } from './line-splitter.ts';
 import { forkPeer, type PeerCommand, sendArguments } from './prepared-process.ts';
+import type { SupervisedProcess } from './supervisor.ts';
 
 /** The longest line accepted from a peer. The final report of the largest run is under 600 kB. */
 export const MAX_LINE_BYTES = 1 << 20;
@@ -27,13 +28,6 @@ export interface PeerExit {
   readonly stderr: string;
 }
 
-export interface PeerProcess {
-  readonly pid: number | undefined;
-  /** Resolves when the process has ended and all its output is read; never rejects. */
-  readonly exited: Promise<PeerExit>;
-  signal(signal: 'SIGTERM' | 'SIGKILL'): void;
-}
-
 export interface PeerListener {
   onEvent(event: PeerEvent): void;
   /** Called for each line of standard output that is not an event. */
@@ -44,9 +38,13 @@ export interface PeerListener {
  * Starts `murmur peer` as a child process. The child sends its failure over the IPC channel before it exits, and stops
  * when that channel closes.
  */
-export function startPeerProcess(command: PeerCommand, args: readonly string[], listener: PeerListener): PeerProcess {
+export function startPeerProcess(
+  command: PeerCommand,
+  args: readonly string[],
+  listener: PeerListener,
+): SupervisedProcess<PeerExit> {
   const prepared = command.takePrepared?.() ?? null;
-  const child = prepared?.connected ? sendArguments(prepared, args) : forkPeer(command, args);
+  const child = prepared?.connected ? sendArguments(prepared, args, command) : forkPeer(command, args);
   const lines = new LineSplitter(
     MAX_LINE_BYTES,
     (line) => {

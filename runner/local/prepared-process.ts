@@ -7,6 +7,8 @@ export interface PeerCommand {
   readonly execArgv: readonly string[];
   /** A command prefix, used to run Node.js on a virtual host. */
   readonly before?: readonly string[];
+  /** What is added to the process's environment. */
+  readonly variables?: Readonly<Record<string, string>>;
   /** Returns the process that `preparePeerProcess` started. Later calls return null. */
   readonly takePrepared?: () => ChildProcess | null;
 }
@@ -31,11 +33,15 @@ export function preparePeerProcess(command: PeerCommand): PeerCommand {
   };
 }
 
-export function forkPeer({ module, execArgv, before = [] }: PeerCommand, args: readonly string[]): ChildProcess {
+export function forkPeer(
+  { module, execArgv, before = [], variables }: PeerCommand,
+  args: readonly string[],
+): ChildProcess {
   const [execPath, ...own] = [...before, process.execPath];
   return fork(module, [...args], {
     execPath: execPath!,
     execArgv: [...own, ...execArgv],
+    env: { ...process.env, ...variables },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
 }
@@ -46,8 +52,12 @@ function partsOf(child: ChildProcess): { ref(): void; unref(): void }[] {
 }
 
 /** Sends a prepared process its arguments, which starts the command. */
-export function sendArguments(prepared: ChildProcess, args: readonly string[]): ChildProcess {
+export function sendArguments(
+  prepared: ChildProcess,
+  args: readonly string[],
+  { variables }: PeerCommand,
+): ChildProcess {
   for (const part of partsOf(prepared)) part.ref();
-  prepared.send({ args });
+  prepared.send({ args, variables });
   return prepared;
 }

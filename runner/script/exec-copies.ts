@@ -1,20 +1,22 @@
-import { once } from 'node:events';
 import { resolve } from 'node:path';
 import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
-import { sleep } from '../../src/support/clock.ts';
+import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
+import { parseEvent } from '../local/event-schema.ts';
+import { FileTail } from '../local/file-tail.ts';
 import { freePort } from '../local/free-port.ts';
 import type { RunFolder } from '../local/run-folder.ts';
-import { readLog } from '../logs/read-log.ts';
+import { Supervisor } from '../local/supervisor.ts';
 import { AppendedLog } from '../sinks/appended-log.ts';
-import type { Copy } from './copy.ts';
+import type { RunnerEvent } from '../sinks/event-sink.ts';
+import { type Copy, startCopy } from './copy.ts';
 import { copyEnvironments } from './copy-environments.ts';
-import { CopyGroup } from './copy-group.ts';
 import type { ScriptComponents, ScriptRun } from './script-run.ts';
 import { exitedEarly, interruptedEarly, JOIN_HINT, neverJoined, REMIND_AFTER_MS } from './script-run.ts';
 
-/** How often the copies are checked until training starts. */
 const POLL_INTERVAL_MS = 200;
+/** How long a copy has to exit after it is asked to stop. */
+const STOP_TIMEOUT_MS = 10_000;
 
 /**
  * Runs copies of a user's training script as one swarm, until all of them have exited. Throws CONFIG_INVALID if the
@@ -25,55 +27,71 @@ export async function execCopies(
   scenario: ScriptScenario,
   folder: RunFolder,
 ): Promise<Pick<ScriptRun, 'copies'>> {
-  const { signal } = components;
-  const port = await freePort();
+  const { signal, notify, onEvent } = components;
   const eventsFile = resolve(folder.file('events.jsonl'));
-  const events = new AppendedLog(eventsFile);
-  const stamp = () => ({ atMs: systemClock.nowMs(), peer: 'runner' as const });
-  const group = new CopyGroup();
+  const environments = copyEnvironments({ ...scenario, port: await freePort(), eventsFile }, process.env);
+  const log = new AppendedLog(eventsFile);
+  const emit = (event: RunnerEvent) => {
+    log.event(event);
+    onEvent?.(event);
+  };
+  const shards = new Map<string, number>();
+  const events = new FileTail(eventsFile, (line) => {
+    const event = parseEvent(line);
+    if (event === null) return;
+    if (event.type === 'listening') shards.set(event.peer, event.shard ?? 0);
+    const index = shards.get(event.peer) ?? 0;
+    supervisor.record(index, event);
+    onEvent?.({ index, ...event });
+  });
+  const copies: Copy[] = [];
+  let failure: Error | null = null;
+  // The others would wait for a copy that exits before training starts.
+  const poll = () => {
+    events.poll();
+    const failed = copies.find((copy) => copy?.exit && (copy.exit.code !== 0 || shards.size > 0));
+    if (failed === undefined || supervisor.isStopping || supervisor.count('started') > 0) return;
+    failure = exitedEarly(failed);
+    supervisor.stop([{ signal: 'SIGTERM', waitMs: STOP_TIMEOUT_MS }]);
+  };
+  const supervisor = new Supervisor(
+    { clock: systemClock, emit },
+    {
+      processes: environments.map((_, shard) => [shard]),
+      stopSteps: [{ signal: 'SIGINT', waitMs: STOP_TIMEOUT_MS }],
+      async start({ shards: [index = 0], variables }) {
+        const outputFile = folder.file(`output-${index}.log`);
+        copies[index] = await startCopy({
+          ...components,
+          index,
+          command: scenario.command,
+          env: { ...environments[index], ...variables },
+          outputFile,
+        });
+        return copies[index];
+      },
+      shouldRestart: () => false,
+    },
+  );
+  const tasks = new PeriodicTasks(systemClock);
+  tasks.every(POLL_INTERVAL_MS, poll);
+  tasks.after(REMIND_AFTER_MS, () => shards.size === 0 && notify(`no copy has joined the swarm yet; ${JOIN_HINT}`));
   let ending: 'finished' | 'failed' = 'failed';
   try {
-    for (const [index, env] of copyEnvironments({ ...scenario, port, eventsFile }, process.env).entries()) {
-      const outputFile = folder.file(`output-${index}.log`);
-      const copy = await group.start({ ...components, index, command: scenario.command, env, outputFile });
-      copy.ended.then(() => events.event({ ...stamp(), type: 'peer-exited', index, ...copy.exit! }));
-    }
-    await awaitTraining(group.copies, eventsFile, components);
-    await Promise.race([group.allEnded(), aborted(signal)]);
+    await supervisor.run(signal);
+    poll();
+    if (failure !== null || supervisor.count('started') === 0)
+      throw failure ?? (signal.aborted ? interruptedEarly() : neverJoined('every copy'));
     ending = 'finished';
+    return { copies };
   } finally {
-    await group.stop(signal.aborted ? 'SIGINT' : 'SIGTERM');
-    events.event({ ...stamp(), type: 'run-ended', ending: signal.aborted ? 'interrupted' : ending });
-    events.end();
+    tasks.stop();
+    emit({
+      atMs: systemClock.nowMs(),
+      peer: 'runner',
+      type: 'run-ended',
+      ending: signal.aborted ? 'interrupted' : ending,
+    });
+    log.end();
   }
-  return { copies: group.copies };
-}
-
-/** Resolves once a peer has started training. Throws if a copy exits earlier, because the others would wait for it. */
-async function awaitTraining(
-  copies: readonly Copy[],
-  eventsFile: string,
-  { notify, signal }: ScriptComponents,
-): Promise<void> {
-  let remindAtMs = systemClock.nowMs() + REMIND_AFTER_MS;
-  for (;;) {
-    await sleep(systemClock, POLL_INTERVAL_MS, signal);
-    // Exits are noted first, so that the log contains everything that these copies did.
-    const exited = copies.filter(({ exit }) => exit !== null);
-    const { events } = await readLog(eventsFile);
-    if (events.some(({ event }) => event.type === 'started')) return;
-    if (signal.aborted) throw interruptedEarly();
-    const hasJoined = events.length > 0;
-    const failed = exited.find(({ exit }) => exit!.code !== 0) ?? (hasJoined ? exited[0] : undefined);
-    if (failed !== undefined) throw exitedEarly(failed);
-    if (exited.length === copies.length) throw neverJoined('every copy');
-    if (!hasJoined && systemClock.nowMs() >= remindAtMs) {
-      notify(`no copy has joined the swarm yet; ${JOIN_HINT}`);
-      remindAtMs = Number.POSITIVE_INFINITY;
-    }
-  }
-}
-
-function aborted(signal: AbortSignal): Promise<unknown> {
-  return signal.aborted ? Promise.resolve() : once(signal, 'abort');
 }

@@ -67,11 +67,11 @@ export function datedNameOf(scenario: ScriptScenario): string {
   return safeFolderName(runNameOf(scenario), systemClock.nowMs());
 }
 
-export function exitedEarly({ index, exit, outputFile }: EndedCopy, host?: string): MurmurError {
+export function exitedEarly({ index, exit, outputFile }: EndedCopy): MurmurError {
   const problem = `${exit === null ? 'was lost' : exitText(exit)} before training started`;
   return new MurmurError({
     code: 'PEER_FAILED',
-    peer: `[${index}]${host === undefined ? '' : ` on ${host}`}`,
+    peer: `[${index}]`,
     problem,
     hint: `see ${outputFile}`,
   });

@@ -5,6 +5,7 @@ import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { FileSpool } from '../../peer/machine/file-spool.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
+import { arePeersStarting, isRestarted } from '../../peer/machine/supervision.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { Sidecar } from '../../peer/sidecar/sidecar.ts';
@@ -95,8 +96,9 @@ export async function openSidecar(
         cpuMs,
         memory: memoryOfProcess,
         pool,
+        arePeersStarting,
       },
-      { ...settings, streaming, join: options.join, shard, identity, emit },
+      { ...settings, streaming, join: options.join, shard, identity, emit, isRestarted: isRestarted() },
     );
     const close = async () => {
       await sidecar.stop();

@@ -108,20 +108,6 @@ export function splitPort(name: string): { destination: string; port: number | n
   return { destination: `${user}${address ?? hostName}`, port: Number(port) };
 }
 
-/** Returns a peer's rank among those on its host, and the addresses on which it listens. */
-export function placeOnHost(
-  hosts: readonly string[],
-  shard: number,
-  firstPort: number,
-): { localRank: number; localSize: number; listen: string[] } {
-  const isLocal = (name: string) => name === hosts[shard];
-  const localRank = hosts.slice(0, shard).filter(isLocal).length;
-  // A host given by IPv6 address may have no IPv4 address.
-  const hasIPv6 = isIPv6(splitPort(hosts[shard]!).destination.split('@').at(-1)!);
-  const listen = ['/ip4/0.0.0.0', ...(hasIPv6 ? ['/ip6/::'] : [])].map((any) => `${any}/tcp/${firstPort + localRank}`);
-  return { localRank, localSize: hosts.filter(isLocal).length, listen };
-}
-
 function unusable(problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'CONFIG_INVALID', field: '--hosts', problem, hint });
 }

@@ -70,6 +70,11 @@ export class RemoteProcess {
     else this.#heldInput = input;
   }
 
+  /** Sends a line to the script's standard input, if it has begun. */
+  send(line: string): void {
+    if (this.hasBegun && this.#child.stdin.writable) this.#child.stdin.write(`${line}\n`);
+  }
+
   /** Drops the connection. `reason` is reported unless the script has already ended. */
   abandon(reason: string): void {
     clearInterval(this.#ticker);
@@ -85,7 +90,7 @@ export class RemoteProcess {
     // A heartbeat carries a counter, and shows progress only if that has changed.
     if (kind !== 'alive' || payload !== this.#heartbeat) this.silentSeconds = 0;
     if (kind === 'alive') this.#heartbeat = payload;
-    else if (kind === 'begin') this.#begin();
+    if (kind === 'begin') this.#begin();
     else if (kind === 'error') this.#scriptError = payload.trim().slice(0, KEPT_STDERR_BYTES) || this.#scriptError;
     else if (kind === 'exit') this.#exit(payload);
     else this.#onFrame(frame);
@@ -129,15 +134,12 @@ export class RemoteHost {
   /** Whether the latest `run` timed out before the host answered at all. */
   isUnresponsive = false;
   readonly #ssh: string;
-  readonly #probe: string;
 
   /**
    * @param name a host as returned by `hostsOfPeers`
    * @param ssh the ssh command and its options, in shell syntax
-   * @param probe the remote command that error messages ask the user to try
    */
-  constructor(name: string, ssh: string, timeoutSeconds = DEFAULT_TIMEOUT_SECONDS, probe = 'murmur --version') {
-    this.#probe = probe;
+  constructor(name: string, ssh: string, timeoutSeconds = DEFAULT_TIMEOUT_SECONDS) {
     this.name = name;
     this.timeoutSeconds = timeoutSeconds;
     this.#ssh = ssh;
@@ -182,7 +184,7 @@ export class RemoteHost {
   failure({ status, message }: RemoteEnd): MurmurError {
     const { destination, port } = splitPort(this.name);
     const login = port === null ? destination : `-p ${port} ${destination}`;
-    const hint = `check that \`ssh ${login} ${this.#probe}\` works without prompting`;
+    const hint = `check that \`ssh ${login} true\` works without prompting`;
     const problem = message === '' ? `exited with status ${status}` : message;
     return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
   }

@@ -17,13 +17,13 @@ import { type Manifest, resolveManifestPaths } from '../../trainer/manifest.ts';
 import { showDownloads } from '../local/download-bar.ts';
 import type { PeerCommand } from '../local/prepared-process.ts';
 import { folderName, RunFolder } from '../local/run-folder.ts';
-import { type PeerPlace, runSwarm, type SwarmEnding } from '../local/swarm.ts';
 import { tensorBoardFile } from '../report/tensorboard.ts';
 import type { RunEvent } from '../sinks/event-sink.ts';
 import { LiveView, type ProgressOutput } from '../sinks/live-view.ts';
 import { RunMetrics } from '../sinks/run-metrics.ts';
 import { runSinks } from '../sinks/sinks.ts';
 import { type Summary, summarize } from '../summary/summary.ts';
+import { type PeerPlace, runSwarm, type SwarmEnding } from './local-swarm.ts';
 import type { SimulatedSwarmComponents } from './simulator/simulate-swarm.ts';
 
 export interface ScenarioComponents {

@@ -5,8 +5,23 @@ import { manifestOf, requireData } from '../../scenarios/manifest.ts';
 import { startFileOf } from '../../scenarios/start.ts';
 import { withStoredNames } from '../../src/former-names.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { makeKey } from '../make-key.ts';
 import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../output-files.ts';
+
+/** Returns a scenario's manifest, its initial weights, and notes on its data. See `writePlan`. */
+export async function planRun(
+  scenario: Scenario,
+  warn: (line: string) => void,
+): Promise<{ manifest: Manifest; weights: Uint8Array | null; notes: readonly string[] }> {
+  const weights = await startFileOf(scenario, process.cwd(), warn);
+  const manifest = await manifestOf(scenario, process.cwd(), weights);
+  const warning = exchangeWarning(manifest);
+  if (warning !== null) warn(warning);
+  // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
+  const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
+  return { manifest, weights, notes };
+}
 
 /**
  * Writes a scenario's manifest to `out`, its initial weights next to it, and a new key unless `key` already exists.
@@ -18,12 +33,7 @@ export async function writePlan(
   { out, key }: { readonly out: string; readonly key?: string | undefined },
   warn: (line: string) => void,
 ) {
-  const weights = await startFileOf(scenario, process.cwd(), warn);
-  const manifest = await manifestOf(scenario, process.cwd(), weights);
-  const warning = exchangeWarning(manifest);
-  if (warning !== null) warn(warning);
-  // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
-  const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
+  const { manifest, weights, notes } = await planRun(scenario, warn);
   const start = weights && { ...manifest.start!, path: await writeInitialWeights(dirname(out), weights) };
   const content = Buffer.from(`${JSON.stringify(withStoredNames({ ...manifest, start }), null, 2)}\n`);
   const backupFile = await backUpIfChanged(out, content);

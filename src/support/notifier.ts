@@ -44,10 +44,12 @@ export class Timeout extends Notifier {
   readonly #schedule: () => () => void;
   #cancel: () => void;
 
-  constructor(clock: Clock, delayMs: number) {
+  /** @param isExtended If it returns true when the delay is over, the delay starts again. */
+  constructor(clock: Clock, delayMs: number, isExtended?: () => boolean) {
     super();
     this.#schedule = () =>
       clock.after(delayMs, () => {
+        if (isExtended?.()) return this.restart();
         this.hasElapsed = true;
         this.notify();
       });

@@ -84,7 +84,7 @@ export class BuiltMurmur {
 
   /** Returns the last lines of output, for diagnosing a failed test. */
   lastLines(): string {
-    const lines = [...wholeLines(this.stdout), this.stderr].slice(-LAST_LINES);
+    const lines = [this.stdout, this.stderr].flatMap((text) => wholeLines(text).slice(-LAST_LINES));
     return lines.map((line) => line.slice(0, LINE_LENGTH)).join('\n');
   }
 

@@ -19,19 +19,20 @@ const TIMEOUT_MS = 600_000;
 const MURMUR = `${process.execPath} ${builtModule}`;
 /** A host cuts its own link, so that the moment is exact. Packets then vanish, and no connection is reset. */
 const CUT = 'ip link set dev eth0 down';
-const cutAt = (text: string) =>
-  `${LOGIN} | while IFS= read -r line; do case $line in *'${text}'*) ${CUT};; esac; printf '%s\\n' "$line"; done`;
-const cutBeforePeer = `case $SSH_ORIGINAL_COMMAND in *--listen*) ${CUT};; esac; ${LOGIN}`;
-const cutAfterLines = `${LOGIN} | { n=0; while IFS= read -r line; do
-  case $line in *' data '*) n=$((n + 1)); [ $n = 3 ] && sleep 1 && ${CUT};; esac; printf '%s\\n' "$line"; done; }`;
+const cutAt = (event: string) => `case $SSH_ORIGINAL_COMMAND in *agent.log*'echo $! >pid'*)
+  { until grep -qs '"type":"${event}"' $TMPDIR/*/*.journal; do sleep 0.05; done; ${CUT}; } </dev/null >/dev/null 2>&1 & ;;
+  esac; ${LOGIN}`;
+const cutBeforePeer = `case $SSH_ORIGINAL_COMMAND in *unpack*start.json*) ${CUT};; esac; ${LOGIN}`;
+const cutInFetch = `${LOGIN} | { n=-9999; while IFS= read -r line; do
+  case $line in *' file '*) n=0;; *' data '*) n=$((n + 1)); [ $n = 3 ] && sleep 1 && ${CUT};; esac; printf '%s\\n' "$line"; done; }`;
 
 const stages = [
   { stage: 'before the setup', login: LOGIN, isCutAtStart: true, started: false, trained: false },
   { stage: 'during the upload', login: `{ dd bs=1 count=200; ${CUT}; } | ${LOGIN}`, started: false, trained: false },
   { stage: 'while the peers meet', login: cutBeforePeer, started: true, trained: false },
-  { stage: 'during training', login: cutAt('"evaluation"'), started: true, trained: true },
-  { stage: 'at the end', login: cutAt('"finished"'), started: true, trained: true, saved: true },
-  { stage: 'in the middle of the fetch', login: cutAfterLines, started: true, trained: true, saved: true },
+  { stage: 'during training', login: cutAt('evaluation'), started: true, trained: true },
+  { stage: 'at the end', login: cutAt('finished'), started: true, trained: true, saved: true },
+  { stage: 'in the middle of the fetch', login: cutInFetch, started: true, trained: true, saved: true },
 ];
 
 const workplace = new Workplace();
@@ -87,10 +88,9 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
         expect((JSON.parse(stdout) as Summary).peers.map(({ file }) => file)).toEqual(['replicas/0.mur', null]);
       }
       if (!started) return;
-      const [, remaining] =
-        /peer 2 was not fetched.* remains at (\S+1\.mur) on root@10\.0\.0\.3:2222/.exec(stderr) ?? [];
-      expect(remaining, stderr).toContain(join(folder, 'lost/tmp'));
-      if (saved) await openContainer(remaining!);
+      const [remaining] = new RegExp(`${folder}/lost/tmp/murmuration-[\\w-]+`).exec(stderr) ?? [];
+      expect(remaining, stderr).toBeDefined();
+      if (saved) await openContainer(`${remaining}/replicas/1.mur`);
     },
   );
 
@@ -112,12 +112,12 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
         onTestFinished(() => launch.destroy());
         const { stdout, stderr } = await launch.ended;
 
-        expect(stderr).toMatch(/peer 2 may not be final \(its peer is still running\).* on root@\[fd00::3\]:2222/);
+        expect(stderr).toContain('[1] on root@[fd00::3]:2222 has printed nothing for 40 s');
         const summary = JSON.parse(stdout) as Summary;
         expect(summary.fingerprintsEqual).toBe(true);
         expect(summary.peers.map(({ file }) => file)).toEqual(['replicas/0.mur', 'replicas/1.mur']);
         expect(await filesIn(join(folder, 'healthy/tmp'))).toEqual([]);
-        expect((await filesIn(join(folder, 'hung/tmp'))).join()).toContain('replicas/1.mur');
+        expect(await filesIn(join(folder, 'hung/tmp'))).toEqual([]);
       },
     );
 });

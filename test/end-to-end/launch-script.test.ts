@@ -1,13 +1,15 @@
 /** @module-tag root */
 import { spawnSync } from 'node:child_process';
 import { existsSync, renameSync } from 'node:fs';
-import { readdir, readFile, rm } from 'node:fs/promises';
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Hosts } from '../../runner/local/hosts.ts';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
+import { beforeEach, expect, test } from 'vitest';
+import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
-import { until, wholeLines } from './built-murmur.ts';
+import { BuiltMurmur, until } from './built-murmur.ts';
+import { Cluster } from './cluster.ts';
 import { noisyLoop } from './noisy-loop.ts';
-import { createSshKeys, hasSsh, LOGIN, sshCommand, startSshd } from './sshd.ts';
+import { sshCommand } from './sshd.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
@@ -15,105 +17,184 @@ const ARGUMENTS = ['two words', `it's "quoted"`, '$HOME `id` !x \\ *', 'line\n  
 const exists = (name: string) => existsSync(workplace.path(name));
 
 describeOnHosts('murmur launch of a script', () => {
-  let hosts: Hosts;
-  const launch = (...args: string[]) =>
-    workplace.start('launch', '--hosts=hosts', '--ssh', sshCommand(workplace, hosts), ...args);
-  const leftOn = (host: string) => readdir(workplace.path(`${host}/tmp`));
+  const cluster = new Cluster(workplace, 2);
 
-  beforeAll(async () => {
-    if (!hasSsh) return;
-    await createSshKeys(workplace);
-    hosts = await Hosts.start({ launcher: ['10.0.0.1'], first: ['10.0.0.2'], second: ['10.0.0.3'] });
-    for (const host of ['first', 'second']) await startSshd(workplace, hosts, host, workplace.folder, LOGIN);
-    await workplace.write('hosts', 'root@10.0.0.2:2222\nroot@10.0.0.3:2222\n');
+  beforeEach(async () => {
+    for (const name of ['enough', 'trains-0', 'trains-1']) await rm(workplace.path(name), { force: true });
     const afterStep =
       "console.log('step', swarm.steps); if (swarm.steps > 9) fs.writeFileSync('trains-' + swarm.shard, ''); await delay(100);";
     await workplace.write('my loop.mjs', noisyLoop({ afterStep, condition: "!fs.existsSync('enough')" }));
   });
-  afterAll(() => hosts?.close());
 
-  test.runIf(hasSsh)(
-    'survives a lost host and a killed copy, and ends with one model',
-    { timeout: 300_000 },
-    async () => {
-      const running = launch('--timeout=8', '--json', '--', process.execPath, 'my loop.mjs', ...ARGUMENTS);
-      await until(() => exists('trains-0') && exists('trains-1'));
-      cutOff(hosts, 'second');
-      await until(() => running.stderr.includes('lost root@10.0.0.3'));
-      rejoin(hosts, 'second');
-      await until(() => running.stderr.includes('is responding again'));
-      process.kill(Number(wholeLines(await readFile(workplace.path('pids'), 'utf8'))[0]), 'SIGKILL');
-      await until(() => /restart 1 of 3.*\[0\] step/s.test(running.stderr));
-      await workplace.write('enough', '');
-      const { status, stdout, stderr } = await running.ended;
+  test('survives a hangup, a lost host and a killed copy, and ends with one model', async () => {
+    const running = cluster.launch('--timeout=8', '--json', '--', 'node', 'my loop.mjs', ...ARGUMENTS);
+    await until(() => exists('trains-0') && exists('trains-1'));
+    running.kill('SIGHUP');
+    cutOff(cluster.hosts, 'second');
+    await until(() => running.stderr.includes('lost root@10.0.0.3'));
+    rejoin(cluster.hosts, 'second');
+    await until(() => running.stderr.includes('is responding again'));
+    cluster.kill('first', /^node my loop/);
+    await until(() => /restart 1 of 3.*\[0\] step/s.test(running.stderr));
+    await workplace.write('enough', '');
+    const { status, stdout, stderr } = await running.ended;
 
-      expect(status, stderr).toBe(0);
-      const peers = [2, 1].map((starts) => ({ starts, ending: 'finished' }));
-      expect(JSON.parse(stdout)).toMatchObject({ fingerprint: expect.any(String), peers });
-      expect(stderr).toContain(`[1] arguments ${JSON.stringify(ARGUMENTS)}`);
-      expect(stderr).not.toContain('without a key');
-      const steps = [...stderr.matchAll(/^\[1\] step (\d+)$/gm)].map(([, step]) => Number(step));
-      expect(steps).toEqual(steps.map((_, index) => steps[0]! + index));
-      expect([await leftOn('first'), await leftOn('second')]).toEqual([[], []]);
-    },
-  );
+    expect(status, stderr).toBe(0);
+    const peers = [2, 1].map((starts) => ({ starts, ending: 'finished' }));
+    expect(JSON.parse(stdout)).toMatchObject({ fingerprint: expect.any(String), peers });
+    expect(stderr).toContain(`[1] arguments ${JSON.stringify(ARGUMENTS)}`);
+    expect(stderr).not.toContain('without a key');
+    const steps = [...stderr.matchAll(/^\[1\] step (\d+)$/gm)].map(([, step]) => Number(step));
+    expect(steps).toEqual(steps.map((_, index) => steps[0]! + index));
+    expect([await cluster.leftOn('first'), await cluster.leftOn('second')]).toEqual([[], []]);
+  });
 
-  test.runIf(hasSsh).each([
+  test.each([
     [['--', 'no-such-python', 'train.py'], /10.0.0.2:2222 has no program "no-such-python"/],
-    [['--', process.execPath, 'other.mjs'], /has no "other.mjs" in \/.*--workdir/],
-    [['--', 'bare/bin/python', '-u', 'my loop.mjs'], /lacks the Python package.*murmuration-swarm/],
+    [['--', 'node', 'other.mjs'], /has no "other.mjs" in \/.*--workdir/],
+    [
+      ['--', 'bare/bin/python', '-u', 'my loop.mjs'],
+      /lacks the Python package.*bare\/bin\/python -m pip install 'git\+URL#subdirectory=python'/,
+    ],
     [['--workdir=/nowhere', '--', 'true'], /has no folder \/nowhere/],
   ])('says what a host lacks for %j', async (args, message) => {
     if (!exists('bare')) spawnSync('python3', ['-m', 'venv', '--without-pip', workplace.path('bare')]);
-    expect(await launch(...args).ended).toMatchObject({ status: 2, stderr: expect.stringMatching(message) });
-    expect(await leftOn('first')).toEqual([]);
+    expect(await cluster.launch(...args).ended).toMatchObject({ status: 2, stderr: expect.stringMatching(message) });
+    expect(await cluster.leftOn('first')).toEqual([]);
   });
 
-  test.runIf(hasSsh)('stops all copies on an interrupt, and keeps their checkpoints', async () => {
-    for (const name of ['enough', 'pids']) await rm(workplace.path(name), { force: true });
-    const running = launch('--json', '--', process.execPath, 'my loop.mjs');
-    await until(() => running.stderr.includes('[1] step 20'));
-    running.kill('SIGINT');
-    const { status, stderr } = await running.ended;
-    expect(status).toBe(1);
-    const [, state] = /checkpoints of root@10.0.0.3:2222 remain in (\S+);/.exec(stderr) ?? [];
-    expect((await readdir(`${state}/1/run-1`)).join()).toContain('checkpoint');
-    for (const pid of wholeLines(await readFile(workplace.path('pids'), 'utf8')))
-      expect(() => process.kill(Number(pid), 0)).toThrow('ESRCH');
+  test("names a host's stale module, and --copy sends this folder without touching the host's", async () => {
+    const project = `it's a $project`;
+    const loop = `import { shift } from './shift.mjs';\n${noisyLoop()}
+      fs.writeFileSync('saved.json', JSON.stringify([shift, process.env.TOKEN, process.env.RATE, fs.readdirSync('.')]));`;
+    for (const [home, shift] of Object.entries({ laptop: 0, first: 0, second: 1 })) {
+      await mkdir(workplace.path(`${home}/${project}`), { recursive: true });
+      const files = {
+        'loop.mjs': loop,
+        'shift.mjs': `export const shift = ${shift};`,
+        '.gitignore': '*.bin',
+        'data.bin': '',
+      };
+      for (const [name, text] of Object.entries(files)) await workplace.write(`${home}/${project}/${name}`, text);
+    }
+    const [token, rate] = [`s3cret "a" 'b' $c`, 's3cret=\n2'];
+    const folder = workplace.path(`laptop/${project}`);
+    const launch = (...flags: string[]) => {
+      const hosts = [
+        '--hosts',
+        workplace.path('hosts'),
+        '--ssh',
+        sshCommand(workplace, cluster.hosts),
+        '--workdir',
+        project,
+      ];
+      return new BuiltMurmur(['launch', ...hosts, ...flags, '--', 'node', 'loop.mjs'], folder, [], { TOKEN: token });
+    };
+    const stale = await launch().ended;
+    expect([stale.status, stale.stderr]).toEqual([2, expect.stringContaining('shift.mjs on root@10.0.0.3:2222')]);
+    expect(exists(`first/${project}/pids`)).toBe(false);
+
+    const copying = launch('--copy', '--env=TOKEN', '--env', `RATE=${rate}`);
+    await until(() => copying.stdout.includes('arguments'));
+    expect(spawnSync('ps', ['-eww', '-o', 'args'], { encoding: 'utf8' }).stdout).not.toContain('s3cret');
+    const { status, stdout, stderr } = await copying.ended;
+    expect([status, stderr]).toEqual([0, expect.stringContaining('copying 3 files to each host')]);
+    const run = `${folder}/runs/${await readdir(`${folder}/runs`)}`;
+    const saved = JSON.parse(await readFile(`${run}/hosts/1/saved.json`, 'utf8'));
+    expect(saved).toEqual([0, token, rate, ['.gitignore', 'loop.mjs', 'pids', 'shift.mjs']]);
+    expect(stdout + stderr + spawnSync('grep', ['-rl', '--exclude=saved.json', 's3cret', run]).stdout).not.toMatch(
+      /s3cret|launch\.json|journal/,
+    );
+    expect((await readdir(workplace.path(`second/${project}`))).sort()).toEqual([
+      '.gitignore',
+      'data.bin',
+      'loop.mjs',
+      'shift.mjs',
+    ]);
+    expect(await readFile(workplace.path(`second/${project}/shift.mjs`), 'utf8')).toContain('1');
   });
 
-  test.runIf(hasSsh)('gives a second join a new run, and keeps the checkpoints if saving fails', async () => {
+  test('starts its copies together, beside another launch', async () => {
+    const first = cluster.launch('--', 'node', 'my loop.mjs');
+    await until(() => exists('trains-0') && exists('trains-1'));
+    // The first copy joins only after the second one has started.
+    const meeting = `import { existsSync, writeFileSync } from 'node:fs';
+      writeFileSync('started-' + process.env.MURMUR_SHARD, '');
+      while (!existsSync('started-1')) await new Promise((done) => setTimeout(done, 50));
+      if (!existsSync(process.env.MURMUR_STARTING)) process.exit(8);`;
+    await workplace.write('meeting.mjs', meeting + noisyLoop());
+    const second = await cluster.launch('--json', '--', 'node', 'meeting.mjs').ended;
+    expect(second.status, second.stderr).toBe(0);
+    expect(JSON.parse(second.stdout).peers).toMatchObject([{ starts: 1 }, { starts: 1 }]);
+    const taken = await cluster.launch('--port=4001', '--', 'node', 'meeting.mjs').ended;
+    expect([taken.status, taken.stderr]).toEqual([1, expect.stringContaining('omit --port')]);
+    await workplace.write('enough', '');
+    expect((await first.ended).status).toBe(0);
+  });
+
+  test('ends a restarted epoch loop with the others', async () => {
+    const afterStep = `if (swarm.shard === 1 && swarm.steps === 9 && !fs.existsSync('crashed')) { fs.writeFileSync('crashed', ''); process.exit(1); }
+      if (swarm.shard === 1 && process.env.MURMUR_RESTARTS === '1') fs.writeFileSync('enough', '');
+      if (swarm.shard === 1 && swarm.done) w.set(w.map((value) => value + 0.2));
+      await delay(50);`;
+    // The restarted loop ignores `done`, and its late steps lead away from the optimum.
+    const condition =
+      "swarm.shard === 0 ? !fs.existsSync('enough') || swarm.steps < 100 : !swarm.done || (globalThis.late = (globalThis.late ?? 0) + 1) < 60";
+    await workplace.write('epochs.mjs', noisyLoop({ afterStep, condition }));
+    const { status, stdout, stderr } = await cluster.launch('--json', '--', 'node', 'epochs.mjs').ended;
+    expect(status, stderr).toBe(0);
+    const { warnings, peers } = JSON.parse(stdout);
+    expect(warnings).toContain('RESTART_OUTRAN');
+    for (const { finalScores } of peers) expect(finalScores.loss).toBeLessThan(0.2);
+  });
+
+  test('gives a second join a new run, and keeps the checkpoints if saving fails', async () => {
     const again = `const second = await joinSwarm({ tensors: { v: new Float32Array(3) } });
       console.log('second run at step', second.steps);
       await second.finish();
       process.exitCode = second.isMain ? 9 : 0;`;
     await workplace.write('twice.mjs', noisyLoop() + again);
-    const { status, stdout, stderr } = await launch('--', process.execPath, 'twice.mjs').ended;
+    const { status, stdout, stderr } = await cluster.launch('--', 'node', 'twice.mjs').ended;
     expect([status, stdout.match(/second run at step 0/g)?.length], stdout + stderr).toEqual([1, 2]);
     expect(stderr).toMatch(/checkpoints of root@10.0.0.2:2222 remain.*\[0\] exited with status 9/s);
   });
 
-  test.runIf(hasSsh)(
-    'restarts on a wiped host, and finishes without one that never returns',
-    { timeout: 600_000 },
-    async () => {
-      const remove = (name: string) => rm(workplace.path(name), { recursive: true, force: true });
-      for (const name of ['enough', 'trains-1', 'second/tmp']) await remove(name);
-      const running = launch('--timeout=8', '--json', '--', process.execPath, 'my loop.mjs');
-      await until(() => exists('trains-1'));
-      const attempt = workplace.path(`second/tmp/${(await leftOn('second'))[0]}/1-0`);
-      const [parent, group] = await Promise.all(
-        ['parent', 'pid'].map((name) => readFile(`${attempt}/${name}`, 'utf8')),
-      );
-      renameSync(workplace.path('second/tmp'), workplace.path('second/wiped'));
-      for (const pid of [Number(parent), -Number(group)]) process.kill(pid, 'SIGKILL');
-      await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
-      cutOff(hosts, 'second');
-      await until(() => running.stderr.includes('lost root@10.0.0.3'));
-      await workplace.write('enough', '');
-      const { stdout, stderr } = await running.ended;
-      expect(JSON.parse(stdout).peers, stderr).toMatchObject([{ starts: 1, ending: 'finished' }, { starts: 2 }]);
-      expect(stderr).toContain('gave up on root@10.0.0.3');
-    },
-  );
+  test("does not stop a run whose start it has missed, and outlasts a host's shutdown", async () => {
+    const running = cluster.launch('--timeout=8', '--json', '--', 'node', 'my loop.mjs');
+    await until(() => running.stderr.includes('[1] step 20'));
+    const [run] = await readdir(workplace.path('runs'));
+    await mkdir(workplace.path('runs/copy'));
+    await workplace.write('runs/copy/launch.json', await readFile(workplace.path(`runs/${run}/launch.json`)));
+    const missed = await LaunchedRun.open(workplace.path('runs/copy'));
+    const detach = new AbortController();
+    missed.fail(new Error('a host seemed lost'));
+    const following = missed.follow(detach.signal);
+    await delay(3_000);
+    detach.abort();
+    await following;
+
+    const agent = cluster.processesOn('second').find(({ command }) => /^\S+ agent\.mjs/.test(command));
+    process.kill(agent!.pid, 'SIGTERM');
+    await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
+    await workplace.write('enough', '');
+    const { status, stdout, stderr } = await running.ended;
+    expect([status, JSON.parse(stdout).peers], stderr).toMatchObject([0, [{ starts: 1 }, { starts: 2 }]]);
+  });
+
+  test('restarts on a wiped host, and finishes without one that never returns', async () => {
+    const running = cluster.launch('--timeout=8', '--json', '--', 'node', 'my loop.mjs');
+    await until(() => running.stderr.includes('[1] step 20'));
+    const agents = cluster
+      .processesOn('second')
+      .filter(({ command }) => /agent\.mjs|^node my loop|sidecar/.test(command));
+    renameSync(workplace.path('second/tmp'), workplace.path('second/wiped'));
+    for (const { pid } of agents) process.kill(pid, 'SIGKILL');
+    await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
+    cutOff(cluster.hosts, 'second');
+    await until(() => /\[1\] step.*\[1\] arguments.*lost root@10.0.0.3/s.test(running.stderr));
+    await workplace.write('enough', '');
+    const { stdout, stderr } = await running.ended;
+    expect(JSON.parse(stdout).peers, stderr).toMatchObject([{ starts: 1, ending: 'finished' }, { starts: 2 }]);
+    expect(stderr).toContain('cannot reach root@10.0.0.3');
+  });
 });

@@ -1,127 +1,134 @@
 /** @module-tag root */
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile } from 'node:fs/promises';
-import { userInfo } from 'node:os';
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { readdir, readFile } from 'node:fs/promises';
+import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Summary } from '../../runner/summary/summary.ts';
+import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { builtModule, until, wholeLines } from './built-murmur.ts';
-import { freePort } from './severable-wire.ts';
+import { Cluster, eventsIn, loginOf } from './cluster.ts';
 import { Workplace } from './workplace.ts';
 
-/** sshd must be started by its absolute path. */
-const SSHD = '/usr/sbin/sshd';
-const hasSsh = existsSync(SSHD) && spawnSync('ssh', ['-V']).status === 0;
-
 const workplace = new Workplace();
-let sshd: ReturnType<typeof spawn>;
-let ssh: string;
-
-/** Starts a private sshd on loopback that accepts only this test's key. */
-beforeAll(async () => {
-  if (!hasSsh) return;
-  const port = await freePort();
-  const path = (name: string) => workplace.path(name);
-  for (const name of ['host', 'client']) spawnSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', path(name)]);
-  const settings = {
-    ...{ Port: port, ListenAddress: '127.0.0.1', HostKey: path('host'), AuthorizedKeysFile: path('client.pub') },
-    ...{ StrictModes: 'no', PasswordAuthentication: 'no', PidFile: 'none' },
-  };
-  await workplace.write('sshd', textOf(settings));
-  await workplace.write('ssh', textOf({ Port: port, IdentityFile: path('client'), StrictHostKeyChecking: 'no' }));
-  if (process.getuid?.() === 0) await mkdir('/run/sshd', { recursive: true });
-  sshd = spawn(SSHD, ['-D', '-e', '-f', path('sshd')], { stdio: ['ignore', 'ignore', 'pipe'] });
-  let log = '';
-  sshd.stderr!.on('data', (chunk) => (log += chunk));
-  await until(() => log.includes('listening'));
-  ssh = `ssh -F ${path('ssh')} -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR`;
-});
-afterAll(async () => {
-  if (!hasSsh) return;
-  sshd.kill();
-  await once(sshd, 'exit');
-});
-beforeEach(({ skip }) => skip(!hasSsh, 'no server and client of OpenSSH are installed'));
-
-const textOf = (settings: object) =>
-  Object.entries(settings)
-    .map(([name, value]) => `${name} ${value}\n`)
-    .join('');
-
-async function launched(hosts: string, murmur: string, ...more: readonly string[]) {
-  await workplace.write('hosts', hosts);
-  const port = `${await freePort()}`;
-  return workplace.start(
-    'launch',
-    'manifest.json',
-    '--hosts',
-    'hosts',
-    '--port',
-    port,
-    '--ssh',
-    ssh,
-    '--murmur',
-    murmur,
-    '--json',
-    ...more,
+const MODELS = ['0.mur', '1.mur', '2.mur'];
+const lasting = (samples: number) =>
+  ['target.value=1', `limits.samples=${samples}`, 'limits.seconds=600', 'evaluation.everySamples=50000'].flatMap(
+    (each) => ['--set', each],
   );
+const latestRun = async () => `runs/${(await readdir(workplace.path('runs'))).sort().at(-1)}`;
+
+async function restoredIn(run: string): Promise<Map<string, number>> {
+  const events = wholeLines(await readFile(workplace.path(`${run}/events.jsonl`), 'utf8')).map(
+    (line): PeerEvent => JSON.parse(line),
+  );
+  return new Map(events.flatMap((event) => (event.type === 'restored' ? [[event.peer, event.samples] as const] : [])));
 }
 
-const here = `${userInfo().username}@127.0.0.1 slots=3\n`;
-const builtMurmur = `${process.execPath} ${builtModule}`;
+const samplesOf = ({ peers }: Summary) => new Map(peers.map(({ peer, samples }) => [peer, samples]));
 
-test('peers started over ssh reach their target, and their models are fetched', async () => {
-  await workplace.run('plan', 'small.mjs', '--out', 'manifest.json');
-  const launch = await launched(here, builtMurmur);
-  const { status, stdout, stderr } = await launch.ended;
-  expect(status, stderr).toBe(0);
-  expect(stderr).not.toContain('without a key');
-  const summary = JSON.parse(stdout) as Summary;
-  expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
-  const [folder] = await readdir(workplace.path('runs'));
-  const files = await readdir(workplace.path(`runs/${folder}`));
-  expect(files).toEqual(expect.arrayContaining(['events.jsonl', 'manifest.json', 'report.html', 'summary.json']));
-  expect(await readdir(workplace.path(`runs/${folder}/replicas`))).toEqual(['0.mur', '1.mur', '2.mur']);
-  expect(summary.peers.map(({ file }) => file)).toEqual(['replicas/0.mur', 'replicas/1.mur', 'replicas/2.mur']);
-  expect(await readFile(workplace.path(`runs/${folder}/manifest.json`), 'utf8')).not.toContain('swarm');
+describeOnHosts('murmur launch of a scenario', () => {
+  const cluster = new Cluster(workplace, 3);
+  const leftovers = async () => (await Promise.all(cluster.names.map((host) => cluster.leftOn(host)))).flat();
+
+  test('brings its package to hosts that have only Node, and ends with one model and a report', async () => {
+    const { status, stdout, stderr } = await cluster.launch('small.mjs', '--json').ended;
+    expect(status, stderr).toBe(0);
+    expect(stderr.match(/installing this version of murmur/g)).toHaveLength(3);
+    expect(stderr).not.toContain('without a key');
+    const summary: Summary = JSON.parse(stdout);
+    expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
+    expect(summary.peers.map(({ file }) => file)).toEqual(MODELS.map((name) => `replicas/${name}`));
+    const run = workplace.path(await latestRun());
+    expect(await readdir(run)).toEqual(
+      expect.arrayContaining(['events.jsonl', 'manifest.json', 'report.html', 'summary.json']),
+    );
+    expect(await readdir(`${run}/replicas`)).toEqual(MODELS);
+    await cluster.idle();
+    expect(await leftovers()).toEqual([]);
+  });
+
+  test('outlives a killed launcher, restarts a killed peer, and can be attached after its end', async () => {
+    const launcher = cluster.launch('small.mjs', ...lasting(400_000));
+    await until(async () => (await cluster.journals()).every((journal) => journal.includes('"started"')));
+    launcher.kill('SIGKILL');
+    expect((await launcher.ended).stderr).not.toContain('installing');
+    cluster.kill('first', / peer --json/);
+    await cluster.idle();
+    expect((await leftovers()).join()).not.toContain('swarm.key');
+    const journals = await cluster.journals();
+
+    const { status, stdout, stderr } = await workplace.run('attach', '--json');
+    expect(status, stderr).toBe(3);
+    expect(JSON.parse(stdout)).toMatchObject({
+      fingerprintsEqual: true,
+      peers: [2, 1, 1].map((starts) => ({ starts, ending: 'finished' })),
+    });
+    const [reported, recorded] = await eventsIn(workplace.path(await latestRun()), journals);
+    expect(reported).toEqual(recorded);
+    expect(await leftovers()).toEqual([]);
+    expect(await workplace.run('fetch', await latestRun(), '--json')).toMatchObject({ status: 3, stdout });
+  });
+
+  test('detaches, names an unreachable host, stops, and resumes with the printed command', async () => {
+    const detached = await cluster.launch('small.mjs', ...lasting(1e9), '--timeout=10', '--detach').ended;
+    const run = detached.stdout.trim().split('\n').at(-1)!;
+    expect([detached.status, run], detached.stderr).toEqual([0, await latestRun()]);
+    expect(JSON.parse((await workplace.run('status', '--json')).stdout)).toMatchObject({
+      hasEnded: false,
+      peers: cluster.names.map((host) => ({ host: loginOf(host), state: 'training' })),
+    });
+
+    cutOff(cluster.hosts, 'third');
+    const partly = await workplace.run('stop', run);
+    expect(partly.status).toBe(1);
+    expect(partly.stderr).toMatch(
+      /cannot reach root@10.0.0.4:2222 .* 1 peer may still be running there, and \S+third\/tmp\S+ holds/,
+    );
+    rejoin(cluster.hosts, 'third');
+    const stopped = await workplace.run('stop', run, '--json');
+    expect(stopped.status, stopped.stderr).toBe(0);
+    await cluster.idle();
+    expect((await leftovers()).join()).not.toContain('swarm.key');
+    expect(await readdir(workplace.path(`${run}/replicas`))).toEqual(MODELS);
+
+    const moved = await cluster.launch('small.mjs', '--resume', run, '--state=elsewhere').ended;
+    expect([moved.status, moved.stderr]).toEqual([2, expect.stringContaining('checkpoints in another folder')]);
+    expect((await cluster.resume(stopped).ended).status).toBe(0);
+    await workplace.run('stop');
+    expect(await restoredIn(await latestRun())).toEqual(samplesOf(JSON.parse(stopped.stdout)));
+  });
+
+  test('takes a manifest, a key, a port and its own murmur, and resumes from a state folder', async () => {
+    await workplace.run('plan', 'small.mjs', ...lasting(1e9), '--key', 'swarm.key');
+    const flags = [
+      '--key=swarm.key',
+      '--port=5001',
+      '--state',
+      `it's $my state`,
+      '--murmur',
+      `node ${builtModule}`,
+      '--json',
+    ];
+    const terminated = async (): Promise<Summary> => {
+      const launcher = cluster.launch('manifest.json', ...flags);
+      await until(async () => (await cluster.journals()).every((journal) => journal.includes('"started"')));
+      launcher.kill('SIGTERM');
+      const { status, stdout, stderr } = await launcher.ended;
+      expect([status, await leftovers()], stderr).toEqual([1, []]);
+      return JSON.parse(stdout);
+    };
+    const before = await terminated();
+    expect(await readdir(workplace.path(`second/it's $my state/1`))).toContain('checkpoint');
+    await terminated();
+    expect(await restoredIn(await latestRun())).toEqual(samplesOf(before));
+    expect(await readFile(workplace.path(`${await latestRun()}/events.jsonl`), 'utf8')).toContain('/tcp/5001');
+  });
+
+  test("reports a host's error output if its murmur does not start", async () => {
+    const { status, stderr } = await cluster.launch('small.mjs', '--murmur=no-such-murmur').ended;
+    expect([status, stderr]).toEqual([
+      1,
+      expect.stringMatching(/peer on root@10.0.0.\d:2222: .*no-such-murmur: not found/),
+    ]);
+    expect(await leftovers()).toEqual([]);
+  });
 });
-
-test('a host without murmur is reported with its error output', async () => {
-  await workplace.run('plan', 'small.mjs', '--out', 'manifest.json');
-  const { status, stderr } = await (await launched('localhost\n127.0.0.1\n', 'no-such-murmur')).ended;
-  expect(stderr.trim().split('\n').at(-1)).toMatch(
-    /^murmur: peer on localhost: .*no-such-murmur: not found; check that `ssh localhost murmur --version` works/,
-  );
-  expect(status).toBe(1);
-});
-
-test('a stopped swarm resumes from its checkpoints when it is launched again', async () => {
-  const endless = ['--set', 'target.value=1', '--set', 'limits.samples=1e9'];
-  await workplace.run('plan', 'small.mjs', ...endless, '--out', 'manifest.json');
-  const stoppedBeyond = async (samples: number) => {
-    const launch = await launched(here, builtMurmur, '--state', workplace.path('kept'));
-    await until(() => reportedSamples(launch.stderr) > samples);
-    launch.kill('SIGTERM');
-    const { status, stdout, stderr } = await launch.ended;
-    expect(status, stderr).toBe(1);
-    return (JSON.parse(stdout) as Summary).peers;
-  };
-  const before = await stoppedBeyond(0);
-  const after = await stoppedBeyond(before.reduce((sum, { samples }) => sum + samples!, 0));
-  const newest = (await readdir(workplace.path('runs'))).sort().at(-1);
-  expect(await readdir(workplace.path(`runs/${newest}/replicas`))).toEqual(['0.mur', '1.mur', '2.mur']);
-  const events = await readFile(workplace.path(`runs/${newest}/events.jsonl`), 'utf8');
-  const restored = wholeLines(events)
-    .map((line): PeerEvent => JSON.parse(line))
-    .flatMap((event) => (event.type === 'restored' ? [[event.peer, event.samples] as const] : []));
-  expect(new Map(restored)).toEqual(new Map(before.map(({ peer, samples }) => [peer, samples])));
-  expect(after.map(({ peer }) => peer)).toEqual(before.map(({ peer }) => peer));
-});
-
-/** Returns the swarm's sample count from the latest progress line. */
-function reportedSamples(progress: string): number {
-  const [, samples = '0'] = [...progress.matchAll(/ ([\d,]+) of [\d,]+ samples/g)].at(-1) ?? [];
-  return Number(samples.replaceAll(',', ''));
-}

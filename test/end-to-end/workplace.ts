@@ -46,7 +46,11 @@ export class Workplace {
   }
 
   start(...args: readonly string[]): BuiltMurmur {
-    const started = new BuiltMurmur(args, this.folder);
+    return this.startWith({}, args);
+  }
+
+  startWith(env: NodeJS.ProcessEnv, args: readonly string[]): BuiltMurmur {
+    const started = new BuiltMurmur(args, this.folder, [], env);
     this.#started.push(started);
     return started;
   }

@@ -16,6 +16,7 @@ const workplace = new Workplace();
 beforeAll(async () => {
   await copyFile(join(CHECKOUT, 'package.json'), workplace.path('package.json'));
   await symlink(join(CHECKOUT, 'dist'), workplace.path('dist'), 'junction');
+  await symlink(join(CHECKOUT, 'node_modules'), workplace.path('node_modules'), 'junction');
   await workplace.write('mnist.ts', blocksOf('ts')[0]!);
 });
 
@@ -49,8 +50,8 @@ test('the scenario reaches its target on one machine', { tags: 'datasets' }, asy
 });
 
 describeOnHosts('with the installed command', () => {
-  test('the scenario is planned, and reaches its target on four hosts over ssh', async () => {
-    const addresses = { a: ['10.0.0.2'], b: ['10.0.0.3'], c: ['10.0.0.4'], d: ['10.0.0.5'] };
+  test('the scenario reaches its target on three hosts that have only Node', async () => {
+    const addresses = { a: ['10.0.0.2'], b: ['10.0.0.3'], c: ['10.0.0.4'] };
     const hosts = await Hosts.start({ launcher: ['10.0.0.1'], ...addresses });
     onTestFinished(() => hosts.close());
     const prefix = workplace.path('prefix');
@@ -59,7 +60,7 @@ describeOnHosts('with the installed command', () => {
     const cache = await cacheWithMnist('hosts-cache');
     const path = `${dirname(process.execPath)}:${process.env['PATH']}`;
     await createSshKeys(workplace);
-    const login = `export PATH='${prefix}/bin:${path}' XDG_CACHE_HOME=${cache}; ${LOGIN}`;
+    const login = `export PATH='${path}' XDG_CACHE_HOME=${cache}; ${LOGIN}`;
     for (const host of Object.keys(addresses)) await startSshd(workplace, hosts, host, workplace.folder, login);
     // This stands in for the user's ~/.ssh/config.
     const ssh = `#!/bin/sh\nPATH='${path}' exec ${sshCommand(workplace, hosts)} -p 2222 "$@"\n`;
@@ -67,7 +68,8 @@ describeOnHosts('with the installed command', () => {
     await workplace.write('hosts', Object.values(addresses).join('\n'));
 
     const place = { cwd: workplace.folder, env: { PATH: `${prefix}/bin:${path}`, XDG_CACHE_HOME: cache } };
-    await shell(COMMANDS.plan, place);
-    expectTargetReached(await shell(COMMANDS.launch, place), 97);
+    const output = await shell(COMMANDS.launch, place);
+    expect(output).toContain('installing this version of murmur');
+    expectTargetReached(output, 97);
   });
 });

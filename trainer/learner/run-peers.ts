@@ -9,6 +9,7 @@ import { isPlanned, uploadBudgetOf } from '../../peer/learner/strategy.ts';
 import { StreamedHost } from '../../peer/learner/streamed/streamed-host.ts';
 import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
+import { arePeersStarting } from '../../peer/machine/supervision.ts';
 import { yieldWhenDue } from '../../peer/machine/yield-when-due.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies.ts';
@@ -178,7 +179,7 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
   const shard = new OwnShard(wanted);
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const replica = createHost(options, resources, { shard, origin: identity.origin });
-  const components = { network, clock: systemClock, replica };
+  const components = { network, clock: systemClock, replica, arePeersStarting };
   const peer = new Peer(
     {
       ...components,

@@ -6,6 +6,7 @@ import type { Member } from '../../membership/member.ts';
 import { UpdateGuard } from '../../replica/guards/update-guard.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { changeOf } from '../syncing/chunk-change.ts';
+import type { RestartedLoop } from './restarted-loop.ts';
 
 /** Steps that are this many times as large as another peer's come from another learning rate, not from other data. */
 const MISMATCH_FACTOR = 40;
@@ -30,6 +31,8 @@ const MIN_WEIGHT_SCALE = 0.05;
 export class StepMonitor {
   /** Whether this peer joined a swarm that had trained already, and so defers to the step size of the others. */
   isLate = false;
+  /** Set if the loop may be repeating its epochs. */
+  restarted: RestartedLoop | null = null;
   readonly #node: SwarmNode;
   /** Measured steps are relative to the weights and the others are absolute, so each kind is compared with its own. */
   readonly #guards: { readonly measured: UpdateGuard; readonly unmeasured: UpdateGuard };
@@ -70,6 +73,7 @@ export class StepMonitor {
     this.#rejection = this.#isRejectionPartial ? this.#rejection : null;
     if (measured !== null && this.#rejection === null) this.#check(measured);
     this.#scale = measured === null || this.#rejection !== null ? 1 : this.#scaleFor(measured);
+    if (this.restarted !== null) this.#scale = Math.min(this.#scale, this.restarted.scaleFor(measured));
   }
 
   /** Returns whether a chunk needs no correction. `before` is the chunk as it was handed out, `steps` steps ago. */
@@ -92,7 +96,7 @@ export class StepMonitor {
     this.#isRejectionPartial = rejection !== null && !isWholeModel;
     if (rejection === null) {
       this.#guard.accepted();
-      this.#record(this.#measured ?? 0);
+      this.#record((this.#measured ?? 0) * (this.restarted === null ? 1 : this.#scale));
       return { isDiscarded: false };
     }
     if (isCounted) return { isDiscarded: true };

@@ -3,8 +3,8 @@ import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { formatCount } from '../../../src/support/format.ts';
 import type { Doubt, MeasuredSystem } from '../../compare/comparison.ts';
 import { shortfallOf } from '../../compare/crossing.ts';
-import { MAX_STAMPED_FILES } from '../../compare/file-stamps.ts';
 import { mainResultOf } from '../../compare/rows.ts';
+import { MAX_STAMPED_FILES } from '../../local/file-stamps.ts';
 import type { MeasuredScript } from './measure-script.ts';
 
 /** IID shards have less skew than this in the mean of a run, although they may have more at its start. */

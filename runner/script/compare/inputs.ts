@@ -3,7 +3,7 @@ import { fstatSync, readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import * as z from 'zod';
-import { fileStamps, namesIn, statsOf } from '../../compare/file-stamps.ts';
+import { fileStamps, namesIn, statsOf } from '../../local/file-stamps.ts';
 import { jsonIn } from '../../logs/read-log.ts';
 import { localModules, MAX_SOURCE_BYTES } from '../local-modules.ts';
 

@@ -21,7 +21,6 @@ import { Series } from '../../sinks/run-metrics.ts';
 import type { SimulatedSetup } from '../../summary/simulation-lines.ts';
 import { describeFault } from '../../summary/simulation-lines.ts';
 import { copyVariables, machineShares } from '../copy-environments.ts';
-import { CopyGroup } from '../copy-group.ts';
 import type { EndedCopy, ScriptComponents, ScriptRun } from '../script-run.ts';
 import { exitedEarly, interruptedEarly, neverJoined } from '../script-run.ts';
 import type { ClientConnection, ClientMessage } from './client-connection.ts';
@@ -51,7 +50,6 @@ export class ScriptSimulator {
   readonly #init: ScriptSimulatorInit;
   readonly #loops: VirtualLoops<EndedCopy>;
   readonly #clock: VirtualClock;
-  readonly #group = new CopyGroup();
   readonly #shareOf = machineShares(CORE_PARTS, process.env);
   readonly #copies: SimulatedCopy[] = [];
   /** The first processes load their libraries in parallel, before their machines start. */
@@ -108,7 +106,6 @@ export class ScriptSimulator {
       return { copies: [], failure: error.message };
     } finally {
       await Promise.all(this.#copies.map((copy) => copy.kill()));
-      await this.#group.stop('SIGKILL');
       this.#init.log({ ...this.#stamp, type: 'run-ended', ending: signal.aborted ? 'interrupted' : ending });
     }
   }
@@ -141,7 +138,7 @@ export class ScriptSimulator {
     } = this.#init;
     const env = { ...this.#shareOf(index), ...copyVariables({ ...this.#init, peers, seed }, index) };
     const init = { ...this.#components, index, command, env, timeoutSeconds, outputFile: outputFileOf(index) };
-    this.#copies.push(new SimulatedCopy(this.#group, init));
+    this.#copies.push(new SimulatedCopy(init));
     return this.#copies.at(-1)!;
   }
 

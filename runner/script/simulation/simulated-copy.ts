@@ -9,8 +9,7 @@ import { Notifier } from '../../../src/support/notifier.ts';
 import { readLog } from '../../logs/read-log.ts';
 import { failureLine } from '../../sidecar/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../../sidecar/simulator-proxy.ts';
-import type { Copy, CopyInit } from '../copy.ts';
-import type { CopyGroup } from '../copy-group.ts';
+import { type Copy, type CopyInit, startCopy } from '../copy.ts';
 import { JOIN_HINT } from '../script-run.ts';
 import { ClientConnection } from './client-connection.ts';
 import { killTree } from './process-tree.ts';
@@ -37,11 +36,13 @@ export class SimulatedCopy {
   #latest: ClientConnection | null = null;
   #hasNotified = false;
 
-  constructor(group: CopyGroup, init: SimulatedCopyInit) {
+  constructor(init: SimulatedCopyInit) {
     this.#init = init;
     const path = join(process.platform === 'win32' ? '\\\\?\\pipe' : '', this.#folder, 'socket');
     this.#server.listen(path);
-    this.process = group.start({ ...init, env: { ...init.env, [SIMULATOR_VARIABLE]: path } });
+    this.process = startCopy({ ...init, env: { ...init.env, [SIMULATOR_VARIABLE]: path } });
+    // The error is reported to whoever waits for this copy.
+    this.process.catch(() => {});
   }
 
   /** See `VirtualClient`. */
@@ -51,9 +52,9 @@ export class SimulatedCopy {
 
   /** Waits until the script joins. Returns null if it exits instead. Throws PEER_FAILED if it hangs. */
   async peek(): Promise<ClientConnection | null> {
-    const { ended } = await this.process;
+    const { exited } = await this.process;
     if (this.#connections.length === 0)
-      await this.unlessHung(this.#latest ? 'exited' : 'joined the swarm', Promise.race([this.#changes.wait(), ended]));
+      await this.unlessHung(this.#latest ? 'exited' : 'joined the swarm', Promise.race([this.#changes.wait(), exited]));
     return this.#connections[0] ?? null;
   }
 
@@ -96,7 +97,7 @@ export class SimulatedCopy {
     copy?.signal('SIGKILL');
     for (const socket of this.#sockets) socket.destroy();
     this.#server.close();
-    await copy?.ended;
+    await copy?.exited;
     rmSync(this.#folder, { recursive: true, force: true });
   }
 

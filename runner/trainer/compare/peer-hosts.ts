@@ -1,7 +1,7 @@
 import { type Clock, sleep } from '../../../src/support/clock.ts';
 import type { Link } from '../../compare/links.ts';
 import { Hosts } from '../../local/hosts.ts';
-import type { PeerPlace } from '../../local/swarm.ts';
+import type { PeerPlace } from '../local-swarm.ts';
 
 /** How often the interface counters are sampled. */
 const COUNT_EVERY_MS = 50;

@@ -5,12 +5,13 @@ import type { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
-import { GRACE_MS, type SwarmEnding } from '../../local/swarm.ts';
 import { faultsOf } from '../../simulator/faults.ts';
 import { virtualLinks } from '../../simulator/virtual-links.ts';
 import { peerIndex } from '../../simulator/virtual-peer.ts';
 import { runVirtualPeers } from '../../simulator/virtual-swarm.ts';
 import type { RunEvent } from '../../sinks/event-sink.ts';
+import type { SwarmEnding } from '../local-swarm.ts';
+import { GRACE_MS } from '../run-deadline.ts';
 import { RemoteTrainers } from './remote-trainers.ts';
 
 export interface SimulatedSwarmComponents {

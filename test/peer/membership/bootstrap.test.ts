@@ -13,10 +13,10 @@ const bootstrapOf = (
   world: SimulatedWorld,
   guest: Guest,
   planned: number,
-  { byGossip = false, emit = (_event: PeerEvent) => {} } = {},
+  { byGossip = false, emit = (_event: PeerEvent) => {}, arePeersStarting = (): boolean => false } = {},
 ) => {
   const reporter = new EventReporter(world.clock, { self: guest.network.self, emit });
-  const components = { ...guest, clock: world.clock, reporter, feeds: { isCaughtUp: () => true } };
+  const components = { ...guest, clock: world.clock, reporter, arePeersStarting, feeds: { isCaughtUp: () => true } };
   return new Bootstrap(components, { planned, shard: () => 0, byGossip, signal: never });
 };
 
@@ -36,6 +36,18 @@ test.each([4, 64])(
     });
   },
 );
+
+test('no timeout applies while the missing peers are known to be starting', () => {
+  const world = new SimulatedWorld();
+  return world.run(async () => {
+    const untilMs = world.clock.nowMs() + 3.5 * startupTimeoutMs(2);
+    const bootstrap = bootstrapOf(world, await guestOf(world, 'a'), 2, {
+      arePeersStarting: () => world.clock.nowMs() < untilMs,
+    });
+    await failureOf(bootstrap.join(['/simulated/nobody']), 'JOIN_FAILED');
+    expect(world.clock.nowMs()).toBe(untilMs + startupTimeoutMs(2) / 2);
+  });
+});
 
 test('joins a late peer, whichever side dials', () => {
   const world = new SimulatedWorld();

@@ -106,6 +106,7 @@ const dieOnce = () => {
 };
 
 if (manifest.name === 'first-dies-unheard' && shard === victim) dieOnce();
+if (manifest.name === 'loads-long') await until('all-begin');
 if (manifest.name === 'slow' && shard > 0) await until('others-begin');
 emit('listening', (shard) => ({ shard, addresses: [`/ip4/127.0.0.1/tcp/${4000 + shard}`] }));
 const known = /^\/ip4\/127\.0\.0\.1\/tcp\/[1-9]\d*$/;

@@ -41,19 +41,22 @@ async function upload(script: string): Promise<RemoteFolder> {
   return RemoteFolder.create(new RemoteHost('node1', `sh ${home}/ssh`), 'run', files);
 }
 
-async function outputOf(folder: RemoteFolder, command: string): Promise<string[]> {
+async function outputOf({ host, path }: RemoteFolder, command: string): Promise<string[]> {
   const lines: string[] = [];
-  expect(await folder.startPeer(0, command, (line) => lines.push(line)).ended).toEqual({ status: 0, message: '' });
+  const script = `cd ${quoted(path)}; { ${command}; } | relay output;`;
+  await host.run(script, ({ payload }) => void lines.push(payload));
   return lines;
 }
+
+const fetchModel = (folder: RemoteFolder) => folder.fetch(new Map([['replicas/0.mur', target]]));
 
 async function expectRoundTrip(script: string): Promise<void> {
   const folder = await upload(script);
   const word = `a 'b' "c" \\\\ \\ !! $d \`e\` é`;
   expect(await outputOf(folder, `${SAVE}; printf "%s\\n" ${quoted(word)} "$(cat key)"`)).toEqual([word, 'secret']);
-  expect(await folder.fetch(0, target, 0)).toEqual({ isFetched: true, problem: null });
+  await fetchModel(folder);
   expect(model.equals(await readFile(target))).toBe(true);
-  expect(await folder.remove()).toBeNull();
+  await folder.release(null, false);
   expect(existsSync(remote)).toBe(false);
 }
 
@@ -75,17 +78,15 @@ test.each([
 ])('files and lines arrive intact if the login shell %s', (_, script) => expectRoundTrip(script));
 
 test.each([
-  ['altered', `${LOGIN} | sed '9y/ABCD/BCDA/'`, /different SHA-256/],
-  ['short of a line', `${LOGIN} | sed 9d`, /299280 of 300000 bytes arrived/],
-  ['cut off', `${LOGIN} | head -n 9`, /connection was lost/],
+  ['altered', `${LOGIN} | sed -u '9y/ABCD/BCDA/'`, /different SHA-256/],
+  ['short of a line', `${LOGIN} | sed -u 9d`, /299280 of 300000 bytes arrived/],
+  ['cut off', `${LOGIN} | sed -u 9q`, /connection was lost/],
   ['refused', 'echo Connection refused >&2; exit 255', /Connection refused/],
 ])('a model whose transfer is %s stays on its host, and no copy appears', async (_, script, problem) => {
   const folder = await upload(LOGIN);
   await outputOf(folder, `${SAVE}; true`);
   await loginWith(script);
-  expect(await folder.fetch(0, target, 0)).toEqual({ isFetched: false, problem: expect.stringMatching(problem) });
-  await loginWith(LOGIN);
-  await folder.remove();
+  await expect(fetchModel(folder)).rejects.toThrow(problem);
   expect(model.equals(await readFile(join(remote, 'replicas/0.mur')))).toBe(true);
   expect((await readdir(home)).filter((name) => name.startsWith('0.mur'))).toEqual([]);
 });
@@ -96,20 +97,18 @@ test('a damaged upload is refused and removed', async () => {
   expect(existsSync(remote)).toBe(false);
 });
 
-test("a failed peer's own message is reported, and its model is fetched", async () => {
-  const folder = await upload(`${LOGIN}; echo Goodbye >&2`);
-  const peer = folder.startPeer(0, `${SAVE}; sh -c 'echo diverged >&2; exit 1'`, () => {});
-  expect(await peer.ended).toEqual({ status: 1, message: 'diverged' });
-  expect(await folder.fetch(0, target, 0)).toEqual({ isFetched: true, problem: null });
+test("a failed script's own message is reported, not the login shell's", async () => {
+  const { host } = await upload(`${LOGIN}; echo Goodbye >&2`);
+  await expect(host.run('echo diverged >&2; exit 1;')).rejects.toThrow('peer on node1: diverged;');
 });
 
-test('a peer that outlives its connection is stopped once, and its model is awaited', async () => {
+test('a folder that a later launch has taken over is not released', async () => {
   const folder = await upload(LOGIN);
-  const script = `trap 'trap - TERM; sleep 2; ${SAVE}; exit' TERM; echo up; while sleep 0.1; do :; done`;
-  const peer = folder.startPeer(0, `sh -c ${quoted(script)}`, () => peer.abandon('dropped'));
-  expect(await peer.ended).toEqual({ status: null, message: 'dropped' });
-  expect(await folder.fetch(0, target, 100)).toEqual({ isFetched: true, problem: null });
-  expect(model.equals(await readFile(target))).toBe(true);
+  await writeFile(join(remote, 'job.json'), '{"journal":"later.journal"}');
+  await folder.release('earlier.journal', false);
+  expect(existsSync(remote)).toBe(true);
+  await folder.release('later.journal', false);
+  expect(existsSync(remote)).toBe(false);
 });
 
 test('a relative path starts at the home folder', async () => {

@@ -297,6 +297,17 @@ describe('a run of stand-in peers', () => {
     expect(summary).toMatchObject({ converged: true, finalAccuracy: { min: 0.9, max: 0.92 } });
   });
 
+  test('that take minutes to load their model are waited for', async () => {
+    let isLate = false;
+    const { ending } = await run('loads-long', {}, (text, hand) => {
+      if (isLate || !/(starting.*){3}/s.test(text)) return;
+      isLate = true;
+      hand.pass(180_000);
+      hand.tell('all-begin');
+    });
+    expect(ending).toEqual({ kind: 'finished' });
+  });
+
   test('that take long to score their models are waited for as long', async () => {
     let isLate = false;
     const { ending } = await run('scores-long', {}, (text, hand) => {

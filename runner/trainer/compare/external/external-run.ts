@@ -7,7 +7,7 @@ import type { Clock } from '../../../../src/support/clock.ts';
 import { MurmurError } from '../../../../src/support/errors.ts';
 import type { Manifest } from '../../../../trainer/manifest.ts';
 import { freePort } from '../../../local/free-port.ts';
-import type { PeerPlace } from '../../../local/swarm.ts';
+import type { PeerPlace } from '../../local-swarm.ts';
 import type { Measures } from '../compared-run.ts';
 import type { SentBy } from '../peer-hosts.ts';
 import { writeJob } from './job.ts';

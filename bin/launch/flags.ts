@@ -1,16 +1,18 @@
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
-import { KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
-import { FIRST_PORT } from '../runner/launcher-environment.ts';
-import { readRunKey } from '../runner/run-key.ts';
-import { hostsOfPeers } from '../runner/ssh/hosts-file.ts';
-import { DEFAULT_TIMEOUT_SECONDS } from '../runner/ssh/remote-host.ts';
-import type { LoggedTarget } from '../scenarios/script-scenario.ts';
-import { decodeText } from '../src/support/decode-text.ts';
-import { nodeDisk } from '../src/support/disk.ts';
-import { MurmurError } from '../src/support/errors.ts';
-import { parsePeers, parsePort, parseRestarts } from './flags.ts';
-import { targetOption } from './report.ts';
+import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
+import { FIRST_PORT } from '../../runner/launcher-environment.ts';
+import { readRunKey } from '../../runner/run-key.ts';
+import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
+import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
+import { MAX_COPY_BYTES } from '../../runner/ssh/uploads.ts';
+import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
+import { decodeText } from '../../src/support/decode-text.ts';
+import { nodeDisk } from '../../src/support/disk.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
+import { formatBytes } from '../../src/support/format.ts';
+import { parsePeers, parsePort, parseRestarts } from '../flags.ts';
+import { targetOption } from '../report.ts';
 
 const MAX_HOSTS_BYTES = 2 ** 20;
 /** Hosts send a heartbeat every second. */
@@ -20,7 +22,12 @@ const DEFAULT_RESTARTS = 3;
 export interface HostFlags {
   hosts: string;
   key?: string;
-  port: number;
+  port?: number;
+  detach?: boolean;
+  resume?: string;
+  copy?: boolean;
+  env?: string[];
+  allowDifferentCode?: boolean;
   state?: string;
   ssh: string;
   timeout: number;
@@ -40,7 +47,19 @@ export function takesHosts(command: Command): Command {
       'one [user@]host per line, with `slots=4` for several peers and `port=2222` for ssh',
     )
     .option('--key <file>', 'key file of the run (default: a new key)')
-    .option('--port <n>', 'first port on each host', parsePort, FIRST_PORT)
+    .option('--port <n>', `first port on each host (default: the first free one from ${FIRST_PORT})`, parsePort)
+    .option('--detach', "return once training has begun, and print the run's folder")
+    .option('--resume <run>', 'continue from the checkpoints that this earlier launch has left on the hosts')
+    .option(
+      '--copy',
+      `run in a copy of this folder, without what .gitignore lists (at most ${formatBytes(MAX_COPY_BYTES)})`,
+    )
+    .option(
+      '--env <name[=value]>',
+      'set a variable for the peers; without a value, pass on its value here (repeatable)',
+      collectVariable,
+    )
+    .option('--allow-different-code', "start even if the hosts' scripts differ")
     .option('--state <folder>', 'checkpoint folder on each host; launch again with the same folder to resume')
     .option('--ssh <command>', 'command used to connect to a host', 'ssh')
     .option(
@@ -51,19 +70,48 @@ export function takesHosts(command: Command): Command {
     )
     .option('--out <folder>', "parent folder for the run's results", 'runs')
     .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
-    .option('--peers <n>', "number of a script's copies (default: its scenario's, or one per slot)", parsePeers)
+    .option('--peers <n>', "number of peers (default: the scenario's, or one per slot)", parsePeers)
     .addOption(targetOption())
     .option(
       '--workdir <folder>',
       "a script's folder on the hosts (default: this one if they have it, or else the home folder)",
     )
-    .option('--max-restarts <n>', "how often a script's failed copy is started again", parseRestarts, DEFAULT_RESTARTS);
+    .option('--max-restarts <n>', 'how often a failed peer is started again', parseRestarts, DEFAULT_RESTARTS);
 }
 
 /** Returns the host of each peer, and the key of the run. Throws CONFIG_INVALID. */
 export async function readHostFlags(flags: HostFlags, peers?: number): Promise<{ hosts: string[]; key: Uint8Array }> {
   const hosts = hostsOfPeers(await textOf(flags.hosts), flags.hosts, peers);
   return { hosts, key: (await readRunKey(flags.key)) ?? randomBytes(KEY_BYTES) };
+}
+
+function collectVariable(text: string, before: readonly string[] = []): string[] {
+  // This replaces the arguments in the process list.
+  if (text.includes('=')) process.title = 'murmur launch';
+  return [...before, text];
+}
+
+/** Returns the variables of `--env`. Throws CONFIG_INVALID, which never quotes a value. */
+export function variablesOf(texts: readonly string[]): Record<string, string> {
+  const entries = texts.map((text) => {
+    const [, name = '', value = process.env[name]] = /^([A-Za-z_]\w*)(?:=(.*))?$/s.exec(text) ?? [];
+    if (name === '')
+      throw configError('--env', 'expected NAME or NAME=VALUE', 'use letters, digits and underscores in a name');
+    if (value === undefined) throw configError('--env', `${name} is not set here`, `export it, or write ${name}=VALUE`);
+    return [name, value];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Returns a launch's arguments without `--resume`, and without the values of `--env`. */
+export function repeatableArguments(args: readonly string[]): string[] {
+  const end = args.includes('--') ? args.indexOf('--') : args.length;
+  const words = args.slice(0, end).flatMap((word) => /^(--env|--resume)=(.*)$/s.exec(word)?.slice(1) ?? word);
+  const kept = words.flatMap((word, index) => {
+    if (word === '--resume' || words[index - 1] === '--resume') return [];
+    return words[index - 1] === '--env' ? word.split('=')[0]! : word;
+  });
+  return [...kept, ...args.slice(end)];
 }
 
 /** Some login shells cannot quote a line break. Throws CONFIG_INVALID. */

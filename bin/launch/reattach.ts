@@ -1,0 +1,130 @@
+/** The commands for a run that has been launched. */
+import { Command } from 'commander';
+import { quote } from 'shlex';
+import type { PeerMetrics } from '../../runner/sinks/run-metrics.ts';
+import { describeLost } from '../../runner/ssh/collect.ts';
+import type { FollowedHost } from '../../runner/ssh/followed-host.ts';
+import { latestLaunch } from '../../runner/ssh/launch-record.ts';
+import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import { formatLogged } from '../../runner/summary/logged-values.ts';
+import { formatCount } from '../../src/support/format.ts';
+import { exitStatus } from '../exit-status.ts';
+import { columns, printNotice } from '../output.ts';
+import { stopOnSignals } from '../stop-on-signals.ts';
+import { concludeLaunch } from './conclude.ts';
+import { showing } from './showing.ts';
+
+const SHOWN_SCORES = 3;
+
+export const attachCommand = launchedCommand(
+  'attach',
+  'follow a launched run to its end, and fetch its results',
+  async (run, json) => {
+    const { signal, release } = stopOnSignals();
+    await showing(run, json, () => run.follow(signal)).finally(release);
+    if (!signal.aborted) return concludeLaunch(run, json);
+    printNotice(`detached; to stop the run, use murmur stop ${quote(run.folder)}`);
+    return exitStatus.failed;
+  },
+);
+
+export const stopCommand = launchedCommand(
+  'stop',
+  'stop a launched run in order, and print the command that resumes it',
+  async (run, json) => {
+    await run.refresh();
+    if (!run.hosts.every(({ isOver }) => isOver)) {
+      run.stop();
+      await showing(run, json, () => run.follow(new AbortController().signal));
+    }
+    await concludeLaunch(run, json).catch((error) =>
+      run.hasTrained ? Promise.reject(error) : printNotice(error.message),
+    );
+    return run.hosts.every(({ isOver }) => isOver) ? exitStatus.reached : exitStatus.failed;
+  },
+);
+
+export const fetchCommand = launchedCommand(
+  'fetch',
+  "fetch a launched run's models and write its report, without waiting for its end",
+  async (run, json) => {
+    await run.refresh();
+    return concludeLaunch(run, json);
+  },
+);
+
+export const statusCommand = launchedCommand(
+  'status',
+  "print the state of a launched run's peers",
+  async (run, json) => {
+    await run.refresh();
+    const peers = run.hosts.flatMap((host) =>
+      host.shards.map((shard) => peerStatus(run, host, run.metrics.peers[shard]!)),
+    );
+    const rows = peers.map(({ shard, host, state, starts, samples, scores }) => {
+      const shown = Object.entries(scores)
+        .slice(0, SHOWN_SCORES)
+        .map(([name, score]) => `${name} ${formatLogged(score)}`);
+      return [`${shard}`, host, state, `${starts}`, formatCount(samples), shown.join(', ')];
+    });
+    const table = columns(
+      [['peer', 'host', 'state', 'starts', run.manifest === null ? 'steps' : 'samples', 'scores'], ...rows],
+      ['host', 'state', 'scores'],
+    );
+    const hasEnded = run.hosts.every(({ isOver }) => isOver);
+    process.stdout.write(`${json ? JSON.stringify({ folder: run.folder, hasEnded, peers }) : table.join('\n')}\n`);
+    const lost = run.hosts.filter((host) => !host.isOver && host.lost !== null);
+    for (const line of [...run.failures.map(({ message }) => message), ...lost.map(describeLost)]) printNotice(line);
+    if (hasEnded) printNotice(`the run has ended; murmur fetch ${quote(run.folder)} gets its results`);
+    return lost.length === 0 ? exitStatus.reached : exitStatus.failed;
+  },
+);
+
+/** @param action Returns the exit status. */
+function launchedCommand(
+  name: string,
+  description: string,
+  action: (run: LaunchedRun, json: boolean) => Promise<number>,
+): Command {
+  return new Command(name)
+    .description(description)
+    .argument('[run]', "the run's folder (default: this folder, or the latest launch in runs)")
+    .option('--json', 'print the result as JSON on standard output, and progress on standard error')
+    .action(async (folder: string | undefined, { json = false }: { json?: boolean }) => {
+      process.exitCode = await action(await LaunchedRun.open(folder ?? latestLaunch()), json);
+    });
+}
+
+interface PeerStatus {
+  readonly shard: number;
+  readonly host: string;
+  readonly state: 'starting' | 'training' | 'finishing' | 'finished' | 'stopped' | 'failed' | 'unreachable';
+  readonly starts: number;
+  readonly samples: number;
+  readonly scores: Readonly<Record<string, number | null>>;
+}
+
+function peerStatus(run: LaunchedRun, host: FollowedHost, peer: PeerMetrics): PeerStatus {
+  const { index: shard, starts, report, progress, logged } = peer;
+  const metric = run.manifest?.target.metric;
+  const scores = metric
+    ? { [metric]: peer[metric] }
+    : Object.fromEntries([...logged].map(([name, { last }]) => [name, last.score]));
+  return {
+    shard,
+    host: host.name,
+    state: stateOf(run, host, peer),
+    starts,
+    samples: (report ?? progress)?.samples ?? 0,
+    scores,
+  };
+}
+
+function stateOf(run: LaunchedRun, host: FollowedHost, peer: PeerMetrics): PeerStatus['state'] {
+  if (host.ended?.wasStopped) return 'stopped';
+  if (run.finishedShards.includes(peer.index)) return 'finished';
+  if (!host.isOver && host.lost !== null) return 'unreachable';
+  if (host.isOver || peer.exit !== null) return 'failed';
+  if (peer.trainingFromMs === null) return 'starting';
+  return peer.trainingToMs === null ? 'training' : 'finishing';
+}

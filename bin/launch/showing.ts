@@ -1,0 +1,21 @@
+import { LiveView } from '../../runner/sinks/live-view.ts';
+import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import { systemClock } from '../../src/support/system-clock.ts';
+import { printNotice } from '../output.ts';
+
+/** Shows the trainer's progress table or a script's output during an action. */
+export async function showing<T>(
+  run: LaunchedRun,
+  json: boolean,
+  action: (run: LaunchedRun) => Promise<T>,
+): Promise<T> {
+  const { manifest, metrics } = run;
+  const output = json ? process.stderr : process.stdout;
+  const startedAtMs = metrics.trainingFromMs ?? systemClock.nowMs();
+  const view = manifest && new LiveView(output, systemClock, { manifest, metrics, startedAtMs, time: systemClock });
+  run.onOutput = (shard, text) =>
+    view ? view.print(`[${shard}] ${text.trimEnd()}`) : output.write(`[${shard}] ${text}`);
+  run.notify = view ? (line) => view.print(line) : printNotice;
+  view?.start();
+  return action(run).finally(() => view?.end());
+}

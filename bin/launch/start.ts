@@ -1,0 +1,131 @@
+import { Command } from 'commander';
+import { quote } from 'shlex';
+import { launchedScript } from '../../runner/script/launched-script.ts';
+import { JOIN_HINT, REMIND_AFTER_MS } from '../../runner/script/script-run.ts';
+import { given } from '../../runner/script/simulation/simulation-options.ts';
+import { packArchive } from '../../runner/ssh/agent/archive.ts';
+import { readLaunchRecord } from '../../runner/ssh/launch-record.ts';
+import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
+import { Launcher, type LaunchInit } from '../../runner/ssh/launcher.ts';
+import { workingFiles } from '../../runner/ssh/uploads.ts';
+import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
+import { formatBytes, formatQuantity } from '../../src/support/format.ts';
+import { waitUntil } from '../../src/support/notifier.ts';
+import { exitStatus } from '../exit-status.ts';
+import { printNotice } from '../output.ts';
+import { stopOnSignals } from '../stop-on-signals.ts';
+import { concludeLaunch } from './conclude.ts';
+import {
+  type HostFlags,
+  readHostFlags,
+  refuseLineBreaks,
+  repeatableArguments,
+  takesHosts,
+  variablesOf,
+} from './flags.ts';
+import { showing } from './showing.ts';
+
+/** The command of the Python package. */
+export const launchScriptCommand = takesHosts(
+  new Command('launch')
+    .description('start your training script on other machines over ssh, and report on the run')
+    .usage('--hosts <file> [options] -- <command...>')
+    .argument('<command...>', 'the program and its arguments, such as python train.py; no shell is used'),
+).action(async (command: string[], flags: HostFlags) => {
+  process.exitCode = await launchScript({ command }, flags);
+});
+
+/** Returns the exit status. */
+export async function launchScript(definition: ScriptScenarioDefinition, flags: HostFlags): Promise<number> {
+  const { target, workdir } = flags;
+  refuseLineBreaks({ '--workdir': workdir });
+  const cluster = await readHostFlags(flags, flags.peers ?? definition.peers);
+  const scenario = resolveScriptScenario({ ...definition, ...given({ target }), peers: cluster.hosts.length });
+  return launch(launchedScript(scenario, workdir ?? null), { ...cluster, copied: copiedFiles(flags) }, flags);
+}
+
+/** Returns the exit status. */
+export async function launch(
+  workload: LaunchedWorkload,
+  { copied, ...cluster }: Pick<LaunchInit, 'hosts' | 'key'> & { readonly copied: CopiedFiles },
+  flags: HostFlags,
+): Promise<number> {
+  const { ssh, maxRestarts, out, json = false } = flags;
+  const resumed = flags.resume === undefined ? null : await readLaunchRecord(flags.resume);
+  let run: LaunchedRun | undefined;
+  const launcher = new Launcher((line) => (run?.notify ?? printNotice)(line), {
+    ...cluster,
+    workload,
+    ssh,
+    maxRestarts,
+    out,
+    resumed,
+    timeoutSeconds: flags.timeout,
+    port: flags.port ?? null,
+    state: flags.state ?? resumed?.state ?? null,
+    variables: variablesOf(flags.env ?? []),
+    copy: copied && archiveOf(copied),
+    allowsDifferentCode: flags.allowDifferentCode ?? false,
+    args: repeatableArguments(process.argv.slice(2)),
+  });
+  const { signal, release } = stopOnSignals({ outlivesTerminal: true });
+  try {
+    run = await launcher.prepare();
+    const folder = quote(run.folder);
+    if (run.failures.length === 0) printNotice(`launching ${folder}; it outlives this terminal, and Ctrl-C stops it`);
+    if (!(await showing(run, json, (shown) => startAndFollow(launcher, shown, flags.detach ?? false, signal))))
+      return await concludeLaunch(run, json);
+    printNotice(`training has begun; run murmur attach ${folder}, or likewise status, stop or fetch`);
+    process.stdout.write(`${json ? JSON.stringify({ folder: run.folder }) : run.folder}\n`);
+    return exitStatus.reached;
+  } finally {
+    release();
+  }
+}
+
+/** Returns whether it has detached from a run that goes on. */
+async function startAndFollow(
+  launcher: Launcher,
+  run: LaunchedRun,
+  detaches: boolean,
+  interrupt: AbortSignal,
+): Promise<boolean> {
+  const stop = () => {
+    run.notify('stopping the peers; after a second interrupt, murmur fetch gets their results');
+    run.stop();
+  };
+  if (interrupt.aborted) stop();
+  interrupt.addEventListener('abort', stop);
+  const { peers } = run.metrics;
+  const reminder = setTimeout(() => {
+    const slow = peers.filter(({ starts }) => starts === 0).length;
+    if (slow > 0)
+      run.notify(
+        `still waiting for ${formatQuantity(slow, 'peer')} to start${run.manifest === null ? `; ${JOIN_HINT}` : ''}`,
+      );
+  }, REMIND_AFTER_MS);
+  const detach = new AbortController();
+  const hasBegun = () =>
+    !run.isEnding &&
+    run.hasTrained &&
+    peers.every(({ trainingFromMs, exit }) => trainingFromMs !== null || exit !== null);
+  if (detaches) void waitUntil(hasBegun, run.changes, detach.signal).then(() => detach.abort());
+  await Promise.all([launcher.start(run), run.follow(detach.signal, (host) => launcher.revive(run, host))]);
+  clearTimeout(reminder);
+  interrupt.removeEventListener('abort', stop);
+  return detach.signal.aborted;
+}
+
+/** The files of `--copy`, by their paths from the working folder. */
+type CopiedFiles = ReadonlyMap<string, string> | null;
+
+export function copiedFiles({ copy, out, key }: HostFlags): CopiedFiles {
+  return copy ? workingFiles('.', [out, key ?? []].flat()) : null;
+}
+
+function archiveOf(files: ReadonlyMap<string, string>): Uint8Array {
+  const archive = packArchive(files);
+  printNotice(`copying ${formatQuantity(files.size, 'file')} to each host (${formatBytes(archive.length)})`);
+  return archive;
+}

@@ -1,0 +1,16 @@
+/** What a peer learns from the supervisor of `murmur run`, `exec` or `launch`. */
+import { existsSync } from 'node:fs';
+
+/** A path that exists for as long as all planned peers are alive, and none trains yet. */
+export const STARTING_VARIABLE = 'MURMUR_STARTING';
+/** How often this process has been restarted. */
+export const RESTARTS_VARIABLE = 'MURMUR_RESTARTS';
+
+/** Whether the missing peers are only slow to start, and worth waiting for beyond the usual timeout. */
+export function arePeersStarting(): boolean {
+  return existsSync(process.env[STARTING_VARIABLE] ?? '');
+}
+
+export function isRestarted(): boolean {
+  return Number(process.env[RESTARTS_VARIABLE]) > 0;
+}

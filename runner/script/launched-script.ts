@@ -1,0 +1,33 @@
+import { relative } from 'node:path';
+import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.ts';
+import { RUN_PLACEHOLDER } from '../sidecar/loop-options.ts';
+import { sourceDigest } from '../ssh/agent/check-script.ts';
+import type { LaunchedWorkload } from '../ssh/launched-workload.ts';
+import { copyVariables } from './copy-environments.ts';
+import { localModules } from './local-modules.ts';
+
+/** @param workdir The script's folder on the hosts, or null for the default. */
+export function launchedScript(scenario: ScriptScenario, workdir: string | null): LaunchedWorkload {
+  const { command, target } = scenario;
+  const folder = process.cwd();
+  const sources = Object.fromEntries(
+    localModules(command, folder).map((file) => [relative(folder, file), sourceDigest(file)]),
+  );
+  return {
+    name: runNameOf(scenario),
+    manifest: null,
+    target,
+    program: { kind: 'script', command, workdir, folder },
+    sources,
+    files: new Map(),
+    invocationOf: ({ shard, state, listen, join }) => ({
+      command,
+      variables: {
+        ...copyVariables(scenario, shard),
+        MURMUR_LISTEN: listen.join(),
+        MURMUR_JOIN: join.join(),
+        MURMUR_STATE: `${state}/run-${RUN_PLACEHOLDER}`,
+      },
+    }),
+  };
+}

@@ -1,0 +1,46 @@
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, renameSync, rmSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { dataCacheFolder } from '../../../peer/machine/cache-folder.ts';
+import { BUILD } from '../../../src/version.ts';
+import { unpackArchive } from './archive.ts';
+import { which } from './check-script.ts';
+import { FILES } from './protocol.ts';
+
+const MODULE = 'dist/bin/murmur.js';
+
+/** Returns the `murmur` module of the launcher's build, if this host has it installed or cached. */
+export function findPackage(): string | undefined {
+  const installed = which('murmur', '.');
+  const folders = [...(installed ? [resolve(realpathSync(installed), '../../..')] : []), cachedFolder()];
+  const folder = folders.find((each) => {
+    const agent = join(each, 'dist/runner/ssh', FILES.agent);
+    return existsSync(agent) && readFileSync(agent).equals(readFileSync(FILES.agent));
+  });
+  return folder && join(folder, MODULE);
+}
+
+/** Unpacks the launcher's package into the cache, or into the run's folder if the cache is not writable. */
+export function installPackage(): string {
+  const folder = cachedFolder();
+  let draft: string;
+  try {
+    mkdirSync(dirname(folder), { recursive: true });
+    draft = mkdtempSync(`${folder}.`);
+  } catch {
+    unpackArchive(FILES.package, 'package');
+    return resolve('package', MODULE);
+  }
+  try {
+    unpackArchive(FILES.package, draft);
+    renameSync(draft, folder);
+  } catch (error) {
+    rmSync(draft, { recursive: true, force: true });
+    // Another host with the same home folder may have been faster.
+    if (!existsSync(join(folder, MODULE))) throw error;
+  }
+  return join(folder, MODULE);
+}
+
+function cachedFolder(): string {
+  return join(dataCacheFolder(), 'packages', BUILD);
+}

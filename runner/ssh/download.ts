@@ -1,0 +1,56 @@
+import { createHash } from 'node:crypto';
+import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+
+/** The largest model takes 1.5 GiB. A larger file stays on its host. */
+export const MAX_DOWNLOAD_BYTES = 2 ** 31;
+
+/**
+ * A download that gets its final name only once it is verified and flushed. Synchronous writes provide backpressure.
+ */
+export class Download {
+  readonly #target: string;
+  readonly #draft: string;
+  readonly #descriptor: number;
+  readonly #hash = createHash('sha256');
+  #expectedBytes = 0;
+  #expectedDigest = '';
+  #bytes = 0;
+
+  constructor(target: string) {
+    this.#target = target;
+    this.#draft = `${target}.part`;
+    mkdirSync(dirname(target), { recursive: true });
+    this.#descriptor = openSync(this.#draft, 'w');
+  }
+
+  /** @param header the length and the SHA-256, separated by a space */
+  expect(header: string): void {
+    const [length, digest = ''] = header.split(' ');
+    this.#expectedBytes = Number(length) || 0;
+    this.#expectedDigest = digest;
+    if (this.#expectedBytes > MAX_DOWNLOAD_BYTES)
+      throw new Error(`the file is larger than ${MAX_DOWNLOAD_BYTES / 2 ** 20} MiB`);
+  }
+
+  append(bytes: Buffer): void {
+    this.#bytes += bytes.length;
+    if (this.#bytes > this.#expectedBytes)
+      throw new Error(`received more than the expected ${this.#expectedBytes} bytes`);
+    this.#hash.update(bytes);
+    writeFileSync(this.#descriptor, bytes);
+  }
+
+  commit(): void {
+    if (this.#bytes !== this.#expectedBytes) throw new Error(`${this.#bytes} of ${this.#expectedBytes} bytes arrived`);
+    if (this.#hash.digest('hex') !== this.#expectedDigest) throw new Error('the copy has a different SHA-256');
+    fsyncSync(this.#descriptor);
+    renameSync(this.#draft, this.#target);
+  }
+
+  /** Releases the file, and deletes it unless it was committed. */
+  discard(): void {
+    closeSync(this.#descriptor);
+    rmSync(this.#draft, { force: true });
+  }
+}

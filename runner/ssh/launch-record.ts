@@ -1,0 +1,61 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as z from 'zod';
+import { configError } from '../../src/support/errors.ts';
+import { MAX_PEERS } from '../../src/swarm-config.ts';
+import { namesIn, statsOf } from '../local/file-stamps.ts';
+import { jsonIn } from '../logs/read-log.ts';
+
+export const RECORD_FILE = 'launch.json';
+export const RECORD_VERSION = 1;
+
+const hostSchema = z.object({
+  name: z.string().regex(/^[^-]/),
+  /** Its name is checked, because it is deleted recursively. */
+  folder: z.string().regex(/^\/(.*\/)?murmuration-[\da-f]{12}-\d+$/),
+  shards: z.array(z.int().min(0).max(MAX_PEERS)).min(1),
+});
+
+const recordSchema = z.object({
+  version: z.literal(RECORD_VERSION),
+  /** It names the journals, because a resumed run shares its hosts' folders with this one. */
+  id: z.string().regex(/^[\da-f]{12}$/),
+  kind: z.enum(['trainer', 'script']),
+  target: z.object({ metric: z.string(), value: z.number(), better: z.enum(['lower', 'higher']) }).nullable(),
+  ssh: z.string(),
+  timeoutSeconds: z.number().gt(0),
+  /** The user's own state folder, if any. */
+  state: z.string().nullable(),
+  /** Whether the hosts' folders are those of an earlier launch. */
+  isResumed: z.boolean(),
+  /** The launcher's working folder and its arguments, without any secret. */
+  cwd: z.string(),
+  args: z.array(z.string()),
+  hosts: z.array(hostSchema).min(1),
+});
+
+/** What any process needs to find a launch again. */
+export type LaunchRecord = z.output<typeof recordSchema>;
+
+/** Throws CONFIG_INVALID. */
+export async function readLaunchRecord(folder: string): Promise<LaunchRecord> {
+  const text = await readFile(join(folder, RECORD_FILE), 'utf8').catch(() => null);
+  if (text === null)
+    throw configError('run', `${folder} has no ${RECORD_FILE}`, 'pass the folder that murmur launch has printed');
+  const record = recordSchema.safeParse(jsonIn(text)).data;
+  if (record !== undefined) return record;
+  throw configError(
+    'run',
+    `${join(folder, RECORD_FILE)} is damaged, or from a later version`,
+    'use the murmur that launched the run',
+  );
+}
+
+/** Returns the working folder if it is that of a launch, or else the latest launch in `runs`. Throws CONFIG_INVALID. */
+export function latestLaunch(): string {
+  const launchedAt = (folder: string) => statsOf(join(folder, RECORD_FILE))?.mtimeMs ?? 0;
+  const runs = namesIn('runs').map((name) => join('runs', name));
+  const latest = ['.', ...runs.sort((a, b) => launchedAt(b) - launchedAt(a))].find(launchedAt);
+  if (latest !== undefined) return latest;
+  throw configError('run', 'there is no launch here or in runs', 'pass the folder that murmur launch has printed');
+}

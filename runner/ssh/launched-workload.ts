@@ -1,0 +1,26 @@
+import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
+import type { Invocation, Job, ReadyHost } from './agent/protocol.ts';
+
+/** Where one peer of a launch runs. */
+export interface PeerPlacement {
+  readonly shard: number;
+  readonly host: ReadyHost;
+  /** Its place among the peers on its host. */
+  readonly localRank: number;
+  /** The absolute path of its own state folder. */
+  readonly state: string;
+  readonly listen: readonly string[];
+  readonly join: readonly string[];
+}
+
+/** What the launcher needs to know about the trainer or a script. */
+export interface LaunchedWorkload extends Pick<Job, 'program'>, Pick<ReadyHost, 'sources'> {
+  readonly name: string;
+  /** The trainer has a manifest, and a script may have a target. */
+  readonly manifest: Manifest | null;
+  readonly target: LoggedTarget | null;
+  /** The files that each host gets, by name. */
+  readonly files: ReadonlyMap<string, Uint8Array>;
+  invocationOf(placement: PeerPlacement): Invocation;
+}

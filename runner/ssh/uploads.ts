@@ -1,0 +1,121 @@
+/** What a launcher brings to its hosts. */
+import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join, relative, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import ignore, { type Ignore } from 'ignore';
+import { decodeText } from '../../src/support/decode-text.ts';
+import { configError } from '../../src/support/errors.ts';
+import { formatBytes, formatCount } from '../../src/support/format.ts';
+import { packArchive } from './agent/archive.ts';
+import { FILES } from './agent/protocol.ts';
+import { isEnvironment } from './agent/working-copy.ts';
+
+export const MAX_COPY_BYTES = 250_000_000;
+export const MAX_COPY_FILES = 100_000;
+
+/** The packages that a peer loads from outside the bundle, with the files that it needs of each. */
+const TENSORFLOW_FILES = /^dist\/[^/]*(\.node\.js|\.wasm|\.worker\.js)$/;
+const RUNTIME_PACKAGES: Readonly<Record<string, RegExp>> = {
+  '@tensorflow/tfjs-core': TENSORFLOW_FILES,
+  '@tensorflow/tfjs-layers': TENSORFLOW_FILES,
+  '@tensorflow/tfjs-backend-cpu': TENSORFLOW_FILES,
+  '@tensorflow/tfjs-backend-wasm': TENSORFLOW_FILES,
+  '@cornerstonejs/codec-libjpeg-turbo-8bit': /\.(js|wasm|mem)$/,
+  '@jsquash/webp': /dec\.wasm$/,
+  msgpackr: /^([^/]*\.js|dist\/node\.cjs)$/,
+  'node-api-headers': /\.(js|h)$/,
+  seedrandom: /\.js$/,
+};
+
+export function agentModule(): Uint8Array {
+  return readFileSync(new URL(FILES.agent, import.meta.url));
+}
+
+/** Packs the built package with what `murmur peer` needs. */
+export function packageArchive(): Uint8Array {
+  const root = fileURLToPath(new URL('../../..', import.meta.url));
+  const files = new Map([['package.json', join(root, 'package.json')]]);
+  const add = (prefix: string, folder: string, isWanted: (name: string) => boolean) => {
+    for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' }))
+      if (isWanted(name) && lstatSync(join(folder, name)).isFile()) files.set(`${prefix}/${name}`, join(folder, name));
+  };
+  add('dist', join(root, 'dist'), (name) => !/^(test|benchmarks)\/|\.d\.ts$/.test(name));
+  for (const [name, wanted] of Object.entries(RUNTIME_PACKAGES)) {
+    const folder = createRequire(import.meta.url)
+      .resolve.paths(name)!
+      .map((each) => join(each, name))
+      .find(existsSync);
+    if (folder === undefined)
+      throw configError('--murmur', `cannot find ${name} to send it`, 'install murmur on the hosts');
+    add(`node_modules/${name}`, folder, (file) => wanted.test(file) || /^(package\.json|LICENSE.*)$/.test(file));
+  }
+  return packArchive(files);
+}
+
+interface Rules {
+  readonly folder: string;
+  readonly patterns: Ignore;
+}
+
+/** Lists a working folder without what git ignores, environments, and the excluded paths. Throws CONFIG_INVALID if it is too large. */
+export function workingFiles(root: string, excluded: readonly string[]): Map<string, string> {
+  const files = new Map<string, string>();
+  const skipped = new Set(excluded.map((path) => resolve(path)));
+  let bytes = 0;
+  const visit = (folder: string, inherited: readonly Rules[]) => {
+    const rules = [...inherited, ...rulesIn(folder)];
+    for (const entry of readdirSync(folder, { withFileTypes: true })) {
+      const path = join(folder, entry.name);
+      if (
+        ['.git', '__pycache__'].includes(entry.name) ||
+        skipped.has(path) ||
+        isIgnored(rules, path, entry.isDirectory()) ||
+        isEnvironment(path)
+      )
+        continue;
+      if (entry.isDirectory()) visit(path, rules);
+      if (!entry.isFile() && !entry.isSymbolicLink()) continue;
+      files.set(relative(root, path), path);
+      bytes += lstatSync(path).size;
+      if (bytes <= MAX_COPY_BYTES && files.size <= MAX_COPY_FILES) continue;
+      const problem = `with ${relative(root, path)}, this folder exceeds ${formatBytes(MAX_COPY_BYTES)} or ${formatCount(MAX_COPY_FILES)} files`;
+      throw configError(
+        '--copy',
+        problem,
+        'list data and checkpoints in .gitignore, and use the absolute path of the data on the hosts',
+      );
+    }
+  };
+  visit(resolve(root), parentRules(resolve(root)) ?? []);
+  return files;
+}
+
+/** Returns the rules of the folders above, up to the root of the repository, or null outside of one. */
+function parentRules(folder: string): Rules[] | null {
+  if (existsSync(join(folder, '.git'))) return [];
+  const parent = resolve(folder, '..');
+  const above = parent === folder ? null : parentRules(parent);
+  const rules = above && [...above, ...rulesIn(parent)];
+  return rules && !isIgnored(rules, folder, true) ? rules : null;
+}
+
+function rulesIn(folder: string): Rules[] {
+  const file = join(folder, '.gitignore');
+  return existsSync(file)
+    ? [
+        {
+          folder,
+          patterns: ignore({ ignorecase: false, allowRelativePaths: true }).add(
+            decodeText(readFileSync(file)) ?? readFileSync(file, 'latin1'),
+          ),
+        },
+      ]
+    : [];
+}
+
+/** The innermost rule that matches decides. */
+function isIgnored(rules: readonly Rules[], path: string, isFolder: boolean): boolean {
+  const results = rules.map(({ folder, patterns }) => patterns.test(relative(folder, path) + (isFolder ? '/' : '')));
+  return results.findLast(({ ignored, unignored }) => ignored || unignored)?.ignored ?? false;
+}
