@@ -58,7 +58,17 @@ export function crossingOf(curve: readonly Point[], target: LoggedTarget): Cross
     earliest: curve[low - 1]?.x ?? 0,
     latest: curve[high]?.x ?? Number.POSITIVE_INFINITY,
     isNoisy: low < high,
+    ...(low === high && convexRange(curve.slice(Math.max(0, peak - 2), peak + 1), target)),
   };
+}
+
+/** If progress slows down over three scores, the crossing lies between the first segment's extension and the second segment. */
+function convexRange(points: readonly Point[], target: LoggedTarget): Pick<Crossing, 'earliest' | 'latest'> | null {
+  if (points.length < 3) return null;
+  const [first, last, met] = points.map(({ x, y }) => ({ x, y: shortfallOf(y, target) })) as [Point, Point, Point];
+  const [before, after] = [(first.y - last.y) / (last.x - first.x), (last.y - met.y) / (met.x - last.x)];
+  const isConvex = met.y <= 0 && after > 0 && before >= after;
+  return isConvex ? { earliest: last.x + last.y / before, latest: last.x + last.y / after } : null;
 }
 
 /** Returns when more than half of the peers have crossed. */

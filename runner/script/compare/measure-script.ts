@@ -153,6 +153,7 @@ function endsEarly(curve: readonly Point[], trainingSeconds: number): boolean {
 /** Keeps the time of the run's own summary, unless that is due to a lucky score. */
 function asSummarized(result: ReplicaResult, { summary }: CachedScript): ReplicaResult {
   const { timeToTargetSeconds: seconds, bytes, samplesToTarget: samples } = summary;
-  const isPlausible = seconds !== null && seconds >= result.earliest && seconds <= result.latest;
+  const isPlausible =
+    seconds !== null && seconds >= result.earliest && seconds <= Math.max(result.latest, result.seconds ?? 0);
   return isPlausible ? { ...result, seconds, bytes: bytes.sentToTarget, samples } : result;
 }

@@ -6,14 +6,15 @@ import { TARGET } from './comparisons.ts';
 const curveOf = (scores: readonly number[]) => scores.map((y, index) => ({ x: index + 1, y }));
 
 test.each([
-  ['falls', [4, 3, 2.5, 1.9, 1.5], 4],
-  ['overfits', [4, 2.4, 1.92, 1.88, 2.08, 2.4, 2.8, 3.2], 3],
-  ['begins below the target', [1.9, 1.5, 1.2], 1],
-])('a smooth curve that %s crosses between two scores', (_, scores, seconds) => {
+  ['drops', [4, 3, 2.5, 1.9, 1.5], 4, 3, 4],
+  ['flattens', [4, 3, 2.2, 1.8, 1.5], 4, 3.25, 3.5],
+  ['overfits', [4, 2.4, 1.9, 1.88, 2.08, 2.4, 2.8, 3.2], 3, 2.25, 2.8],
+  ['begins below the target', [1.9, 1.5, 1.2], 1, 0, 1],
+])('a smooth curve that %s crosses between two scores', (_, scores, seconds, earliest, latest) => {
   expect(crossingOf(curveOf(scores), TARGET)).toEqual({
     seconds,
-    earliest: seconds - 1,
-    latest: seconds,
+    earliest: expect.closeTo(earliest),
+    latest: expect.closeTo(latest),
     isNoisy: false,
   });
 });
