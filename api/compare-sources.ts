@@ -5,8 +5,8 @@ import type { Findings } from '../runner/compare/findings.ts';
 import { scriptWorkload } from '../runner/script/compare/workload.ts';
 import { trainerWorkload } from '../runner/trainer/compare/workload.ts';
 import { configError } from '../src/support/errors.ts';
-import type { CompareOptions } from './compare.ts';
-import type { ScenarioSource } from './run.ts';
+import type { CompareOptions } from './compare-options.ts';
+import type { ScenarioSource } from './run-options.ts';
 import { scriptComponents, scriptOf } from './script.ts';
 import { checkOptions, libraryComponents } from './support.ts';
 

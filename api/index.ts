@@ -15,7 +15,8 @@ export { type Failure, type FailureCode, MurmurError } from '../src/support/erro
 export type { BackendName } from '../trainer/compute/compute.ts';
 export type { Evaluation } from '../trainer/inference/evaluate-path.ts';
 export { type LayerCalls, type Network, type NetworkNode, network } from '../trainer/models/network.ts';
-export { type CompareOptions, type ComparisonResult, compare, type ScriptComparisonResult } from './compare.ts';
+export { type ComparisonResult, compare, type ScriptComparisonResult } from './compare.ts';
+export type { CompareOptions } from './compare-options.ts';
 export { AbortError } from './errors.ts';
 export {
   type GenerateOptions,
@@ -29,4 +30,5 @@ export {
 } from './model.ts';
 export { type PeerOptions, type PeerResult, type RunningPeer, startPeer } from './peer.ts';
 export { type Plan, type PlanOptions, plan } from './plan.ts';
-export { type RunOptions, run, type ScenarioOptions, type ScenarioSource } from './run.ts';
+export { run } from './run.ts';
+export type { RunOptions, ScenarioOptions, ScenarioSource } from './run-options.ts';

@@ -1,4 +1,4 @@
-import type { ScenarioOptions, ScenarioSource } from './run.ts';
+import type { ScenarioOptions, ScenarioSource } from './run-options.ts';
 
 /** The options of `plan`. */
 export interface PlanOptions extends ScenarioOptions {

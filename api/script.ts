@@ -14,7 +14,7 @@ import {
 } from '../scenarios/script-scenario.ts';
 import { configError, MurmurError } from '../src/support/errors.ts';
 import { AbortError } from './errors.ts';
-import type { RunOptions, ScenarioOptions } from './run.ts';
+import type { RunOptions, ScenarioOptions } from './run-options.ts';
 import { guardCallback } from './support.ts';
 
 const TRAINER_OPTIONS = ['backend', 'processes', 'tune'];

@@ -160,6 +160,11 @@ test('the script and the baseline are each timed, with the work before a log', a
   expect(Number(/each of its steps took ([\d.]+) ms/.exec(notes.join())![1])).toBeGreaterThanOrEqual(29);
 });
 
+test('a script that sets its own seed is told that more seeds mean nothing', async () => {
+  const { warnings } = await compared(script({ start: "process.env.MURMUR_SEED = '7';" }), '--seeds=2');
+  expect(warnings).toEqual([expect.stringContaining('seed the script with MURMUR_SEED')]);
+});
+
 test('the library runs and compares a scenario with a command', async () => {
   const { folder: name } = await project({ 'train.mjs': script() });
   const command = [node, workplace.path(`${name}/train.mjs`)];

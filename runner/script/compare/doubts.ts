@@ -64,7 +64,11 @@ export function warningsOf(systems: Systems, { target, guess }: Assumptions): st
       ];
     }),
   );
-  return [guess !== null && `${guess}.`, ...warnings].filter((warning) => warning !== false);
+  const alone = systems[0]!.seeds.map((runs) => JSON.stringify(runs[0]!.replicas[0]!.byTime));
+  const ignoresSeeds = alone.length > 1 && new Set(alone).size === 1;
+  const seeding =
+    'All seeds give one machine the same scores, so their spread means nothing; seed the script with MURMUR_SEED.';
+  return [guess !== null && `${guess}.`, ignoresSeeds && seeding, ...warnings].filter((warning) => warning !== false);
 }
 
 /** A guess holds if training moves one machine's score that way. */

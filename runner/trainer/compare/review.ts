@@ -1,10 +1,11 @@
+import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { MeasuredSystem, Review } from '../../compare/comparison.ts';
 import { costOf, mainResultOf } from '../../compare/rows.ts';
 import { type Estimate, trimmedMean } from '../../compare/trimmed-mean.ts';
 import { CODING_TEXTS } from '../../summary/simulation-lines.ts';
-import type { TrainerSettingInit } from './setting.ts';
+import type { Contestant } from './contestants.ts';
 import type { TrainerRun } from './trainer-run.ts';
 import { formatRate, TUNING_RUNS } from './tune-learning-rate.ts';
 
@@ -17,6 +18,13 @@ export interface Conditions {
   readonly link: string | null;
   /** The step time, or null if the scenario's own was used. */
   readonly step: string | null;
+}
+
+export interface Entry {
+  readonly contestant: Contestant;
+  readonly scenario: Scenario;
+  /** The assignments that apply only to this system. */
+  readonly overrides: readonly string[];
 }
 
 /** The keys of `compare.json` that only the trainer has. */
@@ -52,7 +60,9 @@ export interface SystemResult {
   readonly finalScore: Mean | null;
 }
 
-interface ReviewInit extends Pick<TrainerSettingInit, 'conditions' | 'entries'> {
+interface ReviewInit {
+  readonly conditions: Conditions;
+  readonly entries: readonly Entry[];
   readonly target: LoggedTarget;
   /** The tuned learning rates by system. */
   readonly rates: ReadonlyMap<string, number>;

@@ -3,20 +3,13 @@ import { type MetricName, metrics, perfect } from '../../../src/metrics.ts';
 import type { Setting, System } from '../../compare/comparison.ts';
 import { cachedRun, manifestFor, type RunContext } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
-import { type Contestant, ONE_MACHINE } from './contestants.ts';
-import { type Conditions, reviewOf, type TrainerResults } from './review.ts';
+import { ONE_MACHINE } from './contestants.ts';
+import { type Conditions, type Entry, reviewOf, type TrainerResults } from './review.ts';
 import { type TrainerRun, trainerRunOf } from './trainer-run.ts';
 import { formatRate, tunedRate } from './tune-learning-rate.ts';
 
 /** The number of evaluations that is suggested if a comparison needs more. */
 const MANY_EVALUATIONS = 200;
-
-export interface Entry {
-  readonly contestant: Contestant;
-  readonly scenario: Scenario;
-  /** The assignments that apply only to this system. */
-  readonly overrides: readonly string[];
-}
 
 export interface TrainerSettingInit {
   /** The scenario without any system's own overrides. */

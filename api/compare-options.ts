@@ -1,0 +1,31 @@
+import type { ScenarioOptions } from './run-options.ts';
+
+/** The options of `compare`. They correspond to the flags of `murmur compare`. */
+export interface CompareOptions extends ScenarioOptions {
+  /** The exchange strategies to compare, such as `['partial', 'dense']`. The default is all that exchange updates. */
+  readonly strategies?: readonly string[] | undefined;
+  /** Python baselines to include, such as `['ddp', 'hivemind']`. They need the mode `real` or `hosts`. */
+  readonly external?: readonly string[] | undefined;
+  /** The number of runs per strategy. All strategies use the same seeds. The default is 10, and 1 for a script. */
+  readonly seeds?: number | undefined;
+  /** Compares complete runs of these lengths, which replace `{length}` in a script's command, or a scenario's limit. */
+  readonly lengths?: readonly number[] | undefined;
+  /** For a script, a separate command for one machine. */
+  readonly baseline?: readonly string[] | undefined;
+  /** Whether to train again instead of reusing finished runs. */
+  readonly fresh?: boolean | undefined;
+  /** The link speeds to test, such as `['10mbit', '100mbit']`. */
+  readonly links?: readonly string[] | undefined;
+  /** The simulated durations of a gradient step to test, such as `['5ms', '50ms']`. */
+  readonly steps?: readonly string[] | undefined;
+  /** `simulated` (the default), `real` for local processes, or `hosts` for Linux network namespaces. */
+  readonly mode?: 'simulated' | 'real' | 'hosts' | undefined;
+  /** Whether to tune each strategy's learning rate first. */
+  readonly tune?: boolean | undefined;
+  /** The folder in which the comparison creates its own folder. The default is `runs`. */
+  readonly out?: string | undefined;
+  /** Stops the comparison with an `AbortError`. Calling `compare` again resumes it. */
+  readonly signal?: AbortSignal | undefined;
+  /** A stream, such as `process.stderr`, for progress lines. By default nothing is printed. */
+  readonly progress?: { write(text: string): unknown } | undefined;
+}
