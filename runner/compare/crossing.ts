@@ -48,9 +48,9 @@ export function crossingOf(curve: readonly Point[], target: LoggedTarget): Cross
     if (sums[index + 1]! > sums[peak]!) peak = index + 1;
     if (isBelowPeak(index + 1, CERTAIN_DEVIATIONS)) break;
   }
-  let [low, high] = [peak, peak];
-  while (low > 0 && !isBelowPeak(low - 1, NOISE_DEVIATIONS)) low--;
-  while (high + 1 < sums.length && !isBelowPeak(high + 1, NOISE_DEVIATIONS)) high++;
+  const isPlausible = (_: number, index: number) => !isBelowPeak(index, NOISE_DEVIATIONS);
+  let low = sums.findIndex(isPlausible);
+  const high = sums.findLastIndex(isPlausible);
   // A score that has met the target may be a real optimum, even if the trend never gets there.
   if (peak === curve.length && first >= 0) low = Math.min(low, first);
   return {
