@@ -13,11 +13,10 @@ import { COLORS, svgOf } from './svg.ts';
 
 const RATE = 'training.learningRate';
 const BATCH = 'training.batchSize';
-const PARTITIONS = 'exchange.partitions';
 /** The settings of the README's scenario. */
 const SCENARIO = { batchSize: 32, samples: 180_000 };
 /** A smaller batch would not make the step of a GPU any faster. */
-const MINIMA: Settings = { [BATCH]: SCENARIO.batchSize, [PARTITIONS]: 1 };
+const MINIMA: Settings = { [BATCH]: SCENARIO.batchSize };
 const SIMULATED = ['--steps=50ms', '--set=simulation.links.latencyMs=10'];
 const LENGTHS = [30_000, 42_000, 60_000, 85_000, 120_000, 170_000, 240_000, 340_000];
 const MODES: Readonly<Record<string, readonly string[]>> = {
@@ -37,7 +36,6 @@ const SYSTEMS: Readonly<Record<string, readonly [string, Settings]>> = {
   sparseloco: ['SparseLoCo', { [RATE]: 0.05 }],
   dgc: ['DGC', { [RATE]: 0.1, [BATCH]: 32 }],
   'all-reduce': ['all-reduce', { [RATE]: 0.4, [BATCH]: 128 }],
-  ako: ['Ako', { [RATE]: 0.05, [PARTITIONS]: 4 }],
 };
 
 /** Runs `murmur compare` on the README's scenario, with the default exchange and tuned baselines. */

@@ -5,7 +5,7 @@ import { configError, MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { peerEventSchema } from '../local/event-schema.ts';
-import { RunMetrics } from '../sinks/run-metrics.ts';
+import { type PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
 import { readManifest } from '../trainer/manifest-file.ts';
 import { CLEAN_CODES, CUT_OFF_CODE, type Entry } from './agent/protocol.ts';
 import { FollowedHost } from './followed-host.ts';
@@ -67,7 +67,9 @@ export class LaunchedRun {
   }
 
   get hasTrained(): boolean {
-    return this.metrics.trainingFromMs !== null;
+    // A peer that is stopped while it waits for the others reports a start, but no step.
+    const wasAborted = ({ report }: PeerMetrics) => this.failures.length > 0 && report?.samples === 0;
+    return this.metrics.peers.some((peer) => peer.trainingFromMs !== null && !wasAborted(peer));
   }
 
   /** Whether this process has asked the hosts to end the run. */

@@ -19,7 +19,7 @@ const TIMEOUT_MS = 600_000;
 const MURMUR = `${process.execPath} ${builtModule}`;
 /** A host cuts its own link, so that the moment is exact. Packets then vanish, and no connection is reset. */
 const CUT = 'ip link set dev eth0 down';
-const cutAt = (event: string) => `case $SSH_ORIGINAL_COMMAND in *agent.log*'echo $! >pid'*)
+const cutAt = (event: string) => `case $SSH_ORIGINAL_COMMAND in *'>latest'*)
   { until grep -qs '"type":"${event}"' $TMPDIR/*/*.journal; do sleep 0.05; done; ${CUT}; } </dev/null >/dev/null 2>&1 & ;;
   esac; ${LOGIN}`;
 const cutBeforePeer = `case $SSH_ORIGINAL_COMMAND in *unpack*start.json*) ${CUT};; esac; ${LOGIN}`;

@@ -150,10 +150,11 @@ function endsEarly(curve: readonly Point[], trainingSeconds: number): boolean {
   return longestGap !== undefined && trainingSeconds - curve.at(-1)!.x > SILENT_GAPS * longestGap;
 }
 
-/** Keeps the time of the run's own summary, unless that is due to a lucky score. */
+/** Keeps the time of the run's own summary, unless a noisy curve's trend gives a better one. */
 function asSummarized(result: ReplicaResult, { summary }: CachedScript): ReplicaResult {
   const { timeToTargetSeconds: seconds, bytes, samplesToTarget: samples } = summary;
-  const isPlausible =
-    seconds !== null && seconds >= result.earliest && seconds <= Math.max(result.latest, result.seconds ?? 0);
+  const isPlausible = result.isNoisy
+    ? result.seconds === null
+    : seconds !== null && seconds >= result.earliest && seconds <= Math.max(result.latest, result.seconds ?? 0);
   return isPlausible ? { ...result, seconds, bytes: bytes.sentToTarget, samples } : result;
 }
