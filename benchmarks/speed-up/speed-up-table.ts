@@ -37,7 +37,10 @@ export function realPeersTable(comparisons: readonly RealComparison[]): string {
 
 /** Formats one row per series that has a budget. */
 export function rivalTable(series: readonly Series[]): string {
-  const rows = series.filter(({ limit }) => limit !== null).sort((a, b) => b.limit! - a.limit!);
+  const rankOf = ({ system }: Series) => Object.keys(SYSTEM_TITLES).indexOf(system);
+  const rows = series
+    .filter(({ limit }) => limit !== null)
+    .sort((a, b) => b.limit! - a.limit! || rankOf(a) - rankOf(b));
   return markdownTable([
     ['system', ...rows[0]!.results.map(({ workload }) => WORKLOAD_TITLES[workload]), 'geometric mean'],
     ...rows.map((row) => [

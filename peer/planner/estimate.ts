@@ -14,8 +14,8 @@ export interface SpeedUpRange {
 /** The speed-ups of four peers by the bits that they sent per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.014, lowest: 0.5, mean: 1.4, highest: 2.2 },
-  { bits: 0.045, lowest: 1.2, mean: 2.3, highest: 3.4 },
-  { bits: 0.3, lowest: 2.1, mean: 3, highest: 4.3 },
+  { bits: 0.045, lowest: 1.1, mean: 2.2, highest: 3.3 },
+  { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 4.5 },
 ];
 /** The speed-up of sixteen peers as a multiple of that of four, rounded from the benchmarks `many-peers` and `scaling`. */
 const OF_MANY_PEERS = [

@@ -15,7 +15,7 @@ import { reasonOf } from './remote-folder.ts';
 /** Whether a run has ended early, with checkpoints from which it can go on. */
 export function isResumable(run: LaunchedRun): boolean {
   const needed = run.manifest === null ? run.metrics.peers.length : 1;
-  return (run.hasTrained || run.record.isResumed) && (run.wasStopped || run.completedPeers < needed);
+  return (run.hasTrained || run.record.isResumed) && (run.wasStopped || run.finishedShards.length < needed);
 }
 
 /**

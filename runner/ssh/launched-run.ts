@@ -7,7 +7,7 @@ import type { Manifest } from '../../trainer/manifest.ts';
 import { peerEventSchema } from '../local/event-schema.ts';
 import { type PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
 import { readManifest } from '../trainer/manifest-file.ts';
-import { CLEAN_CODES, CUT_OFF_CODE, type Entry } from './agent/protocol.ts';
+import { CLEAN_CODES, type Entry } from './agent/protocol.ts';
 import { FollowedHost } from './followed-host.ts';
 import { type LaunchRecord, readLaunchRecord } from './launch-record.ts';
 import { RemoteFolder } from './remote-folder.ts';
@@ -89,11 +89,6 @@ export class LaunchedRun {
     );
   }
 
-  /** The number of those that were not cut off, and so have seen the end of the swarm's work. */
-  get completedPeers(): number {
-    return this.finishedShards.filter((shard) => this.metrics.peers[shard]!.exit!.code !== CUT_OFF_CODE).length;
-  }
-
   /** Asks each host once for the rest of its journal. */
   async refresh(): Promise<void> {
     await Promise.all(this.hosts.map((host) => host.isOver || host.connect(false)));
@@ -108,7 +103,11 @@ export class LaunchedRun {
     setMaxListeners(0, detach);
     const followHost = async (host: FollowedHost) => {
       const hasDied = () =>
-        host.gone !== null && host.ended === null && this.hasTrained && !this.wasStopped && this.completedPeers === 0;
+        host.gone !== null &&
+        host.ended === null &&
+        this.hasTrained &&
+        !this.wasStopped &&
+        this.finishedShards.length === 0;
       do await host.follow(() => this.#waitsForLostHosts, detach);
       while (!detach.aborted && hasDied() && (await revive?.(host)));
       if (detach.aborted || this.hasTrained || this.isEnding) return;
@@ -144,7 +143,7 @@ export class LaunchedRun {
   /** If all hosts are lost before any has ended, the fault may be in this machine's own connection. */
   get #waitsForLostHosts(): boolean {
     const isAnyRunning = this.hosts.some(({ isOver, lost }) => !isOver && lost === null);
-    return this.hasTrained && !this.wasStopped && (isAnyRunning || this.completedPeers === 0);
+    return this.hasTrained && !this.wasStopped && (isAnyRunning || this.finishedShards.length === 0);
   }
 
   #read(host: string, entry: Entry): void {

@@ -96,11 +96,10 @@ export const entrySchema = z.discriminatedUnion('type', [
 ]);
 export type Entry = z.output<typeof entrySchema>;
 
-export const CUT_OFF_CODE = 4;
 /** The exit codes with which a peer needs no restart. The trainer may have missed its target, or have been cut off. */
 export const CLEAN_CODES: Readonly<Record<Job['program']['kind'], readonly (number | null)[]>> = {
   script: [0],
-  trainer: [0, 3, CUT_OFF_CODE],
+  trainer: [0, 3, 4],
 };
 
 export function pathFromHome(home: string, path: string): string {

@@ -35,7 +35,7 @@ test("the ranges are those of the manual's table, without the classes that are s
   const rows = table.trim().split('\n').slice(3);
   expect(rows).toHaveLength(7);
   for (const [column, bits] of [0.3, 0.045, 0.014].entries()) {
-    const speedUps = rows.map((row) => Number(row.split('|')[4 + column]));
+    const speedUps = rows.map((row) => Number.parseFloat(row.split('|')[4 + column]!));
     expect(speedUpOf((1.0001 * bits * 124) / 0.3)).toEqual({
       mean: expect.closeTo(speedUps.reduce((product, each) => product * each) ** (1 / speedUps.length), 1),
       lowest: expect.closeTo(Math.min(...speedUps)),
