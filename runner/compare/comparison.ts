@@ -98,7 +98,7 @@ export interface Setting<R extends Run = Run, Json = object> {
   /** That of a script, which takes its length as an argument. */
   readonly command?: readonly string[];
   readonly systems: readonly System<R>[];
-  /** How to get more scores from a run. */
+  /** What settles a comparison whose scores are too far apart. */
   readonly moreScores: Pick<Doubt, 'advice' | 'flags'>;
   review(systems: readonly MeasuredSystem<R>[]): Review<Json>;
 }

@@ -7,7 +7,7 @@ export const LENGTH_PLACEHOLDER = '{length}';
 /** The guess for a script whose command names no length. */
 export const DEFAULT_EPOCHS = 8;
 
-export function ownLengths({ length }: Comparison): Doubt['flags'] {
+export function ownLengths({ length }: Pick<Comparison, 'length'>): Doubt['flags'] {
   return flagOf([1 / 8, 1 / 4, 1 / 2, 1, 2].map((factor) => Math.ceil(factor * length)));
 }
 

@@ -24,6 +24,7 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
         `${seeds}`,
         '--links',
         '10mbit',
+        '--set=target.value=0.8',
         '--json',
       ],
     );
@@ -41,7 +42,7 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
     'dense, seed 1: ',
   ]);
   expect(lines).toHaveLength(4);
-  expect(second.stderr).toMatch(/partial won: accuracy >= 0.6 takes .* times as fast as dense/);
+  expect(second.stderr).toMatch(/partial won: accuracy >= 0.8 takes .* times as fast as dense/);
 
   const result = JSON.parse(second.stdout);
   expect(result).toMatchObject({ scenario: 'small', mode: 'simulated', link: '10mbit', seeds: 2 });

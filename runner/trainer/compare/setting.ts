@@ -1,15 +1,13 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { type MetricName, metrics, perfect } from '../../../src/metrics.ts';
 import type { Setting, System } from '../../compare/comparison.ts';
+import { ownLengths } from '../../compare/lengths.ts';
 import { cachedRun, manifestFor, type RunContext } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { ONE_MACHINE } from './contestants.ts';
 import { type Conditions, type Entry, reviewOf, type TrainerResults } from './review.ts';
 import { type TrainerRun, trainerRunOf } from './trainer-run.ts';
 import { formatRate, tunedRate } from './tune-learning-rate.ts';
-
-/** The number of evaluations that is suggested if a comparison needs more. */
-const MANY_EVALUATIONS = 200;
 
 export interface TrainerSettingInit {
   /** The scenario without any system's own overrides. */
@@ -26,10 +24,7 @@ export async function trainerSetting(
   init: TrainerSettingInit,
 ): Promise<Setting<TrainerRun, TrainerResults> | null> {
   const { common, conditions, entries, tune } = init;
-  const {
-    target: { metric, value },
-    limits,
-  } = await manifestFor(common, context.working);
+  const { metric, value } = (await manifestFor(common, context.working)).target;
   const target = { metric, value, better: metrics[metric] };
   const rates = new Map<string, number>();
   const systems: System<TrainerRun>[] = [];
@@ -62,15 +57,16 @@ export async function trainerSetting(
     });
   }
   const { scenario, link, step, mode } = conditions;
-  const interval = Math.min(limits.samples / MANY_EVALUATIONS, (common.evaluation.everySamples ?? limits.samples) / 4);
+  const length = common.limits.epochs ?? common.limits.samples;
   return {
     title: [scenario, link && `${link} links`, step && `${step} per step`, mode].filter(Boolean).join(', '),
     target,
     unit: 'samples',
     firstSeed: common.seed,
-    length: common.limits.epochs ?? common.limits.samples,
+    length,
     systems,
-    moreScores: { flags: { set: `evaluation.everySamples=${Math.ceil(interval)}` } },
+    // More evaluations would not help, because votes on the target then expire within one round.
+    moreScores: { flags: ownLengths({ length }) },
     review: (measured) => reviewOf(measured, { ...init, target, rates }),
   };
 }
