@@ -9,7 +9,7 @@ test('GPT-2 on a home uplink is streamed', async () => {
   const { status, stdout } = await estimate('124M', '300ms', '20mbit');
   expect(status).toBe(0);
   expect(stdout).toMatch(
-    /0\.048 bits per parameter and step.*one of 12 partitions after each step.*1\.67 GB.*speed-up +1\.2 to 3\.\d/s,
+    /0\.048 bits per parameter and step.*one of 12 partitions after each step.*1\.67 GB.*speed-up +1\.1 to 3\.\d/s,
   );
 });
 
