@@ -100,6 +100,7 @@ export class ReplayedSidecar {
         takenSteps: 1000,
         inFlight: 0,
         weight: 1,
+        scaling: 'adaptive',
         conflict: 0,
         swing: 0,
         receivedPasses: 0,

@@ -193,6 +193,7 @@ export class PartitionSync {
       effectivePeers: effectivePeers(this.schedule.publishers, this.fairness.speeds),
       soloFactor: this.schedule.soloFactor,
       weight: this.fairness.weight(scaling),
+      scaling,
       rate: rounds.plan.rate! * rounds.plan.passRounds,
       takenSteps: engine.steps + steps,
       conflict: this.fairness.conflict,

@@ -13,7 +13,7 @@ import type { SyncedTensor } from '../synced-tensor.ts';
 import { Agreement } from './agreement.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
-import { Factors } from './factors.ts';
+import { Factors, type Swarm } from './factors.ts';
 import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
 import type { TensorState } from './tensor-state.ts';
 import { createTensorState, rowRecord } from './tensor-state.ts';
@@ -21,15 +21,13 @@ import { createTensorState, rowRecord } from './tensor-state.ts';
 /** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
 const SETBACK = 0.5;
 
-export interface SyncConditions extends SwarmCounts {
+export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight' | 'scaling'> {
   /** See `effectivePeers`. */
   readonly effectivePeers: number;
   /** The planned bits per entry of an update. */
   readonly rate: number;
   /** This peer's steps, including those of the sync. */
   readonly takenSteps: number;
-  /** See `fairWeight`. */
-  readonly weight: number;
   /** See `LoopFairness.swing`. */
   readonly swing: number;
   /** The fraction of the other peers' latest changes that has been published, but will miss the next weights. */
@@ -169,7 +167,7 @@ export class DampedSum {
   /** Finds the factors and the dominant part. The `renewal` is how far the change outweighs the residual, and so decides the lookahead. */
   #measureBlock(block: SyncedBlock, conditions: SyncConditions) {
     const { change, columns, residual, energies, firstRow, steps, isEdit, holdsEdit } = block;
-    const { members, effectivePeers: peers, weight, rate, conflict, swing, isStalled } = conditions;
+    const { members, effectivePeers: peers, weight, scaling, rate, conflict, swing, isStalled } = conditions;
     const { measures } = this.state;
     const { isTable } = measures;
     const hasDirections = !(isTable || isEdit || this.view.isVector || change.rows === 1 || members === 1);
@@ -177,7 +175,7 @@ export class DampedSum {
     const left = energyOf({ values: residual, columns });
     const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
 
-    const factors = new Factors({ peers, weight, steps, backlog: backlogOf(left / offered, rate) });
+    const factors = new Factors({ peers, weight, scaling, steps, backlog: backlogOf(left / offered, rate) });
     if (gradient !== null) factors.forMuon();
     factors.forNonIidShards(conflict, swing);
     if (isTable) factors.forTable();

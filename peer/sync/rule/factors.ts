@@ -1,11 +1,12 @@
 import { lerp } from '../../../src/support/lerp.ts';
+import type { StepScaling } from '../../replica/step-scaling.ts';
 
 /** Up to this many peers, each one adds as much to the sum as the first. */
 export const LINEAR_PEERS = 4;
 /** Beyond this many, the knee no longer falls, and the lookahead grows only with the staleness. */
 const MAX_DAMPED_PEERS = 16;
 /** The gain is halved if the peers beyond `LINEAR_PEERS` together take this many steps in a pass. */
-const HALVING_STEPS = 330;
+const HALVING_STEPS = { adaptive: 330, linear: 2000 };
 /** A change's own top directions take some of the rest with them, so its gain is above 1. */
 const GAIN = 1.3;
 const KNEE = 3;
@@ -24,6 +25,7 @@ export interface Swarm {
   readonly backlog: number;
   /** See `fairWeight`. */
   readonly weight: number;
+  readonly scaling: StepScaling;
 }
 
 /** The factors of a block whose rows all peers train. Each special case is a method that modifies them. See README.md. */
@@ -54,13 +56,13 @@ export class Factors {
   /** Sparse updates damp the sum too. Where a higher knee cannot make up for that, this `dominantGain` does. */
   readonly #sparsityGain: number;
 
-  constructor({ peers, steps, backlog, weight }: Swarm) {
+  constructor({ peers, steps, backlog, weight, scaling }: Swarm) {
     this.#damped = Math.min(peers, MAX_DAMPED_PEERS);
     const sparsity = Math.max(1, backlog * Math.min(1, LINEAR_PEERS / this.#damped));
     this.#sparsityGain = Math.sqrt(sparsity);
     this.weight = weight;
     this.knee = KNEE / (this.#damped / sparsity);
-    const staleness = (Math.max(0, peers - LINEAR_PEERS) * steps) / HALVING_STEPS;
+    const staleness = (Math.max(0, peers - LINEAR_PEERS) * steps) / HALVING_STEPS[scaling];
     // With the longest passes, the sum is that of `LINEAR_PEERS` peers, and the others only reduce its noise.
     const most = Math.max(1, peers / LINEAR_PEERS);
     this.gain = GAIN / Math.min(most, 1 + staleness ** 2);

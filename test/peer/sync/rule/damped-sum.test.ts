@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
 import { DampedSum, type SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sync/rule/dominant-part.ts';
+import { Factors } from '../../../../peer/sync/rule/factors.ts';
 import { matrixOf, rowEnergies } from '../../../../src/compute/simd/matrices.ts';
 import { withWorkspace } from '../../../../src/compute/simd/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -159,7 +160,7 @@ function layerOf(side: number, conditions: Partial<SyncConditions>, steps = 1) {
   const rule = new DampedSum({ ...tensor, outputAxis: 'first', precision: 'float32' }, 2 ** -24);
   const residual = new Float32Array(size);
   const block = { low: 0, high: size, columns: side, firstRow: 0, steps, holdsEdit: false, residual };
-  const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false, soloFactor: null };
+  const steady = { inFlight: 0, weight: 1, scaling: 'adaptive', conflict: 0, swing: 0, isStalled: false, soloFactor: null };
   const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
   const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
     withWorkspace(() => {
@@ -236,6 +237,12 @@ test('the residual of a large swarm decays, although its replicas add more than 
   expect(multipleOf(before, residual)).toBeCloseTo(0.95);
 });
 
+test('with long passes, a large swarm sums far more of the steps of SGD than of those of Adam', () => {
+  const summed = (scaling) => 64 * new Factors({ peers: 64, steps: 32, backlog: 1, weight: 1, scaling }).gain;
+  expect(summed('adaptive')).toBeCloseTo(4 * 1.3);
+  expect(summed('linear')).toBeCloseTo(43.3, 1);
+});
+
 test.each([
   { members: 4, isEdit: false, multiple: 0.5 },
   { members: 16, isEdit: false, multiple: 2.47 },
@@ -256,7 +263,7 @@ describe('a rare row of a table', () => {
     const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
     const rule = new DampedSum({ ...tensor, precision: 'float32' }, unit);
     const swarm = { receivedPasses: 0, rate: 0.1, takenSteps: 100, finalOthers: null };
-    const steady = { inFlight: 0, weight: 1, conflict: 0, swing: 0, isStalled: false, soloFactor: null };
+    const steady = { inFlight: 0, weight: 1, scaling: 'adaptive', conflict: 0, swing: 0, isStalled: false, soloFactor: null };
     const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false };
     const sync = ({ members = 2, isEdit = false, cosine = 0, isBacklogged = false } = {}) =>
       withWorkspace(() => {
