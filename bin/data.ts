@@ -25,7 +25,7 @@ export const dataCommand = new Command('data')
     const kinds = given === undefined ? await kindsAt(path, nodeDisk, 'path') : [String(given.value)];
     const dataset = await firstReadable(kinds, (kind) => {
       const { data, seed, task } = resolveScenario(applyOverrides(anyScenario(kind, path), overrides));
-      return loadDataset({ ...data, task: task.name ?? undefined }, seed, {
+      return loadDataset({ ...data, path: [data.path].flat()[0] ?? null, task: task.name ?? undefined }, seed, {
         disk: nodeDisk,
         cacheFolder: dataCacheFolder(),
       });
@@ -49,7 +49,7 @@ function readAll(dataset: Dataset): void {
 /** Returns a placeholder scenario for `path`. Only its data section is used. */
 function anyScenario(kind: string, path: string): ScenarioDefinition {
   const data = { kind: kind as DataSourceName, path: dataSourceOf(kind).files === null ? null : path };
-  return { name: 'data', model: 'mlp-100', data, target: { value: 0.5 }, limits: { samples: 1 } };
+  return { name: 'data', model: 'mlp-100', data, limits: { samples: 1 } };
 }
 
 /** Describes each task's target. */

@@ -61,14 +61,15 @@ export interface MeasuredRun {
   readonly replicas?: string;
 }
 
-/** Prints a run's summary as text or as one line of JSON, and returns the exit status. */
+/** Prints a run's summary as text or as one line of JSON, and returns the exit status. A run may succeed without a target. */
 export function printSummary({ summary, control, reportFile, replicas }: MeasuredRun, json: boolean): number {
   if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
   else printLines(finalLines(summary, control, { modelFolder: replicas, reportFile }));
-  return summary.converged ? exitStatus.reached : exitStatus.notReached;
+  const hasSucceeded = summary.converged ?? summary.peers.some(({ ending }) => ending === 'finished');
+  return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
 }
 
-/** Like `printSummary`, for a user's own training loop. A run without a target counts as a success. */
+/** Like `printSummary`, for a user's own training loop. */
 export function printOwnLoopSummary(summary: OwnLoopSummary, reportFile: string, json: boolean): number {
   if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
   else printLines([...ownLoopResultLines(summary), ['report', reportFile], ...ownLoopDetailLines(summary)]);

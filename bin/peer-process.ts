@@ -106,7 +106,8 @@ async function train(peers: PreparedPeers, flags: PeerFlags, signal: AbortSignal
       progress: process.stderr,
     });
     if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
-    return converged ? exitStatus.reached : exitStatus.notReached;
+    const hasSucceeded = peers.manifest.target.value === null ? !signal.aborted : converged;
+    return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
   } finally {
     await sinks.end();
   }

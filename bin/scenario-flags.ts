@@ -15,10 +15,10 @@ export interface ScenarioFlags {
 const described = 'a built-in scenario (see murmur list), or a .ts, .js or .mjs script';
 
 /** Adds a scenario argument and its override flags to a command. */
-export function takesScenario(command: Command): Command {
+export function takesScenario(command: Command, argument = '<name|file>'): Command {
   return takesOverrides(
     command
-      .argument('<name|file>', described)
+      .argument(argument, described)
       .option('--seed <n>', 'random seed for the data, the initial weights and training', parseSeed)
       .option('--peers <n>', 'number of peers', parsePeers),
   );

@@ -7,6 +7,7 @@ import { printable } from '../src/support/printable.ts';
 import { budgetSearches, budgetSearchOf } from '../trainer/compression/budgets/budget-searches.ts';
 import { loadTestSet } from '../trainer/data/load.ts';
 import { encodeContainer } from '../trainer/formats/mur/encode-container.ts';
+import { referenceOf } from '../trainer/inference/usage-of.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { parseLoss, type TestSetFlags, takesTestSet } from './flags.ts';
 import { printNotice } from './output.ts';
@@ -36,7 +37,7 @@ export const shrinkCommand = takesTestSet(new Command('shrink'))
   .option('--json', 'print size and accuracy as JSON')
   .action(async (file: string, { loss, search, out, json, data, seed }: ShrinkFlags) => {
     const container = await openContainer(file);
-    const dataset = await loadTestSet(data, seed, nodeDisk, '--data');
+    const dataset = await loadTestSet(data, seed, nodeDisk, '--data', referenceOf(container));
     const components = { dataset, openCompute: openCompute({ onWarning: printNotice }) };
     // Imported lazily to keep `murmur --help` fast.
     const { shrinkContainer } = await import('../trainer/inference/evaluate.ts');

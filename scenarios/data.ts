@@ -8,21 +8,27 @@ import type { DataSpec } from '../trainer/data/data-source.ts';
 import { dataSourceOf } from '../trainer/data/data-sources.ts';
 import type { Dataset } from '../trainer/data/dataset.ts';
 import { isDownloaded, loadDataset } from '../trainer/data/load.ts';
+import { fillDataCache } from '../trainer/machine/data-cache.ts';
 import type { Manifest } from '../trainer/manifest.ts';
 import type { DataShapes } from '../trainer/models/zoo.ts';
 import type { Scenario } from './define-scenario.ts';
+import { startReferenceOf } from './saved-model.ts';
 
 /**
  * The manifest's `data` section, with relative paths resolved against `workingFolder`. Throws CONFIG_INVALID if
  * generated data is given a path, and DATA_MISSING if the path does not exist.
  */
 export async function resolveDataPaths(scenario: Scenario, workingFolder: string): Promise<Manifest['data']> {
-  const { data, processes, mode } = scenario;
-  if (data.shards === 'own' && (processes !== null || mode === 'simulated')) {
-    const field = processes === null ? 'mode' : 'processes';
-    const peers = processes === null ? 'simulated peers' : 'peers in one process';
-    const problem = `${peers} share one data set, so they cannot use data.shards=own`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: `remove ${field}` });
+  const { processes, mode, peers } = scenario;
+  const given = scenario.data.path;
+  const data = { ...scenario.data, path: [given].flat()[0] ?? null };
+  if (data.shards === 'own' && processes !== null && mode === 'real') {
+    const problem = 'peers in one process share one data set, so they cannot use data.shards=own';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'processes', problem, hint: 'remove processes' });
+  }
+  if (Array.isArray(given) && given.length < peers) {
+    const problem = `lists the data of ${given.length} peers, but the run has ${peers}`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'give one path for each' });
   }
   const { files } = dataSourceOf(data.kind);
   const withShared = async (found: Manifest['data']) => {
@@ -39,23 +45,37 @@ export async function resolveDataPaths(scenario: Scenario, workingFolder: string
       hint: 'remove data.path, or set data.kind to the kind of your files',
     });
   }
-  const path = resolve(workingFolder, data.path);
-  try {
-    await access(path);
-  } catch {
-    const hint = 'check the path, or set it to null to download a built-in data set';
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
+  const paths = [given!].flat().map((path) => resolve(workingFolder, path));
+  for (const path of paths) {
+    await access(path).catch(() => {
+      const hint = 'check the path, or set it to null to download a built-in data set';
+      throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
+    });
   }
-  return withShared({ ...data, path });
+  return withShared({ ...data, path: paths[0]!, ...(Array.isArray(given) && { paths }) });
+}
+
+/** Says which data a scenario reads, and how. Throws like `resolveDataPaths`. */
+export async function dataSpecOf(scenario: Scenario, workingFolder: string): Promise<Manifest['data'] & DataSpec> {
+  const data = await resolveDataPaths(scenario, workingFolder);
+  return { ...data, task: scenario.task.name ?? undefined, reference: await startReferenceOf(scenario, workingFolder) };
+}
+
+/** Like `openData`, but first downloads a built-in data set. */
+export async function openScenarioData(scenario: Scenario, workingFolder: string): Promise<Dataset> {
+  const data = await dataSpecOf(scenario, workingFolder);
+  await fillDataCache(data, () => {}, new AbortController().signal);
+  return openData(data, scenario.seed);
 }
 
 /**
- * The folder of each local peer's private data, sorted by name. Null if all peers share one data set. Throws
+ * The private data of the local peers: the listed paths, or else subfolders sorted by name. Null if all peers share one data set. Throws
  * DATA_MISSING if there are fewer folders than peers.
  */
 export async function privateDataFolders({ data, peers }: { data: DataSpec; peers: number }): Promise<string[] | null> {
   if (data.shards !== 'own') return null;
-  const { path, testPath } = data;
+  const { path, paths, testPath } = data;
+  if (paths !== undefined) return [...paths];
   if (path === null) {
     const problem = 'is required when data.shards is own';
     const hint = 'set it to a folder with one subfolder per peer';
@@ -81,7 +101,7 @@ export async function openData(data: DataSpec, seed: number): Promise<Dataset> {
   const places = await privateDataPaths({ data, peers: 1 });
   // Without any path, this throws the error that explains what to set.
   if (places?.length === 0) await privateDataFolders({ data, peers: 1 });
-  return openAt(places === null ? data : { ...data, path: places[0]! }, seed);
+  return openAt(places === null ? data : { ...data, path: places[0]!, paths: undefined }, seed);
 }
 
 /**
@@ -111,6 +131,8 @@ async function classesOfAll(
 }
 
 /** The model's input and output shapes. Built-in data sets provide them without being downloaded. */
-export async function shapesOfData(data: DataSpec, seed: number): Promise<DataShapes> {
-  return dataSourceOf(data.kind).shapes?.(data, isDownloaded(data)) ?? openData(data, seed);
+export async function shapesOfData(scenario: Scenario, workingFolder: string): Promise<DataShapes> {
+  const data = await dataSpecOf(scenario, workingFolder);
+  const known = data.reference?.isAssumed === false ? null : dataSourceOf(data.kind).shapes?.(data, isDownloaded(data));
+  return known ?? openScenarioData(scenario, workingFolder);
 }

@@ -70,13 +70,19 @@ export function resolveScenario(definition: unknown): Scenario {
   const hint = (field: string) => `set it in the scenario or with --set ${field}=...`;
   const scenario = check(
     scenarioSchema,
-    withSampleLimit(withExchangeDefaults(withTrainingDefaults(withDefaultModel(expandShorthands(definition))))),
+    withSampleLimit(
+      withExchangeDefaults(withTrainingDefaults(withDefaultModel(withSites(expandShorthands(definition))))),
+    ),
     {
       name: 'the scenario',
       hint,
     },
   );
   requireKnownParts(scenario);
+  if (scenario.newHead && scenario.start === null) {
+    const problem = 'needs a model to start from';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'newHead', problem, hint: 'set start, or remove it' });
+  }
   return scenario;
 }
 
@@ -87,6 +93,13 @@ export function expandShorthands<T>(definition: T): T {
   if (exchange === 'auto') written = { ...written, exchange: { control: 'auto' } };
   if (typeof task === 'string') written = { ...written, task: { name: task } };
   return withCurrentNames(written);
+}
+
+/** A list of data paths stands for as many peers with private data. */
+function withSites(definition: unknown): unknown {
+  const { data } = (definition ?? {}) as { data?: { path?: unknown } };
+  if (!Array.isArray(data?.path)) return definition;
+  return { peers: data.path.length, ...(definition as object), data: { ...data, shards: 'own' } };
 }
 
 /** `limits.epochs` needs the data to become a number of samples. Until then, a placeholder satisfies the schema. */

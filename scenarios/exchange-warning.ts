@@ -11,7 +11,8 @@ export function exchangeWarning({ exchange, peers, data }: Manifest): string | n
   const { strategy, lookahead } = exchange;
   if (strategy !== 'trellis' || peers === 1) return null;
   const factor = Math.sqrt(peers);
-  const isRecent = lookahead === 'recent' || peers > RESIDUAL_PEERS || data.labelsPerPeer !== null;
+  const isRecent =
+    lookahead === 'recent' || peers > RESIDUAL_PEERS || data.labelsPerPeer !== null || data.dirichlet !== undefined;
   if (typeof lookahead === 'number' ? lookahead >= factor : !isRecent) return null;
   return (
     `warning: the trellis strategy with exchange.lookahead=${lookahead} can end far below one peer alone, above all ` +

@@ -1,15 +1,20 @@
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
 import { strategyOf } from '../peer/strategies.ts';
 import { perfect } from '../src/metrics.ts';
 import { modelAtFault, requireMatchingShapes } from '../trainer/data/check-sample-shape.ts';
-import { dataFieldsOf, taskForData } from '../trainer/data/task-for-data.ts';
+import { taskForData } from '../trainer/data/task-for-data.ts';
+import { readContainer } from '../trainer/formats/mur/read-container.ts';
 import { requirePrunable } from '../trainer/learner/check-manifest.ts';
+import { usageOfData } from '../trainer/learner/model-file.ts';
 import { peerShard } from '../trainer/learner/peer-shard.ts';
+import { runDataOf } from '../trainer/learner/run-data.ts';
+import { requireReachableSizes } from '../trainer/learner/size-goal.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../trainer/manifest.ts';
 import { DEFAULT_BETA2 } from '../trainer/optimizers/adamw.ts';
 import { DEFAULT_OPTIMIZER } from '../trainer/optimizers/optimizers.ts';
 import { check } from './check.ts';
-import { openAt, privateDataPaths, resolveDataPaths } from './data.ts';
+import { dataSpecOf, openAt, privateDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
@@ -36,16 +41,21 @@ export async function manifestOf(
   const scenario = await withEpochsAsSamples(given, workingFolder);
   const { name, seed, peers, compression, evaluation, limits, backend } = scenario;
   const counted = peersCounted(scenario);
-  const placed = await resolveDataPaths(scenario, workingFolder);
-  const task = await taskOfRun(scenario, placed);
+  const { task: _, reference, ...placed } = await dataSpecOf(scenario, workingFolder);
+  const task = await taskOfRun(scenario, { ...placed, reference });
   const target = targetOfRun(scenario, task);
+  const canStopEarly = target.value !== null && target.value !== perfect[target.metric];
   const manifest: Manifest = {
     murmuration: MANIFEST_VERSION,
     name,
     seed,
     peers,
     model: await modelOf(scenario, workingFolder),
-    start: startFile && { path: START_FILE, sha256: createHash('sha256').update(startFile).digest('hex') },
+    start: startFile && {
+      path: START_FILE,
+      sha256: createHash('sha256').update(startFile).digest('hex'),
+      ...(reference && { keepsPreprocessing: true }),
+    },
     ...task,
     data: placed,
     training: trainingOf(scenario.training),
@@ -55,7 +65,7 @@ export async function manifestOf(
       samples: evaluation.samples,
       everySamples:
         counted * (evaluation.everySamples ?? Math.max(1, Math.round(limits.samples / EVALUATIONS_PER_RUN))),
-      ...(evaluation.everySamples === null && target.value !== perfect[target.metric] && { grows: true }),
+      ...(evaluation.everySamples === null && canStopEarly && { grows: true }),
     },
     target,
     limits: { samples: counted * limits.samples, seconds: limits.seconds },
@@ -97,17 +107,22 @@ function exchangeOf({ exchange: { untrusted, ...exchange } }: Scenario): Manifes
 /**
  * Opens a run's data as its peers will, so that errors are reported before any peer starts. Returns notes and warnings
  * about the data and the target. Throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID.
+ *
+ * @param startFile the result of `startFileOf` for the run
  */
-export async function requireData({ data, seed, model, peers, task, target }: Manifest): Promise<readonly string[]> {
+export async function requireData(manifest: Manifest, startFile: Uint8Array | null = null): Promise<readonly string[]> {
+  const { data, seed, model, peers, task, target } = manifest;
   const notes = new Set<string>();
-  const { labelsPerPeer, shards } = data;
+  const { labelsPerPeer, dirichlet, shards } = data;
+  const fields = runDataOf(manifest, startFile && (await readContainer(START_FILE, Readable.from([startFile]))));
   let targetWarning: string | null = null;
   for (const path of (await privateDataPaths({ data, peers })) ?? [data.path]) {
-    const dataset = await openAt({ ...dataFieldsOf({ data, task }), path }, seed);
+    const dataset = await openAt({ ...fields, path, paths: undefined }, seed);
     const trainedTask = taskForData({ task }, dataset);
     requireMatchingShapes(model.topology, dataset, modelAtFault);
+    requireReachableSizes(manifest, usageOfData(dataset));
     // An even split cannot fail if there are at least as many samples as peers.
-    if (shards === 'own' || labelsPerPeer !== null || dataset.train.count < peers) {
+    if (shards === 'own' || labelsPerPeer !== null || dirichlet !== undefined || dataset.train.count < peers) {
       peerShard(dataset, { seed, peers, data }, 0);
     }
     for (const note of dataset.notes ?? []) notes.add(note);

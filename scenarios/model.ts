@@ -2,14 +2,20 @@ import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { foldedLike } from '../trainer/compression/model/fold-norms.ts';
 import { refuseHuggingFaceModel } from '../trainer/formats/interchange/hugging-face.ts';
+import { openContainer } from '../trainer/machine/container-file.ts';
 import type { Manifest } from '../trainer/manifest.ts';
+import { endsInSigmoid, withLinearOutput, withOutputs } from '../trainer/models/head.ts';
+import { modelSpecOf, type Topology } from '../trainer/models/model-spec.ts';
 import { restructured } from '../trainer/models/structures.ts';
 import { type DataShapes, topologyOf, zooNames } from '../trainer/models/zoo.ts';
-import { resolveDataPaths, shapesOfData } from './data.ts';
+import { dataSpecOf, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
+import { savedModelOf } from './saved-model.ts';
 import type { BuiltModel, ModelSource } from './schema.ts';
 import { scriptProblem } from './script-errors.ts';
+import { taskOfRun } from './task.ts';
 import { requireLogitsFit, textTopologyOf } from './text-model.ts';
 
 /**
@@ -17,15 +23,45 @@ import { requireLogitsFit, textTopologyOf } from './text-model.ts';
  * FILE_INVALID.
  */
 export async function modelOf(scenario: Scenario, workingFolder: string): Promise<Manifest['model']> {
-  const { name, topology } = await givenModelOf(scenario, workingFolder);
+  return (await resolveModel(scenario, workingFolder)).model;
+}
+
+/** Like `modelOf`. It also says whether the batch norms were folded, because those of the `.mur` file in `start` are. */
+export async function resolveModel(
+  scenario: Scenario,
+  workingFolder: string,
+): Promise<{ model: Manifest['model']; isFolded: boolean }> {
   const { structure } = scenario;
-  return { name, topology: { ...(structure === null ? topology : restructured(topology, structure)) } };
+  const { name, topology: given } = await givenModelOf(scenario, workingFolder);
+  const topology = await withLogits(
+    structure === null ? given : restructured(given, structure),
+    scenario,
+    workingFolder,
+  );
+  const saved = await savedModelOf(scenario, workingFolder);
+  const isFolded = saved !== null && hasNorms(topology) && !hasNorms(saved.model.topology);
+  return {
+    model: { name, topology: { ...(isFolded ? foldedLike(topology, saved.model.topology) : topology) } },
+    isFolded,
+  };
+}
+
+function hasNorms(topology: Topology): boolean {
+  return modelSpecOf(topology).layout.tensors.some(({ role }) => role === 'statistic');
+}
+
+/** Removes a final sigmoid that the loss applies itself: that of each label, or of one of two classes. */
+export async function withLogits(topology: Topology, scenario: Scenario, workingFolder: string): Promise<Topology> {
+  if (!endsInSigmoid(topology)) return topology;
+  const { task } = await taskOfRun(scenario, await dataSpecOf(scenario, workingFolder));
+  const isBinary =
+    (task?.name ?? 'classification') === 'classification' && modelSpecOf(topology).outputShape.join() === '1';
+  return isBinary || task?.name === 'labels' ? withLinearOutput(topology) : topology;
 }
 
 async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<ReturnType<typeof topologyOf>> {
-  const { model: source, seed } = scenario;
-  const task = scenario.task.name ?? undefined;
-  const shapes = async () => shapesOfData({ ...(await resolveDataPaths(scenario, workingFolder)), task }, seed);
+  const { model: source } = scenario;
+  const shapes = () => shapesOfData(scenario, workingFolder);
   if (typeof source !== 'string') {
     const checkedShapes = async () => {
       const found = await shapes();
@@ -40,6 +76,12 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
   }
   const file = await modelFile(source, workingFolder);
   if (file === null) return topologyOf(source);
+  const { name, topology } = await modelIn(file);
+  return { name, topology: scenario.newHead ? withOutputs(topology, (await shapes()).outputShape.at(-1)!) : topology };
+}
+
+async function modelIn(file: string): Promise<ReturnType<typeof topologyOf>> {
+  if (file.endsWith('.mur')) return (await openContainer(file)).model;
   await refuseHuggingFaceModel(nodeDisk, file, 'model');
   // Imported lazily, because it loads TensorFlow.js.
   const { readTopology } = await import('../trainer/formats/interchange/read-layers-model.ts');

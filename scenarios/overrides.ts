@@ -52,14 +52,17 @@ function parseOverrideIn(schema: z.ZodType, text: string): Override {
     const hint = `set its entries one by one, for example --set ${path}.NAME=...`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: path, problem: 'is a map, not a single value', hint });
   }
-  if (node) return { path: path.split('.'), value: typed(node, text.slice(equals + 1).trim()) };
+  const value = text.slice(equals + 1).trim();
+  // A file name may contain a comma, so only brackets make a list of paths.
+  if (node && path === 'data.path' && !/^(null|\[.*\])$/.test(value)) return { path: path.split('.'), value };
+  if (node) return { path: path.split('.'), value: typed(node, value) };
   // The key of a record is everything after the field, because a column's name may contain dots.
   const record = [...fields].find(
     ([field, { additionalProperties }]) => additionalProperties && path.startsWith(`${field}.`),
   );
   if (record) {
     const [field] = record;
-    return { path: [...field.split('.'), path.slice(field.length + 1)], value: text.slice(equals + 1).trim() };
+    return { path: [...field.split('.'), path.slice(field.length + 1)], value };
   }
   const inside = [...fields.keys()].find((field) => field.startsWith(`${path}.`));
   if (inside === undefined) throw unknownField(path, 'unknown field', path, [...fields.keys()]);

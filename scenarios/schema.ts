@@ -48,7 +48,7 @@ export const scenarioSchema = z.strictObject({
     .default(null)
     .meta({ doc: 'Number of local processes to spread the peers over. By default each peer has its own.' }),
   model: z.custom<ModelSource>(isModelSource).meta({
-    doc: 'A built-in model by name, a `model.json`, a `tf.LayersModel`, a `network()`, or a function that returns a model. The default depends on the data.',
+    doc: 'A built-in model by name, a `model.json`, a `tf.LayersModel`, a `network()`, or a function that returns a model. The default is the model of a `.mur` file in `start`, or depends on the data.',
     description:
       'a model name such as "lenet-300-100", a model.json, a tf.LayersModel, a network(), or a function that returns a model',
   }),
@@ -57,6 +57,9 @@ export const scenarioSchema = z.strictObject({
   }),
   start: z.string().min(1).nullable().default(null).meta({
     doc: 'Initial weights: a `.mur` file, a checkpoint, a `model.json`, a `.safetensors` file, or `weights` for those of `model`. Random by default.',
+  }),
+  newHead: z.boolean().default(false).meta({
+    doc: 'Gives the model in `start` a new output layer, for other classes or another target. A character model gets more tokens instead.',
   }),
   task: z
     .strictObject({
@@ -82,14 +85,23 @@ export const scenarioSchema = z.strictObject({
       kind: nameOf<DataSourceName>(data.shape.kind).default(DEFAULT_KIND).meta({
         doc: '`table`, `images`, `text`, `arrays`, `idx`, or a built-in data set: `digits`, `mnist`, `cifar10`, `cifar100`.',
       }),
-      path: data.shape.path
-        .default(null)
-        .meta({ doc: 'The file or folder to read. Without it, a built-in data set is downloaded to the cache.' }),
+      path: z.union([z.string(), data.shape.paths.unwrap()]).nullable().default(null).meta({
+        doc: 'The file or folder to read, or a list with the private data of each peer. Without it, a built-in data set is downloaded to the cache.',
+      }),
       train: data.shape.train.default(null).meta({ doc: 'Number of training samples to use. All by default.' }),
       test: data.shape.test.default(null).meta({ doc: 'Number of test samples to use. All by default.' }),
       labelsPerPeer: data.shape.labelsPerPeer
         .default(null)
         .meta({ doc: 'Restricts each shard to this many labels (non-IID). By default the split is uniform.' }),
+      dirichlet: data.shape.dirichlet.meta({
+        doc: 'Divides each class among the peers by a Dirichlet distribution with this concentration. 0.1 is very skewed.',
+      }),
+      sizes: data.shape.sizes.meta({
+        doc: 'Relative sizes of the shards, such as `[8, 1, 1]`. The list is assigned to the peers round-robin.',
+      }),
+      weighting: data.shape.weighting.meta({
+        doc: 'With private data, `dirichlet` or `sizes`, sites count by their `samples` (the default), or all are `equal`. Untrusted sites are always equal.',
+      }),
       target: data.shape.target.meta({
         doc: 'The column to predict. For Parquet and JSON Lines, also the label of images or the field with the text.',
       }),
@@ -121,7 +133,9 @@ export const scenarioSchema = z.strictObject({
       learningRate: training.shape.learningRate
         .default(0.1)
         .meta({ doc: "Peak learning rate. The peers' steps are averaged." }),
-      momentum: training.shape.momentum.default(0.9).meta({ doc: 'SGD momentum, or beta1 for `adamw` and `muon`.' }),
+      momentum: training.shape.momentum
+        .default(0.9)
+        .meta({ doc: 'SGD momentum, or beta1 for `adam`, `adamw` and `muon`.' }),
       schedule: training.shape.schedule.default('cosine').meta({
         doc: 'Learning rate schedule: `constant`, `step`, `linear`, `cosine`, or `warmup-stable-decay` for pruned models.',
       }),
@@ -130,13 +144,16 @@ export const scenarioSchema = z.strictObject({
         .default(0)
         .meta({ doc: 'Strength of the sparsity regularizer, which acts until pruning ends.' }),
       optimizer: training.shape.optimizer.unwrap().default(DEFAULT_OPTIMIZER).meta({
-        doc: '`sgd`, `nesterov`, `adamw` or `muon`. Each has its own defaults for the other training fields.',
+        doc: '`sgd`, `nesterov`, `adam`, `adamw` or `muon`. Each has its own defaults for the other training fields.',
       }),
       weightDecay: training.shape.weightDecay
         .unwrap()
         .default(0)
         .meta({ doc: 'Weight decay, as in PyTorch. It skips biases and normalization parameters.' }),
-      beta2: training.shape.beta2.unwrap().default(DEFAULT_BETA2).meta({ doc: 'Beta2 for `adamw` and `muon`.' }),
+      beta2: training.shape.beta2
+        .unwrap()
+        .default(DEFAULT_BETA2)
+        .meta({ doc: 'Beta2 for `adam`, `adamw` and `muon`.' }),
       warmup: training.shape.warmup
         .unwrap()
         .default(0)
@@ -230,28 +247,27 @@ export const scenarioSchema = z.strictObject({
         .meta({ doc: 'Size of the test subset that is evaluated during training.' }),
     })
     .prefault({}),
-  target: z.strictObject({
-    metric: target.shape.metric
-      .nullable()
-      .default(null)
-      .meta({ doc: "`accuracy`, `loss` or `error`. Defaults to the task's main metric." }),
-    value: target.shape.value.meta({
-      doc: 'The run stops when most peers reach this score on the whole test set. An accuracy of 1, or a loss or error of 0, trains to the limits.',
-    }),
-    replicaBytes: target.shape.replicaBytes
-      .default(null)
-      .meta({ doc: 'The target also requires a model file of at most this size.' }),
-  }),
+  target: z
+    .strictObject({
+      metric: target.shape.metric
+        .nullable()
+        .default(null)
+        .meta({ doc: "`accuracy`, `loss` or `error`. Defaults to the task's main metric." }),
+      value: target.shape.value.default(null).meta({
+        doc: 'The run stops when the saved models reach this score on the whole test set. Without it, the run trains to its limits.',
+      }),
+      replicaBytes: target.shape.replicaBytes
+        .default(null)
+        .meta({ doc: 'The target also requires a model file of at most this size.' }),
+    })
+    .prefault({}),
   limits: z.strictObject({
     samples: limits.shape.samples.meta({
       doc: 'The run stops after this many samples, and schedules end there. Set either this or `limits.epochs`.',
     }),
-    epochs: z
-      .number()
-      .gt(0)
-      .max(1e6)
-      .optional()
-      .meta({ doc: 'The run stops after this many passes of the whole swarm over the training set.' }),
+    epochs: z.number().gt(0).max(1e6).optional().meta({
+      doc: 'The run stops after this many passes of the whole swarm over the training set. If sites count by their sizes, it is the passes of the largest one.',
+    }),
     per: z
       .enum(['swarm', 'peer'])
       .default('swarm')

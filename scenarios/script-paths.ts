@@ -27,13 +27,16 @@ function pathsBesideScript(
   section: Readonly<Record<string, unknown>>,
   fields: PathFields,
   scriptFolder: string,
-): Record<string, string> {
-  const found: Record<string, string> = {};
+): Record<string, unknown> {
+  const found: Record<string, unknown> = {};
   for (const [field, keywords] of Object.entries(fields)) {
-    const path = section[field];
-    if (typeof path !== 'string' || path === '' || keywords.includes(path) || existsSync(path)) continue;
-    const besideScript = resolve(scriptFolder, path);
-    if (existsSync(besideScript)) found[field] = besideScript;
+    const placed = (path: unknown) => {
+      if (typeof path !== 'string' || path === '' || keywords.includes(path) || existsSync(path)) return path;
+      const besideScript = resolve(scriptFolder, path);
+      return existsSync(besideScript) ? besideScript : path;
+    };
+    const value = section[field];
+    if (value !== undefined) found[field] = Array.isArray(value) ? value.map(placed) : placed(value);
   }
   return found;
 }

@@ -1,7 +1,8 @@
 import { isFailure } from '../src/support/errors.ts';
 import { type Dataset, readTargets, sampleSize } from '../trainer/data/dataset.ts';
 import { modelSpecOf } from '../trainer/models/model-spec.ts';
-import { openData, resolveDataPaths } from './data.ts';
+import { dataSpecOf, openAt, openScenarioData, privateDataFolders } from './data.ts';
+import { withSavedModel } from './data-defaults.ts';
 import { expandShorthands, resolveScenario, type Scenario, type ScenarioDefinition } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
@@ -68,24 +69,23 @@ export async function resolveScenarioForData(given: ScenarioDefinition, workingF
 }
 
 async function withTabularDefaults(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
-  const general = resolveScenario(given);
+  const general = resolveScenario(await withSavedModel(given, workingFolder));
   const definition = expandShorthands(given);
   const { data, task } = general;
   const hasLocalData = data.path !== null || data.testPath !== undefined;
   if (!TABULAR_KINDS.includes(data.kind) || !hasLocalData) return general;
   if (OPTIMIZER_FIELDS.some((field) => definition.training?.[field] !== undefined)) return general;
 
-  const placed = await resolveDataPaths(general, workingFolder);
-  const dataset = await openData({ ...placed, task: task.name ?? undefined }, general.seed);
+  const dataset = await openScenarioData(general, workingFolder);
   const isRegression = dataset.task === 'regression';
   // Tables and arrays can also hold images.
   const isImage = dataset.sampleShape.length > 1;
   // Classifiers train well with the general defaults, but regression with squared error often diverges.
   if (!isRegression && (isImage || definition.model != null)) return general;
 
-  const rows = dataset.train.count * (data.shards === 'own' ? general.peers : 1);
-  const share = nonlinearity(dataset);
-  const decay = weightDecay(rows, inputVariance(dataset), share);
+  const { rows, largest } = await sitesOf(general, workingFolder, dataset);
+  const share = nonlinearity(largest);
+  const decay = weightDecay(rows, inputVariance(largest), share);
   const exchange = definedFields(definition.exchange as Exclude<ScenarioDefinition['exchange'], string>);
   const withDefaults = (model: ModelSource, isSmall: boolean) => {
     const exchangeDefaults = { staleness: STALENESS, ...(isSmall && SMALL_MODEL_EXCHANGE) };
@@ -107,6 +107,25 @@ async function withTabularDefaults(given: ScenarioDefinition, workingFolder: str
   if (!isRegression) return general;
   const { layout } = modelSpecOf((await modelOf(general, workingFolder)).topology);
   return withDefaults(general.model, layout.size <= MAX_SMALL_MODEL_PARAMETERS);
+}
+
+/** Returns the training rows of all peers, and the data of the one with the most. */
+async function sitesOf(
+  scenario: Scenario,
+  workingFolder: string,
+  first: Dataset,
+): Promise<{ rows: number; largest: Dataset }> {
+  const { peers, seed } = scenario;
+  const data = await dataSpecOf(scenario, workingFolder);
+  // The shared test set has to stand for sites that are elsewhere.
+  if (data.path === null) return { rows: peers * first.train.count, largest: first };
+  let [rows, largest] = [first.train.count, first];
+  for (const path of (await privateDataFolders({ data, peers }))?.slice(1) ?? []) {
+    const site = await openAt({ ...data, path, paths: undefined }, seed);
+    rows += site.train.count;
+    if (site.train.count > largest.train.count) largest = site;
+  }
+  return { rows, largest };
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { Goal, Scores } from '../src/metrics.ts';
+import type { Scores, Target } from '../src/metrics.ts';
 import { formatScore } from '../src/support/format.ts';
 import { type Dataset, readTargets, type Split } from '../trainer/data/dataset.ts';
 import type { Task } from '../trainer/tasks/task.ts';
@@ -18,7 +18,8 @@ const PREDICTIONS: Readonly<Record<Task['name'], string>> = {
 };
 
 /** A warning if a model that ignores its inputs meets or nearly meets the target; otherwise null. */
-export function easyTargetWarning({ metric, value }: Goal, task: Task, dataset: Dataset): string | null {
+export function easyTargetWarning({ metric, value }: Target, task: Task, dataset: Dataset): string | null {
+  if (value === null) return null;
   // A small test set can be much easier or harder than the training set, so both are checked.
   for (const split of ['test', 'train'] as const) {
     if (dataset[split].count === 0) continue;
@@ -31,8 +32,8 @@ export function easyTargetWarning({ metric, value }: Goal, task: Task, dataset: 
     const prediction = isLogLoss ? 'the overall frequencies' : PREDICTIONS[task.name];
     const fix =
       metric === 'accuracy'
-        ? 'Raise target.value, or set it to 1 to train until limits.samples'
-        : `A lower ${metric} is better: lower target.value, or set it to 0 to train until limits.samples`;
+        ? 'Raise target.value, or remove it to train until limits.samples'
+        : `A lower ${metric} is better: lower target.value, or remove it to train until limits.samples`;
     return (
       `warning: the target (${metric} ${formatScore(value, metric)}) may end the run before the model has learned anything: ` +
       `always predicting ${prediction} already gives ${formatScore(baseline, metric)} on the ${split === 'test' ? 'test' : 'training'} set. ${fix}.`

@@ -19,7 +19,13 @@ export interface Goal {
   readonly value: number;
 }
 
-/** The best possible value of each metric. Use it as the goal to make a run continue until it hits a limit. */
+/** The metric of a run, and the value at which it stops. With null, it trains to its limits. */
+export interface Target {
+  readonly metric: MetricName;
+  readonly value: number | null;
+}
+
+/** The best possible value of each metric. */
 export const perfect: Readonly<Record<MetricName, number>> = { accuracy: 1, loss: 0, error: 0 };
 
 /** Negates the score if lower is better, so that higher is better for every metric. */
@@ -27,7 +33,7 @@ export function merit(score: number, metric: MetricName): number {
   return metrics[metric] === 'higher' ? score : -score;
 }
 
-/** Returns whether the scores meet or beat the goal. */
-export function reaches(scores: Scores, { metric, value }: Goal): boolean {
-  return merit(scores[metric] ?? Number.NaN, metric) >= merit(value, metric);
+/** Returns whether the scores meet or beat the target. */
+export function reaches(scores: Scores, { metric, value }: Target): boolean {
+  return value !== null && merit(scores[metric] ?? Number.NaN, metric) >= merit(value, metric);
 }

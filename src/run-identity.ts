@@ -52,7 +52,7 @@ function digestSections(manifest: RunDescription): Record<ManifestSection, strin
 
 /** Returns a section without its machine-specific paths. */
 function comparedPart(manifest: RunDescription, section: ManifestSection): unknown {
-  if (section === 'data') return { ...manifest.data, path: null, testPath: undefined };
+  if (section === 'data') return { ...manifest.data, path: null, paths: undefined, testPath: undefined };
   // Hashing this field would change the digest of existing scenarios, and peers need not agree on it.
   if (section === 'evaluation') return { ...(manifest.evaluation as object), grows: undefined };
   if (section === 'start') return manifest.start?.sha256 ?? null;

@@ -61,15 +61,12 @@ export const evaluationSchema = z.strictObject({
 export const targetSchema = z
   .strictObject({
     metric: z.enum(metricNames),
-    /**
-     * Minimum accuracy, or maximum loss or error. With an accuracy of 1 or a loss of 0, the run continues to its
-     * limits.
-     */
-    value: z.number().min(0).max(1e12),
+    /** Minimum accuracy, or maximum loss or error. With null, the run trains to its limits. */
+    value: z.number().min(0).max(1e12).nullable(),
     /** Maximum size of a peer's model file for the target to count as reached. Null means any size. */
     replicaBytes: count.nullable(),
   })
-  .refine(({ metric, value }) => metric !== 'accuracy' || (value > 0 && value <= 1), {
+  .refine(({ metric, value }) => metric !== 'accuracy' || value === null || (value > 0 && value <= 1), {
     path: ['value'],
     error: 'a number above 0 and at most 1',
   });
@@ -118,6 +115,8 @@ export interface SwarmConfig {
   readonly target: z.infer<typeof targetSchema>;
   /** Peers must beat the target by this margin before they stop, because compression lowers the score afterward. */
   readonly targetMargin: number;
+  /** Whether any peer saves a compressed model. Each model then has to meet the target, instead of most. */
+  readonly compresses?: boolean;
   readonly limits: z.infer<typeof limitsSchema>;
   /** Maximum norm of an update, in fixed-point units. Null if peers trust each other. */
   readonly maxUpdateNorm: number | null;

@@ -31,6 +31,16 @@ export function isTrainable({ role, frozen }: Pick<VariableSpec, 'role' | 'froze
   return frozen !== true && role !== 'statistic';
 }
 
+/** Whether a tensor is a statistic of a batch norm that is not frozen, and so is measured on the data. */
+export function isMeasured({ role, frozen }: Pick<TensorSlot, 'role' | 'frozen'>): boolean {
+  return frozen !== true && role === 'statistic';
+}
+
+/** Whether a model normalizes with the statistics of each batch. */
+export function usesBatchStatistics({ tensors }: Layout): boolean {
+  return tensors.some(isMeasured);
+}
+
 /** A model's variable and its position in the flat parameter vector. */
 export type TensorSlot = Placed<VariableSpec>;
 

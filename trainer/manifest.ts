@@ -67,6 +67,8 @@ export const manifestSchema = z.strictObject({
       path: z.string().min(1),
       /** Checksum of the file, which ensures that all peers start from identical weights. */
       sha256: z.string().regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits'),
+      /** Whether the data follows the preprocessing and the classes of that file, instead of defining its own. */
+      keepsPreprocessing: z.literal(true).optional(),
     })
     .nullable(),
   /** The training objective. Defaults to classification. */
@@ -84,11 +86,18 @@ export const manifestSchema = z.strictObject({
     kind: registeredName,
     /** Location of the data. If null, the data set is downloaded to the user's cache. May differ between peers. */
     path: z.string().nullable(),
+    /** The private data of each peer. It replaces `path`, and may differ between peers too. */
+    paths: z.array(z.string().min(1)).min(1).max(MAX_PEERS).optional(),
     /** Number of samples to use, or null for all. */
     train: count.nullable(),
     test: count.nullable(),
     /** Number of distinct labels in each peer's shard. If null, the samples are split evenly. */
     labelsPerPeer: z.number().int().min(1).max(256).nullable(),
+    /** See `UnequalSplit`. */
+    dirichlet: z.number().min(1e-3).max(1e6).optional(),
+    sizes: z.array(z.number().min(1e-6).max(1e12)).min(1).max(MAX_PEERS).optional(),
+    /** Whether private, Dirichlet and unequal shards count by their `samples`, which is the default, or all are `equal`. */
+    weighting: z.enum(['samples', 'equal']).optional(),
     ...dataOptions,
   }),
   training: z.strictObject({

@@ -63,7 +63,6 @@ function definitionOf(cell: Cell, path: string): ScenarioDefinition {
     exchange: { localSteps, partitions, density: 0.01, warmup: [0.25, 0.06, 0.015], lookahead, staleness },
     // Evaluate only at the end.
     evaluation: { everySamples: 2 * samples },
-    target: { value: 1 },
     limits: { samples, seconds: 86_400 },
   };
 }

@@ -97,7 +97,6 @@ function definitionOf(
     exchange: { strategy, staleness: 1, untrusted, topology } as ScenarioDefinition['exchange'],
     // Evaluate only at the end.
     evaluation: { everySamples: 2 * samples },
-    target: { value: 1 },
     limits: { samples, seconds: 86_400 },
   };
 }

@@ -48,7 +48,6 @@ export class TrialTraining {
       peers: 1,
       data: { kind: 'digits' },
       training,
-      target: { value: 1 },
       limits: { samples: 100_000 },
     });
     const manifest = { ...(await manifestOf(scenario, '.')), model: { name: 'trial', topology: spec.topology } };
@@ -83,7 +82,7 @@ export class TrialTraining {
     const synced = partitionOf(this.#steps++);
     const round = {
       steps: 1,
-      members: 2,
+      site: { weight: 1, peers: 2 },
       swarmSamples: 10_000 + this.#steps,
       phase: { isMixed: false, isDense: false },
     };

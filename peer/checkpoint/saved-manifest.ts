@@ -14,7 +14,7 @@ import { stateError } from './checkpoint-store.ts';
 /** These sections determine only when a run evaluates and stops, so they may change on resume. */
 const CHANGEABLE: readonly ManifestSection[] = ['limits', 'target', 'evaluation'];
 /** Paths differ between machines without changing the run. */
-const LOCAL_FIELDS = ['path', 'testPath'];
+const LOCAL_FIELDS = ['path', 'paths', 'testPath'];
 const MAX_QUOTED_LENGTH = 40;
 
 /** Parses the manifest that is stored in a checkpoint. Throws MESSAGE_INVALID. */

@@ -35,7 +35,7 @@ export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'state
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
   readonly checkpointSeconds?: number | undefined;
   /** Returns the client's part of the status message. */
-  readonly status: () => Pick<Status, 'confirmedAtSamples' | 'conflict' | 'replica' | 'loop'>;
+  readonly status: () => Pick<Status, 'confirmedAtSamples' | 'compressionStart' | 'conflict' | 'replica' | 'loop'>;
 }
 
 /**

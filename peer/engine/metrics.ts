@@ -132,7 +132,15 @@ export function reportOf(
   sumState: SumCheck,
   rest: Pick<
     PeerReport,
-    'replicaBytes' | 'denseBytes' | 'file' | 'invalidMessages' | 'complete' | 'cutOff' | 'model' | 'departure'
+    | 'replicaBytes'
+    | 'isCompressed'
+    | 'denseBytes'
+    | 'file'
+    | 'invalidMessages'
+    | 'complete'
+    | 'cutOff'
+    | 'model'
+    | 'departure'
   >,
 ): PeerReport {
   const { network, inbox, swarm, delays, counters } = metrics;

@@ -263,9 +263,10 @@ export class RoundDriver {
   }
 
   #conditions(): RoundConditions {
-    const { split, metrics } = this.#components.node;
+    const { split, sites, metrics } = this.#components.node;
     return {
       members: split.contributing(),
+      site: sites.share(split.contributing()),
       swarmSamples: metrics.swarm.samples(),
       ownSamples: metrics.swarm.own,
       delayRounds: metrics.delays.delayRounds(),

@@ -93,7 +93,7 @@ export async function startUp(components: StartupComponents, init: StartupInit):
 }
 
 async function startReplica(
-  { checkpoints, node: { exchange, conflicts, reporter } }: StartupComponents,
+  { checkpoints, node: { exchange, conflicts, sites, reporter } }: StartupComponents,
   { shard, onSettled, onStarted }: StartupInit,
 ): Promise<ReplicaInfo> {
   onSettled?.(shard.number);
@@ -105,6 +105,7 @@ async function startReplica(
   exchange.begin();
   onStarted?.();
   conflicts.dataDigest = info.dataDigest;
+  if (info.countsBySize) sites.samples = info.shardSamples;
   for (const { code, message } of info.warnings ?? []) reporter.warn(code, message);
   return info;
 }

@@ -21,6 +21,7 @@ import { Members } from '../membership/members.ts';
 import { Neighbors } from '../membership/neighbors.ts';
 import { PeerConflicts } from '../membership/peer-conflicts.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
+import { SiteWeights } from '../membership/site-weights.ts';
 import { SplitWatch } from '../membership/split-watch.ts';
 import { Bottleneck } from '../progress/bottleneck.ts';
 import { Counters } from '../progress/counters.ts';
@@ -57,7 +58,7 @@ export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'cre
   /** Returns the parts of the status message that depend on training. */
   readonly progress: () => Pick<
     Status,
-    'confirmedAtSamples' | 'conflict' | 'replica' | 'loop' | 'capacity' | 'forwarder'
+    'confirmedAtSamples' | 'compressionStart' | 'conflict' | 'replica' | 'loop' | 'capacity' | 'forwarder'
   > & {
     readonly isStopped: boolean;
   };
@@ -76,6 +77,7 @@ export class SwarmNode {
   readonly connector: Connector;
   readonly conflicts: PeerConflicts;
   readonly split: SplitWatch;
+  readonly sites: SiteWeights;
   readonly exchange: Exchange;
   /** The components that hold the peer's counters and progress. */
   readonly metrics: Metrics;
@@ -117,6 +119,7 @@ export class SwarmNode {
     };
     const members = new Members(clock, onChange, gossips);
     this.members = members;
+    this.sites = new SiteWeights(members);
     this.conflicts = new PeerConflicts(members, reporter, { planned: config.peers, shard });
     const lacks = (origin: OriginKey, sequence: number) => this.exchange.lacks(origin, sequence);
     this.split = new SplitWatch({ network, clock, members, reporter, lacks });
@@ -250,7 +253,7 @@ export class SwarmNode {
     const fields = { origin: identity.origin, state: this.#state, shard: shard.known, published, ...progress };
     const status = statusOf(
       this.metrics,
-      { ...fields, dataDigest, accused },
+      { ...fields, dataDigest, accused, siteSamples: this.sites.samples },
       { stopped: isStopped || this.#state === 'left', isDirect: fingerTable === null },
     );
     return { ...status, sentAtMs: this.#clock.nowMs() };

@@ -109,6 +109,8 @@ export interface PeerReport extends ReportedScores {
   readonly file: string | null;
   /** The size of the model file. */
   readonly replicaBytes: number;
+  /** Whether the file has the density or size that was asked for. Omitted for a dense model and for an own loop. */
+  readonly isCompressed?: boolean | undefined;
   /** The size of the model in uncompressed float32. */
   readonly denseBytes: number;
   readonly computeSeconds: number;
@@ -297,7 +299,9 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       /** The mean fraction of a partition's residual, by L1 norm, that an update leaves unpublished.  Not for own loops. */
       readonly residueShare?: number | undefined;
     }
-  /** A majority of the peers' final models meet the target. `atMs` is the time at which this peer stopped training. */
+  /** The dense weights meet the target, so the peers now compress their replicas. */
+  | { readonly type: 'compressing'; readonly swarmSamples: number }
+  /** A majority of the peers' final models meet the target, or all if they are compressed. `atMs` is the time at which this peer stopped training. */
   | { readonly type: 'converged'; readonly swarmSamples: number; readonly bytesSent: number }
   | { readonly type: 'finishing'; readonly reason: 'target' | 'samples' | 'seconds' | 'asked' | 'done' }
   | { readonly type: 'warning'; readonly code: string; readonly message: string }

@@ -2,6 +2,7 @@ import { type Goal, merit, reaches, type Scores } from '../../src/metrics.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
+import { CompressionSchedule } from './compression-schedule.ts';
 import { evaluationInterval } from './evaluation-interval.ts';
 import type { EvaluationScope } from './learner.ts';
 import type { ReplicaScores } from './learner-host.ts';
@@ -32,10 +33,11 @@ const MAX_MISSES = 8;
  * Peers evaluate a subset of the test set at intervals of swarm samples, staggered unless the peers run in
  * lockstep. If the subset comes close to the target, the whole test set is evaluated to confirm it. Training stops once
  * a majority of peers have recently confirmed. Each peer then evaluates its final model, and the run ends if a majority
- * of those models meet the target. See trainer/learner/README.md.
+ * of those models meet the target. Compressed models differ, so each of them has to. See trainer/learner/README.md.
  */
 export class EvaluationPlan {
   readonly #config: SwarmConfig;
+  readonly #compression: CompressionSchedule;
   /**
    * The score at which training stops, signed so that higher is better: the target plus a margin for what the saved
    * model may lose.
@@ -55,12 +57,14 @@ export class EvaluationPlan {
   #misses = 0;
 
   /** @param isLockstep Whether peers wait for each other after every round. */
-  constructor(config: SwarmConfig, isLockstep: boolean) {
+  constructor(config: SwarmConfig, isLockstep: boolean, compression = new CompressionSchedule(config)) {
+    const { metric, value } = config.target;
     this.#isLockstep = isLockstep;
+    this.#compression = compression;
     this.#config = config;
-    this.#stopThreshold = merit(config.target.value, config.target.metric) + config.targetMargin;
+    this.#stopThreshold = value === null ? Number.POSITIVE_INFINITY : merit(value, metric) + config.targetMargin;
     this.#nextSamples = evaluationInterval(config, 0);
-    this.#deviation = deviationOfOne(config.target) / Math.sqrt(config.evaluation.samples);
+    this.#deviation = deviationOfOne({ metric, value: value ?? 0 }) / Math.sqrt(config.evaluation.samples);
     this.#wholeOverSubset = FIRST_DEVIATIONS * this.#deviation;
   }
 
@@ -93,12 +97,16 @@ export class EvaluationPlan {
     const subset = await score('subset');
     const meritOf = (scores: Scores) => merit(scores[target.metric] ?? Number.NaN, target.metric);
     const mayReach = meritOf(subset) + this.#wholeOverSubset >= this.#stopThreshold;
-    if (this.#misses >= MAX_MISSES || !mayReach) return [subset];
+    const isCompressing = subset.isCompressed === false && this.#compression.earlyStart !== null;
+    if (this.#misses >= MAX_MISSES || !mayReach || isCompressing) return [subset];
     const whole = await score('whole');
     // The evaluation stopped early because it had ruled out the target.
     if (!whole.whole) return [{ ...subset, tookMs: subset.tookMs + whole.tookMs }];
     this.#wholeOverSubset = meritOf(whole) - meritOf(subset) + LATER_DEVIATIONS * this.#deviation;
-    if (this.#holds(whole) && meritOf(whole) >= this.#stopThreshold) this.confirmedAtSamples = swarmSamples;
+    if (meritOf(whole) >= this.#stopThreshold) {
+      if (this.#config.compresses) this.#compression.earlyStart ??= swarmSamples;
+      if (this.#holds(whole)) this.confirmedAtSamples = swarmSamples;
+    }
     return [subset, whole];
   }
 
@@ -109,12 +117,16 @@ export class EvaluationPlan {
   recordFinalScores(scores: ReplicaScores, swarmSamples: number): boolean {
     const holds = this.#holds(scores);
     this.confirmedAtSamples = holds ? swarmSamples : null;
-    if (!holds) this.#misses++;
     return holds;
   }
 
+  /** Records that training resumes, because the final models have missed the target. */
+  recordMiss(): void {
+    this.#misses++;
+  }
+
   /**
-   * Returns whether a majority of the peers' final models meet the target, or null if outstanding votes could change
+   * Returns whether enough of the peers' final models meet the target, or null if outstanding votes could change
    * the result. A vote is outstanding if its peer is finishing or has recently confirmed the target. A peer that has
    * left with the same updates as this one has voted.
    *
@@ -135,11 +147,11 @@ export class EvaluationPlan {
         else holding++;
       }
     }
-    if (holding > missing + open) return true;
-    return holding + open <= missing ? false : null;
+    if (this.#suffices(holding, missing + open)) return true;
+    return this.#suffices(holding + open, missing) ? null : false;
   }
 
-  /** Whether a majority of peers have recently confirmed the target. Peers that left gracefully still count. */
+  /** Whether enough peers have recently confirmed the target. Peers that left gracefully still count. */
   converged(members: Members, swarmSamples: number): boolean {
     const isStopping = ({ status }: Member) =>
       status !== null &&
@@ -153,12 +165,20 @@ export class EvaluationPlan {
       else if (member.live) without++;
     }
     const own = this.#counts(this.confirmedAtSamples, swarmSamples, intervals) ? 1 : 0;
-    return own + confirming > 1 - own + without;
+    return this.#suffices(own + confirming, 1 - own + without);
+  }
+
+  /** An untrusted peer gets no veto. */
+  #suffices(yes: number, no: number): boolean {
+    const { compresses, maxUpdateNorm } = this.#config;
+    const isUnanimous = maxUpdateNorm === null && (compresses || this.#compression.earlyStart !== null);
+    return isUnanimous ? no === 0 : yes > no;
   }
 
   #holds(scores: ReplicaScores): boolean {
     const { target } = this.#config;
-    return reaches(scores, target) && (target.replicaBytes === null || scores.replicaBytes! <= target.replicaBytes);
+    const fits = target.replicaBytes === null || scores.replicaBytes! <= target.replicaBytes;
+    return reaches(scores, target) && fits && scores.isCompressed !== false;
   }
 
   #confirms({ live, status }: Member, swarmSamples: number, intervals: number): boolean {

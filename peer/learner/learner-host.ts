@@ -12,6 +12,8 @@ import type { EvaluationScope, LearnerScores } from './learner.ts';
 
 export interface RoundInput extends RoundConditions {
   readonly arrived: readonly ArrivedFrame[];
+  /** See `LocalRound`. */
+  readonly compressionProgress?: number;
 }
 
 /** A learner publishes the steps of a round in the same call, so that its thread is asked only once. */
@@ -23,6 +25,8 @@ export interface ReplicaScores extends Scores {
   readonly latentAccuracy: number | null;
   /** The size that the model file would have, or null if the target does not limit it. */
   readonly replicaBytes: number | null;
+  /** See `LearnerScores`. */
+  readonly isCompressed?: boolean | undefined;
   /** Whether the whole test set was used. */
   readonly whole: boolean;
   readonly tookMs: number;

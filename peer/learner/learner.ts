@@ -86,6 +86,8 @@ export interface LocalRound {
   readonly minLearningRateScale?: number;
   /** Set under the default exchange. */
   readonly phase?: ReplicaPhase;
+  /** The completed fraction of the compression schedule. It runs ahead once the dense weights have reached the target. */
+  readonly compressionProgress?: number | undefined;
   /**
    * The number of samples that all peers together have trained on. Base learning rate schedules on this number, so that
    * a peer that joins late uses the same learning rate as the others.
@@ -110,6 +112,8 @@ export interface LearnerScores extends Scores {
   readonly latentAccuracy?: number | null;
   /** The size of the model file in bytes. Required only if `target.replicaBytes` is set. */
   readonly replicaBytes?: number | null;
+  /** False if the model is not as compressed yet as its file has to be. It then does not count for the target. */
+  readonly isCompressed?: boolean | undefined;
 }
 
 /** Gives the peer access to a residual that is kept in GPU memory. */

@@ -6,6 +6,7 @@ import type { Metrics } from '../engine/metrics.ts';
 import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
 import type { PeerReport } from '../events/events.ts';
 import type { Completeness } from '../membership/split-watch.ts';
+import { CompressionSchedule } from './compression-schedule.ts';
 import { EvaluationPlan } from './evaluation-plan.ts';
 import type { LearnerHost, ReplicaScores, SavedModel } from './learner-host.ts';
 import type { Rounds, RoundsComponents, RoundsInit } from './rounds.ts';
@@ -51,13 +52,18 @@ export class Peer {
     const { replica } = components;
     const { config, strategy, signal } = init;
     const { exchange, manifest } = config;
+    const compression = new CompressionSchedule(config);
     const common: RoundsInit = {
       ...init,
+      compression,
       run: {
         describe: () => ({ kind: 'manifest', digest: manifestDigest(manifest), json: JSON.stringify(manifest) }),
         requireSame: (saved, place) => requireSameRun(saved, manifest, place),
       },
-      status: () => ({ confirmedAtSamples: this.#plan.confirmedAtSamples }),
+      status: () => ({
+        confirmedAtSamples: this.#plan.confirmedAtSamples,
+        compressionStart: compression.earlyStart ?? undefined,
+      }),
     };
     const rounds =
       replica instanceof StreamedHost
@@ -68,10 +74,10 @@ export class Peer {
     this.#components = components;
     this.#init = init;
     this.#engine = engine;
-    this.#plan = new EvaluationPlan(config, isSynchronous(strategy, exchange));
+    this.#plan = new EvaluationPlan(config, isSynchronous(strategy, exchange), compression);
     this.#scoreboard = new Scoreboard(engine.node.metrics, engine.node.reporter, config.target);
     this.#loop = new TrainingLoop(
-      { rounds, replica, plan: this.#plan },
+      { rounds, replica, plan: this.#plan, compression },
       { config, overtime: this.#overtime.signal, signal, onScores: (...args) => this.#scored(...args) },
     );
   }
@@ -110,7 +116,13 @@ export class Peer {
     const { file, replicaBytes } = saved;
     const denseBytes = 4 * config.totalParameters;
     const rest = { ...completeness, file, replicaBytes, denseBytes, invalidMessages: reporter.invalidMessages };
-    const report = reportOf(metrics, scores, await this.#components.replica.sumState(), rest);
+    const { isCompressed } = scores;
+    if (isCompressed === false) this.#warnOfUnfinishedCompression();
+    const sumState = await this.#components.replica.sumState();
+    const report = reportOf(metrics, scores, sumState, {
+      ...rest,
+      ...(isCompressed !== undefined && { isCompressed }),
+    });
     reporter.emit({ type: 'finished', report });
     return report;
   }
@@ -137,6 +149,7 @@ export class Peer {
       if (isReached || reason !== 'target') return { scores, completeness, saved: await this.#save() };
       const problem = 'the model no longer meets the target after the final updates; resuming training';
       engine.node.reporter.warn('TARGET_LOST', problem);
+      this.#plan.recordMiss();
       // A peer that voted yes has announced the `left` state, so it needs a new origin to resume.
       if (holds) await engine.renewOrigin();
       this.#rounds.resume();
@@ -176,7 +189,14 @@ export class Peer {
     for (const step of steps) await step().catch(() => {});
     const saved = await replica.saveModel().catch(() => null);
     if (saved?.file) reporter.warn('LAST_GOOD_MODEL', `saved the last good model to ${saved.file}`);
+    if (saved?.file && this.#init.config.compresses && !this.#scoreboard.isCompressed)
+      this.#warnOfUnfinishedCompression();
     throw error;
+  }
+
+  #warnOfUnfinishedCompression(): void {
+    const problem = 'training ended before the model had its density or size, so its file is larger';
+    this.#engine.node.reporter.warn('COMPRESSION_UNFINISHED', `${problem}; train longer, or use murmur shrink`);
   }
 
   /** Announces the departure, and writes the final checkpoint and the model file. */

@@ -3,6 +3,7 @@ import type { Engine, EngineComponents, EngineInit } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
+import type { CompressionSchedule } from './compression-schedule.ts';
 
 /** How a learner's steps reach the other peers: by the default exchange, or in the whole rounds of a pinned plan or a baseline. */
 export interface Rounds {
@@ -26,4 +27,6 @@ export interface RoundsComponents<Host>
   readonly replica: Host;
 }
 
-export type RoundsInit = Omit<EngineInit, 'planning'>;
+export interface RoundsInit extends Omit<EngineInit, 'planning'> {
+  readonly compression: CompressionSchedule;
+}

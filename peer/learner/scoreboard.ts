@@ -1,4 +1,4 @@
-import type { Goal } from '../../src/metrics.ts';
+import type { Target } from '../../src/metrics.ts';
 import { type Metrics, progressOf, reportedScores } from '../engine/metrics.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { ReplicaScores } from './learner-host.ts';
@@ -14,14 +14,19 @@ export interface Milestone {
 export class Scoreboard {
   readonly #metrics: Metrics;
   readonly #reporter: EventReporter;
-  readonly #target: Goal;
+  readonly #target: Target;
   /** Null before the first evaluation. */
   #latest: ReplicaScores | null = null;
 
-  constructor(metrics: Metrics, reporter: EventReporter, target: Goal) {
+  constructor(metrics: Metrics, reporter: EventReporter, target: Target) {
     this.#metrics = metrics;
     this.#reporter = reporter;
     this.#target = target;
+  }
+
+  /** See `LearnerScores`. It describes the latest evaluation. */
+  get isCompressed(): boolean | undefined {
+    return this.#latest?.isCompressed;
   }
 
   /** Emits a `progress` event. */

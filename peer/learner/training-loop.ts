@@ -1,6 +1,7 @@
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { FinishReason } from '../engine/completion.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
+import type { CompressionSchedule } from './compression-schedule.ts';
 import type { EvaluationPlan } from './evaluation-plan.ts';
 import type { ModelHost, ReplicaScores } from './learner-host.ts';
 import type { Rounds } from './rounds.ts';
@@ -9,6 +10,7 @@ export interface TrainingLoopComponents {
   readonly rounds: Rounds;
   readonly replica: ModelHost;
   readonly plan: EvaluationPlan;
+  readonly compression: CompressionSchedule;
 }
 
 export interface TrainingLoopInit {
@@ -44,13 +46,15 @@ export class TrainingLoop {
    * for at least one more round, unless a limit has been reached.
    */
   async run(): Promise<FinishReason> {
-    const { rounds, plan } = this.#components;
+    const { rounds, plan, compression } = this.#components;
     const { members, swarm, counters } = rounds.engine.node.metrics;
+    const { target, maxUpdateNorm } = this.#init.config;
     while (true) {
       const reason = this.#reasonToFinish();
       if (reason === 'target') this.#stoppedAtRound = counters.rounds;
       if (reason !== null) return reason;
       await rounds.train(this.#waitOptions);
+      if (target.value !== null && maxUpdateNorm === null) compression.follow(members);
       if (plan.isDue(swarm.samples(), members)) await this.#evaluate();
     }
   }
@@ -67,15 +71,18 @@ export class TrainingLoop {
   }
 
   async #evaluate(): Promise<void> {
-    const { rounds, plan, replica } = this.#components;
+    const { rounds, plan, replica, compression } = this.#components;
     const { engine, isLockstep } = rounds;
     const { swarm, counters } = engine.node.metrics;
-    // Peers in lockstep evaluate identical weights, so they need no vote. A peer that stopped early would break up the
-    // collective.
+    // Peers in lockstep evaluate identical weights, so they need no vote unless they compress them. A peer that stopped
+    // early would break up the collective.
     if (isLockstep && engine.rounds.hasUnapplied) await engine.rounds.absorb();
     const swarmSamples = swarm.samples();
+    const { earlyStart } = compression;
     const scores = await plan.evaluate(swarmSamples, (scope) => replica.evaluate(scope, swarmSamples));
-    if (isLockstep && plan.confirmedAtSamples === swarmSamples) this.#agreedAtRound = counters.rounds;
+    const isAgreed = isLockstep && !this.#init.config.compresses && plan.confirmedAtSamples === swarmSamples;
+    if (isAgreed) this.#agreedAtRound = counters.rounds;
     for (const score of scores) this.#init.onScores(score, swarmSamples);
+    if (compression.earlyStart !== earlyStart) engine.node.reporter.emit({ type: 'compressing', swarmSamples });
   }
 }

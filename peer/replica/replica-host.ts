@@ -3,6 +3,7 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { ByteStore, ReadableBytes } from '../../src/support/spool.ts';
 import type { CheckpointHead } from '../checkpoint/checkpoint.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
+import type { SiteShare } from '../membership/site-weights.ts';
 import type { ExchangeSetting } from './publishing/publisher.ts';
 
 /** A received frame that the inbox has validated and put in order. */
@@ -15,6 +16,8 @@ export interface ArrivedFrame {
 export interface LearnerInfo {
   readonly backend: string;
   readonly shardSamples: number;
+  /** Whether this peer's steps count in proportion to `shardSamples`, as in FedAvg. By default all peers count alike. */
+  readonly countsBySize?: boolean;
   readonly testSamples: number;
   /** A hash of the data set, used to detect peers that have different data. See `Dataset`. */
   readonly dataDigest: string | null;
@@ -31,6 +34,8 @@ export interface ReplicaInfo extends LearnerInfo {
 export interface RoundConditions {
   /** The number of contributing peers, including this one. */
   readonly members: number;
+  /** Defaults to that of equal sites. */
+  readonly site?: SiteShare;
   readonly swarmSamples: number;
   /** The number of samples that this peer has trained on, including those before any restart. */
   readonly ownSamples: number;

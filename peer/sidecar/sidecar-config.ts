@@ -53,7 +53,7 @@ export function sidecarConfigOf(
     batchSize: 1,
     exchange,
     evaluation: { everySamples: MAX_COUNT, samples: 1 },
-    target: { metric: 'loss', value: 0, replicaBytes: null },
+    target: { metric: 'loss', value: null, replicaBytes: null },
     targetMargin: 0,
     limits: { samples: MAX_COUNT, seconds: Number.POSITIVE_INFINITY },
     maxUpdateNorm: untrusted ? maxNorm : null,

@@ -116,6 +116,10 @@ export interface Status {
   readonly conflict?: number | undefined;
   /** Omitted unless the peer compresses its replica. See `ReplicaSchedule`. */
   readonly replica?: { readonly bitsPerWeight: number; readonly stage: ReplicaStage } | undefined;
+  /** See `CompressionSchedule.earlyStart`. Omitted if that is null. */
+  readonly compressionStart?: number | undefined;
+  /** The size of the peer's training set. Omitted unless sites count by their sizes. See `SiteWeights`. */
+  readonly siteSamples?: number | undefined;
   readonly loop?: LoopStatus | undefined;
 }
 
@@ -199,7 +203,10 @@ const schema = z.tuple([
         .min(0)
         .max(replicaStages.length - 1),
     ])
+    .nullable()
     .optional(),
+  countField.nullable().optional(),
+  countField.optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
@@ -214,6 +221,8 @@ export function encodeStatus(status: Status): Uint8Array {
     forwarder ?? null,
     conflict ? conflict * CONFLICT_LEVELS : null,
     replica ? [replica.bitsPerWeight, replicaStages.indexOf(replica.stage)] : null,
+    status.compressionStart ?? null,
+    status.siteSamples ?? null,
   ];
   const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);
@@ -262,7 +271,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
   const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], ...more] = rest;
-  const [loop, capacity, forwarder, conflict, replica] = more;
+  const [loop, capacity, forwarder, conflict, replica, compressionStart, siteSamples] = more;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
@@ -274,6 +283,8 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
     ...(forwarder && { forwarder }),
     ...(conflict && { conflict: conflict / CONFLICT_LEVELS }),
     ...(replica && { replica: { bitsPerWeight: replica[0], stage: replicaStages[replica[1]]! } }),
+    ...(compressionStart && { compressionStart }),
+    ...(siteSamples && { siteSamples }),
   };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

@@ -38,7 +38,7 @@ export const MAX_SHOWN_PEERS = 16;
 export const ends = ['median', 'min', 'max'] as const;
 
 export function peerLabel(index: number): string {
-  return `peer ${index + 1}`;
+  return `peer ${index}`;
 }
 
 /** Converts an event's timestamp to seconds since the start of the run. */

@@ -23,7 +23,7 @@ export function renderReport(run: FinishedRun): string {
   const settings = JSON.stringify({ ...manifest, model }, null, 2);
   return page(
     `${manifest.name}: training report`,
-    `<h1>${escapeHtml(manifest.name)} <span class="${summary.converged ? 'good' : 'bad'}">${verdict(summary)}</span></h1>
+    `<h1>${escapeHtml(manifest.name)} <span class="${summary.converged === false ? 'bad' : 'good'}">${verdict(summary)}</span></h1>
 <p>${escapeHtml(runDescription(manifest, summary))}</p>
 ${definitionList('facts results', resultLines(summary, { modelFolder }))}
 ${definitionList('facts', [...detailLines(summary, control), ...notes])}
@@ -49,6 +49,7 @@ export function runFigures(run: FinishedRun): Figure[] {
 }
 
 function verdict(summary: Summary): string {
+  if (summary.converged === null) return '';
   return summary.converged
     ? `reached its target in ${formatSeconds(summary.timeToTargetSeconds)}`
     : 'missed its target';
@@ -59,12 +60,16 @@ export function runDescription(
   { peers, model, data, seed, exchange }: Manifest,
   { backend, samplesPerSecond }: Summary,
 ): string {
-  const shards = data.labelsPerPeer === null ? '' : `, ${data.labelsPerPeer} labels per peer`;
+  const shards = [
+    data.labelsPerPeer && `${data.labelsPerPeer} labels per peer`,
+    data.dirichlet && `Dirichlet split (${data.dirichlet})`,
+    data.sizes && 'unequal shards',
+  ];
   const speed = samplesPerSecond === null ? '' : `, ${formatCount(samplesPerSecond)} samples/s`;
   const parts = [
     `${peers} ${peers === 1 ? 'peer' : 'peers'}`,
     model.name,
-    `${data.kind}${shards}`,
+    [data.kind, ...shards].filter(Boolean).join(', '),
     `strategy ${exchange.strategy}`,
     `seed ${seed}`,
   ];

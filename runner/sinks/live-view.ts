@@ -1,6 +1,5 @@
 import { stripVTControlCharacters } from 'node:util';
 import pc from 'picocolors';
-import { perfect } from '../../src/metrics.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { formatCount, formatScore, formatSeconds } from '../../src/support/format.ts';
 import { printable, writeStyled } from '../../src/support/printable.ts';
@@ -125,8 +124,7 @@ export function progressLines(
   const swarm = [
     `${formatSeconds(elapsedSeconds)}`,
     `${formatCount(samples)} of ${formatCount(manifest.limits.samples)} samples`,
-    // A run without a target, such as a control run, has a perfect score as its target value.
-    ...(value === perfect[metric]
+    ...(value === null
       ? [`median ${formatScore(score, metric)}`]
       : [
           `median ${formatScore(score, metric)}, target ${formatScore(value, metric)}`,

@@ -128,6 +128,8 @@ function textOf(event: PeerEvent, metric: MetricName): string {
       const cause = event.reason === 'queue' ? ' while the send queue drains' : '';
       return `${setting}: sending up to ${formatBytes(allowedBytesPerSecond)}/s${cause}`;
     }
+    case 'compressing':
+      return `the dense weights reached the target after ${formatQuantity(event.swarmSamples, 'sample')}; compressing`;
     case 'converged':
       return `the swarm reached its target after ${formatQuantity(event.swarmSamples, 'sample')}`;
     case 'finishing':

@@ -6,6 +6,8 @@ const PRINTED_CODES: readonly string[] = [
   'UPDATE_DISCARDED',
   'TRAINING_DIVERGED',
   'LAST_GOOD_MODEL',
+  'COMPRESSION_UNFINISHED',
+  'BATCH_NORM_NON_IID',
 ];
 
 /** Prints peer warnings, at most once per code and peer. A message that several peers report is printed once. */
@@ -24,7 +26,7 @@ export class PeerWarnings implements EventSink {
     if (!PRINTED_CODES.includes(event.code) || this.#seen.has(key) || this.#messages.has(event.message)) return;
     this.#seen.add(key);
     this.#messages.add(event.message);
-    this.#print(`warning: peer ${event.index + 1}: ${event.message}`);
+    this.#print(`warning: peer ${event.index}: ${event.message}`);
   }
 
   end(): void {}

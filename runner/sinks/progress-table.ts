@@ -53,7 +53,7 @@ function peerRow(peer: PeerMetrics, figures: readonly PeerFigure[]): string[] {
   const members = peer.progress?.members;
   const stateText =
     state === TRAINING && members !== undefined ? `${state}, ${formatQuantity(members, 'member')}` : state;
-  return [String(peer.index + 1), ...figures.map(({ of, format }) => format(of(peer))), stateText];
+  return [String(peer.index), ...figures.map(({ of, format }) => format(of(peer))), stateText];
 }
 
 /** The median, minimum and maximum of each column, computed separately. The last column counts peers by state. */

@@ -108,6 +108,8 @@ export class RunMetrics implements EventSink {
   readonly #peers: PeerMetrics[] = [];
   /** The moment when more than half of the peers had seen the swarm's median score reach the target. */
   converged: Convergence | null = null;
+  /** When a peer first saw the dense weights of a compressed run reach the target. */
+  compressingAtMs: number | null = null;
   /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
   trainingFromMs: number | null = null;
   trainingToMs: number | null = null;
@@ -189,6 +191,9 @@ export class RunMetrics implements EventSink {
         peer.settings.add({ atMs, localSteps, partitions, density });
         break;
       }
+      case 'compressing':
+        this.compressingAtMs = Math.min(event.atMs, this.compressingAtMs ?? event.atMs);
+        break;
       case 'converged':
         this.#addConvergence(peer, event);
         break;

@@ -35,9 +35,13 @@ export function resultLines(summary: Summary, { modelFolder, reportFile }: Outpu
     const error = formatScore(summary.finalMeanAbsoluteError.median, 'error');
     lines.push(['mean absolute error', `${error} in the units of the target column`]);
   }
-  lines.push(...replicaLines(summary.peers, metric), targetLine(summary), ['bytes sent', bytesText(summary.bytes)]);
+  lines.push(...replicaLines(summary.peers, metric), ...targetLines(summary), ['bytes sent', bytesText(summary.bytes)]);
   const model = modelText(summary.peers, modelFolder);
   if (model !== null) lines.push(['model', model]);
+  const unfinished = summary.peers.flatMap(({ isCompressed, shard }, index) =>
+    isCompressed === false ? formatPeer(index, shard) : [],
+  );
+  if (unfinished.length > 0) lines.push(['compression', `UNFINISHED on ${formatList(unfinished)}`]);
   if (reportFile !== undefined) lines.push(['report', reportFile]);
   return lines;
 }
@@ -78,12 +82,18 @@ function scoreText(spread: Spread | null, metric: MetricName): string {
   return min === max ? median : `${median} (median; ${min} to ${max})`;
 }
 
-function targetLine({ target, converged, mode, timeToTargetSeconds }: Summary): SummaryLine {
+function targetLines(summary: Summary): SummaryLine[] {
+  const { target, converged, mode, timeToTargetSeconds, timeToDenseTargetSeconds } = summary;
+  if (target.value === null) return [];
   const value = formatScore(target.value, target.metric);
   const goal = target.metric === 'accuracy' ? `${value} accuracy` : `${target.metric} ${value}`;
-  if (!converged) return ['target', `${goal} not reached`];
-  const clock = mode === 'simulated' ? ' of virtual time' : '';
-  return ['time to target', `${formatSeconds(timeToTargetSeconds)}${clock} to ${goal}`];
+  const timeText = (seconds: number | null) =>
+    `${formatSeconds(seconds)}${mode === 'simulated' ? ' of virtual time' : ''} to ${goal}`;
+  const lines: SummaryLine[] = [
+    converged ? ['time to target', timeText(timeToTargetSeconds)] : ['target', `${goal} not reached`],
+  ];
+  if (timeToDenseTargetSeconds !== undefined) lines.push(['before compression', timeText(timeToDenseTargetSeconds)]);
+  return lines;
 }
 
 export function bytesText({ sentToTarget, wireSent }: Summary['bytes']): string {

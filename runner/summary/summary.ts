@@ -50,6 +50,8 @@ export interface PeerSummary {
   readonly file: string | null;
   /** The size of the model file. */
   readonly replicaBytes: number | null;
+  /** False if the run ended before the model file had its density or size. Omitted for a dense model. */
+  readonly isCompressed?: boolean;
   /** What an own loop has logged after `finish`, if anything. */
   readonly finalScores?: Readonly<Record<string, number>>;
   /** The size of the same weights in float32. */
@@ -85,7 +87,8 @@ export interface Summary {
   readonly manifest: string;
   readonly backend: string | null;
   readonly target: Manifest['target'];
-  readonly converged: boolean;
+  /** Null if the run has no target. */
+  readonly converged: boolean | null;
   /**
    * The time from the start of the run, including process startup, until more than half of the peers reached the
    * target.
@@ -93,6 +96,8 @@ export interface Summary {
   readonly timeToTargetSeconds: number | null;
   /** The number of samples that all peers together had trained on when the target was reached. */
   readonly samplesToTarget: number | null;
+  /** If the dense weights of a compressed run reached the target first, the time until then. Compression started at that time. */
+  readonly timeToDenseTargetSeconds?: number;
   /** The throughput of all peers together, from the first round to the last. Loading and shutdown are excluded. */
   readonly samplesPerSecond: number | null;
   /** The score of the shared weights on the whole test set, in the target's metric, across the peers that finished. */
@@ -141,7 +146,7 @@ export function summarize(
   startedAtMs: number,
   mode: Scenario['mode'] = 'real',
 ): Summary {
-  const { converged } = metrics;
+  const { converged, compressingAtMs } = metrics;
   const stayed = metrics.peers.filter((peer) => endingOf(peer) === 'finished');
   const reports = (stayed.length > 0 ? stayed : metrics.peers).flatMap(({ report }) => report ?? []);
   const { isShared } = strategyOf(manifest.exchange);
@@ -156,9 +161,10 @@ export function summarize(
     manifest: manifestDigest(manifest),
     backend: backendsOf(metrics),
     target: manifest.target,
-    converged: converged !== null,
+    converged: manifest.target.value === null ? null : converged !== null,
     timeToTargetSeconds: converged && (converged.atMs - startedAtMs) / 1000,
     samplesToTarget: converged?.swarmSamples ?? null,
+    ...(compressingAtMs !== null && { timeToDenseTargetSeconds: (compressingAtMs - startedAtMs) / 1000 }),
     samplesPerSecond: samplesPerSecond(metrics),
     finalScore: spread(reports.flatMap((report) => report[manifest.target.metric] ?? [])),
     finalAccuracy: spread(reports.flatMap((report) => report.accuracy ?? [])),
@@ -226,6 +232,7 @@ export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary
     latentAccuracy: report?.latentAccuracy ?? progress?.latentAccuracy ?? null,
     file: report?.file ?? null,
     replicaBytes: peer.fileBytes ?? report?.replicaBytes ?? null,
+    ...(report?.isCompressed !== undefined && { isCompressed: report.isCompressed }),
     ...(peer.finalScores.size > 0 && { finalScores: Object.fromEntries(peer.finalScores) }),
     denseBytes: report?.denseBytes ?? null,
     computeSeconds: report?.computeSeconds ?? null,

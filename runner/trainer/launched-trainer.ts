@@ -25,9 +25,13 @@ export function launchedTrainer(
   copied: readonly string[],
 ): LaunchedWorkload {
   const manifest = { ...planned, start: planned.start && { ...planned.start, path: START_FILE } };
-  const { path, testPath } = manifest.data;
-  const paths = { path: path && onHost(path, copied), ...(testPath && { testPath: onHost(testPath, copied) }) };
-  const remote = { ...manifest, data: { ...manifest.data, ...paths } };
+  const { path, paths, testPath } = manifest.data;
+  const places = {
+    path: path && onHost(path, copied),
+    ...(paths && { paths: paths.map((each) => onHost(each, copied)) }),
+    ...(testPath && { testPath: onHost(testPath, copied) }),
+  };
+  const remote = { ...manifest, data: { ...manifest.data, ...places } };
   const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(withStoredNames(remote)))]]);
   if (weights !== null) files.set(START_FILE, weights);
   return {

@@ -20,7 +20,7 @@ type Data = Manifest['data'];
  * that the user did not choose. Throws CONFIG_INVALID.
  */
 export async function withChosenData(fetched: Data, choices: DataChoices): Promise<Data> {
-  const { testPath, ...rest } = fetched;
+  const { testPath, paths: _, ...rest } = fetched;
   const data = { ...rest, path: choices.data === undefined ? null : resolve(choices.data) };
   if (data.path === null && dataSourceOf(data.kind).files !== null) {
     const hint = 'pass --data with the path of your copy';

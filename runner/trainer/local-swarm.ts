@@ -143,12 +143,12 @@ class LocalSwarm implements Workload<PeerExit> {
 
   /** A process that dies before its peers have trained is restarted once, because the others wait for them. */
   shouldRestart({ shards, restarts }: Attempt, exit: PeerExit): boolean {
-    const { manifest, ownFolders } = this.#init;
+    const { ownFolders } = this.#init;
     this.#addresses.delete(shards[0]!);
     this.#deadline.extend();
     const lost = shards.find((shard) => this.#supervisor.count('finished', [shard]) === 0);
     if (lost === undefined) return false;
-    const error = exitError(`${lost + 1} of ${manifest.peers}`, exit);
+    const error = exitError(`${lost}`, exit);
     this.#loss ??= error;
     const hasTrained = this.#supervisor.count('started', shards) > 0;
     // An error does not affect the others if this peer has already trained on the shared input, or if it is in private data.
@@ -160,7 +160,7 @@ class LocalSwarm implements Workload<PeerExit> {
   }
 
   #argumentsOf({ shards, restarts }: Attempt): string[] {
-    const { manifestFile, ownFolders } = this.#init;
+    const { manifest, manifestFile, ownFolders } = this.#init;
     const first = shards[0]!;
     const addressOf = (shard: number, port: number) =>
       `/ip4/${this.#components.places?.[shard]?.address ?? LOOPBACK}/tcp/${port}`;
@@ -168,7 +168,7 @@ class LocalSwarm implements Workload<PeerExit> {
     const threads = Math.max(1, Math.floor(availableParallelism() / this.processes.length));
     return [
       ...['peer', '--json', '--run', manifestFile, '--replicas', join(dirname(manifestFile), 'replicas')],
-      ...(ownFolders === null ? [] : ['--data', ownFolders[first]!]),
+      ...(ownFolders === null || manifest.data.paths !== undefined ? [] : ['--data', ownFolders[first]!]),
       ...shards.flatMap((shard) => ['--shard', `${shard}`]),
       ...['--threads', `${threads}`, '--local-rank', `${this.processes.indexOf(shards)}`],
       ...(first === 0 && restarts === 0 ? ['--listen', joined] : ['--listen', addressOf(first, 0), '--join', joined]),

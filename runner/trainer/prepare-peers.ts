@@ -5,6 +5,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
 import { dataSourceOf } from '../../trainer/data/data-sources.ts';
+import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
 import { assignGpu } from '../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
@@ -137,12 +138,17 @@ function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): Place
 }
 
 /** Applies this machine's data path and backend to the manifest. Throws CONFIG_INVALID. */
-function withLocalOverrides(manifest: Manifest, { data: path, backend }: PeerSettings): Manifest {
+function withLocalOverrides(manifest: Manifest, { data: path, backend, shards }: PeerSettings): Manifest {
   if (path !== undefined && dataSourceOf(manifest.data.kind).files === null) {
     throw invalid('--data', `the ${manifest.data.kind} data set is generated and has no files`, 'remove this option');
   }
-  const data = { ...manifest.data, path: path === undefined ? manifest.data.path : resolve(path) };
-  return { ...manifest, data, backend: backend ?? manifest.backend };
+  const { paths, ...data } = manifest.data;
+  const local = { ...manifest, backend: backend ?? manifest.backend };
+  if (path !== undefined) return { ...local, data: { ...data, path: resolve(path) } };
+  if (paths === undefined) return local;
+  if (shards?.length !== 1)
+    throw invalid('--shard', 'each peer of the run has its own data', 'pass one --shard, or --data');
+  return { ...local, data: { ...data, paths: pathsOfShard(paths, manifest.peers, shards[0]!) } };
 }
 
 /** Throws CONFIG_INVALID if a shard is out of range, or a single-peer setting is combined with several shards. */

@@ -5,7 +5,6 @@ import { manifestOf, peersCounted, requireData, START_FILE } from '../../scenari
 import { machinesOf, START_MS } from '../../scenarios/simulation.ts';
 import { startFileOf } from '../../scenarios/start.ts';
 import { withStoredNames } from '../../src/former-names.ts';
-import { perfect } from '../../src/metrics.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
@@ -89,7 +88,7 @@ export async function runScenario(
   // Download the data once, so that the peers do not each download it.
   const { progress, interrupt } = components;
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));
-  const notes = interrupt.aborted ? [] : await requireData(manifest);
+  const notes = interrupt.aborted ? [] : await requireData(manifest, state.startFile);
   for (const note of notes) progress.write(`data: ${printable(note)}\n`);
   const warning = exchangeWarning(manifest);
   if (warning !== null) progress.write(`${warning}\n`);
@@ -179,7 +178,9 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, state:
 async function simulate(components: SimulatedSwarmComponents, { manifest, scenario }: RunState): Promise<SwarmEnding> {
   // Imported lazily, because only a simulation runs peers in this process.
   const { simulateSwarm } = await import('./simulator/simulate-swarm.ts');
-  return simulateSwarm(components, resolveManifestPaths(components.folder.path, manifest), scenario.simulation);
+  const paths = await privateDataFolders(manifest);
+  const placed = paths === null ? manifest : { ...manifest, data: { ...manifest.data, paths } };
+  return simulateSwarm(components, resolveManifestPaths(components.folder.path, placed), scenario.simulation);
 }
 
 /**
@@ -188,18 +189,18 @@ async function simulate(components: SimulatedSwarmComponents, { manifest, scenar
  */
 async function runControl(
   components: ScenarioComponents,
-  { scenario, startFile }: RunState,
+  { scenario, manifest, startFile }: RunState,
   { samplesToTarget, target }: Summary,
   parent: RunFolder,
   paths: ScenarioPaths,
 ): Promise<Ended | null> {
-  if (scenario.control === null || samplesToTarget === null) return null;
+  const samples = target.value === null ? manifest.limits.samples : samplesToTarget;
+  if (scenario.control === null || samples === null) return null;
   const alone: Scenario = {
     ...scenario,
     exchange: { ...scenario.exchange, strategy: scenario.control, untrusted: false },
-    limits: { ...scenario.limits, samples: Math.ceil(samplesToTarget / peersCounted(scenario)) },
-    // An unreachable target makes the peers use all their samples.
-    target: { ...target, value: perfect[target.metric] },
+    limits: { ...scenario.limits, samples: Math.ceil(samples / peersCounted(scenario)) },
+    target: { ...target, value: null },
     control: null,
   };
   components.progress.write('\nControl run for comparison: each peer now trains alone on its own shard.\n');

@@ -1,3 +1,4 @@
+import { withDataPath } from '../../scenarios/data-defaults.ts';
 import type { Scenario, ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { loadScenario } from '../../scenarios/load.ts';
 import { applyOverrides, type Override, parseOverride } from '../../scenarios/overrides.ts';
@@ -11,6 +12,8 @@ const DIRECT_FIELDS = ['seed', 'peers', 'processes', 'backend', 'mode'] as const
 export type ScenarioOverrides = { readonly [Field in (typeof DIRECT_FIELDS)[number]]?: unknown } & {
   /** Assignments such as `target.value=0.9`. */
   readonly set?: readonly string[] | undefined;
+  /** The file or folder to train on. See `withDataPath`. */
+  readonly data?: string | undefined;
 };
 
 /**
@@ -37,7 +40,9 @@ export async function scenarioOf(source: ScenarioDefinition | string, given: Sce
     const hint = 'pass a scenario with a command to murmur run, murmur compare or murmur launch';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint });
   }
-  const scenario = await resolveScenarioForData(applyOverrides(definition, overrides), process.cwd());
+  const changed = applyOverrides(definition, overrides);
+  const placed = given.data === undefined ? changed : await withDataPath(changed, given.data);
+  const scenario = await resolveScenarioForData(placed, process.cwd());
   // The scenario's own `processes` field is allowed, because it applies when the same scenario runs for real.
   if (given.processes !== undefined && scenario.mode === 'simulated') {
     const problem = 'a simulated run always uses one process';

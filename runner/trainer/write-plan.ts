@@ -5,6 +5,7 @@ import { manifestOf, requireData } from '../../scenarios/manifest.ts';
 import { startFileOf } from '../../scenarios/start.ts';
 import { withStoredNames } from '../../src/former-names.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
+import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { makeKey } from '../make-key.ts';
 import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../output-files.ts';
@@ -19,8 +20,9 @@ export async function planRun(
   const warning = exchangeWarning(manifest);
   if (warning !== null) warn(warning);
   // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
-  const notes = isDownloaded(manifest.data) ? [] : await requireData(manifest);
-  return { manifest, weights, notes };
+  if (!isDownloaded(manifest.data)) return { manifest, weights, notes: await requireData(manifest, weights) };
+  requireReachableSizes(manifest, undefined);
+  return { manifest, weights, notes: [] };
 }
 
 /**

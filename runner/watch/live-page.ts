@@ -85,7 +85,7 @@ ${pathsSection(run.metrics.peers)}`;
 }
 
 function stateOf({ manifest, metrics: { converged, peers }, isOver }: FollowedRun): string {
-  if (manifest === null) {
+  if (manifest === null || manifest.target.value === null) {
     const seen = peers.filter(({ name }) => name !== null);
     return isOver || (seen.length > 0 && seen.every(({ report }) => report !== null)) ? 'has ended' : 'is running';
   }

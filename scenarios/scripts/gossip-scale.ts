@@ -13,8 +13,6 @@ export default defineScenario({
   training: { batchSize },
   exchange: { budgetBytesPerSecond: 30_000 },
   evaluation: { samples: 500, everySamples: samples / 5 },
-  // This target is unreachable, so the run uses all its samples.
-  target: { value: 1 },
   limits: { samples, per: 'peer' },
   // Slow machines with high latency.
   simulation: { links: { latencyMs: 20, jitterMs: 20 }, step: { ms: 250 } },

@@ -19,8 +19,6 @@ export default defineScenario({
   // 0.05 bits per parameter and step, as a model of 124 M parameters gets on a home link.
   exchange: { budgetBytesPerSecond: 29_000 },
   evaluation: { samples: 256, everySamples: 3_600 },
-  // The target is deliberately unreachable, because compression needs the whole schedule.
-  target: { metric: 'loss', value: 0 },
   limits: { samples: 36_000 },
   simulation: { links: { latencyMs: 10 }, step: { ms: 50 } },
 });

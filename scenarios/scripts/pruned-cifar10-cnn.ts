@@ -8,7 +8,5 @@ export default defineScenario({
   data: { kind: 'cifar10' },
   training: { batchSize: 32, learningRate: 0.05, schedule: 'warmup-stable-decay', clipNorm: 2, l1: 1e-5 },
   compression: { enabled: true, density: 0.33, levels: 4 },
-  // The target is deliberately unreachable, because pruning needs the whole schedule.
-  target: { value: 1 },
   limits: { samples: 640_000 },
 });

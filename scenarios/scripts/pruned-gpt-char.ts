@@ -9,7 +9,5 @@ export default defineScenario({
   training: { learningRate: 0.004 },
   compression: { enabled: true, density: 1, levels: 17, quantizer: 'uniform' },
   evaluation: { samples: 256 },
-  // The target is deliberately unreachable, because compression needs the whole schedule.
-  target: { metric: 'loss', value: 0 },
   limits: { samples: 96_000, seconds: 14_400 },
 });

@@ -8,7 +8,5 @@ export default defineScenario({
   data: { kind: 'mnist' },
   training: { batchSize: 64, learningRate: 0.3, schedule: 'cosine', l1: 3e-5 },
   compression: { enabled: true, density: 0.06, levels: 8, regularizer: 'group-lasso' },
-  // The target is deliberately unreachable, because pruning needs the whole schedule.
-  target: { value: 1 },
   limits: { samples: 1_536_000 },
 });

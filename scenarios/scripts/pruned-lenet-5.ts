@@ -15,7 +15,5 @@ export default defineScenario({
     quantizer: 'clip-q',
     regularizer: 'group-lasso',
   },
-  // The target is deliberately unreachable, because pruning needs the whole schedule.
-  target: { value: 1 },
   limits: { samples: 768_000 },
 });

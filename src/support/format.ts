@@ -51,9 +51,9 @@ export function formatSeconds(seconds: number | null): string {
 /** Maximum number of items that `formatList` prints. */
 const MAX_LISTED = 8;
 
-/** Returns a peer's display name: its 1-based row number and, if known, its shard. */
+/** Returns a peer's display name: its number from 0, which is also that of its shard and model file unless it says otherwise. */
 export function formatPeer(index: number, shard: number | null): string {
-  return shard === null ? `peer ${index + 1}` : `peer ${index + 1} (shard ${shard})`;
+  return shard === null || shard === index ? `peer ${index}` : `peer ${index} (shard ${shard})`;
 }
 
 /** Joins items with commas. A long list is truncated and ends with the number of omitted items. */

@@ -78,6 +78,7 @@ const ofPeers: Bodies<PeerEvent> = {
   },
   checkpointed: { rounds: 2, bytes: 400, heldSeconds: 0.1 },
   warning: { code: 'PEER_LATE', message: 'shard 1 is late' },
+  compressing: { swarmSamples: 64 },
   converged: { swarmSamples: 128, bytesSent: 1000 },
   logged: { step: 1, swarmSamples: 2, bytesSent: 3, values: { loss: 0.5 } },
   finishing: { reason: 'target' },

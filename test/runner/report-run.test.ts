@@ -82,7 +82,7 @@ describe('logs as they are saved', () => {
     expect(remarks).toEqual([
       '1.jsonl: contains no peer events',
       '2.jsonl: skipped 1 line that is not a peer event',
-      'no log was found for peer 2',
+      'no log was found for peer 1',
     ]);
     await expect(told({ 'nothing.jsonl': 'hello\n' })).rejects.toThrow(/nothing\.jsonl: contains no peer events/);
   });
@@ -98,9 +98,7 @@ describe('clocks that differ', () => {
     const { summary, remarks, reportFile } = await told(files(swarmLogs(swarm, { leads })));
     expect(summary.timeToTargetSeconds).toBeCloseTo(9.1, 1);
     expect(summary.samplesPerSecond).toBeCloseTo(30_000 / 8, -2);
-    expect(remarks).toEqual([
-      expect.stringMatching(/^clocks differ: peer 2 \(shard 1\) was 1 h 0 min ahead; timestamps were/),
-    ]);
+    expect(remarks).toEqual([expect.stringMatching(/^clocks differ: peer 1 was 1 h 0 min ahead; timestamps were/)]);
     expect(summary.peers.map(({ updateAgeSeconds }) => updateAgeSeconds)).toEqual([null, null, null]);
     expect(await readFile(reportFile, 'utf8')).toContain(remarks[0]!);
     // What is left behind can be reported again.
@@ -203,7 +201,7 @@ test('a peer that was started again is one peer, and counts on', async () => {
 test('two peers that had one shard are two peers, and it is said', async () => {
   const swarm = [abc[0]!, { name: 'b', shard: 1 }, { name: 'c', shard: 1 }];
   const { summary, remarks } = await told(files(swarmLogs(swarm)));
-  expect(remarks).toEqual(['peer 2, peer 3 trained on the same shard (1), so some data went unused']);
+  expect(remarks).toEqual(['peer 1, peer 2 trained on the same shard (1), so some data went unused']);
   expect(summary.peers.map(({ peer, shard }) => [peer, shard])).toEqual([
     ['a', 0],
     ['b', 1],

@@ -7,7 +7,7 @@ import { hasDeviceMemory, isGpu } from './compute.ts';
 import '@tensorflow/tfjs-layers';
 import type { MetricName, Scores } from '../../src/metrics.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { isTrainable, type Layout } from '../../src/variable-layout.ts';
+import { isMeasured, isTrainable, type Layout } from '../../src/variable-layout.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
@@ -228,7 +228,7 @@ class TensorFlowCompute implements Compute {
   }
 
   async measure(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<void> {
-    const statistics = this.layout.tensors.filter(({ role }) => role === 'statistic');
+    const statistics = this.layout.tensors.filter(isMeasured);
     if (statistics.length === 0) return;
     this.#checkInputs(parameters, samples);
     for (const { offset, size } of statistics) parameters.fill(0, offset, offset + size);

@@ -18,7 +18,8 @@ export function requireMatchingShapes(
   const outputs = outputShape.at(-1)!;
   // A classifier may have more outputs than the data has classes. Other tasks need an exact match.
   const isClassifier = ['classification', 'next-token'].includes(dataset.task);
-  const outputsFit = isClassifier ? outputs >= classes : outputs === classes;
+  const isBinary = dataset.task === 'classification' && classes === 2 && outputs === 1;
+  const outputsFit = isClassifier ? outputs >= classes || isBinary : outputs === classes;
   const positions = (shape: readonly number[]) => shape.slice(0, -1).join('x');
   if (modelInputs === dataInputs && outputsFit && positions(outputShape) === positions(dataset.outputShape)) return;
   const problem =

@@ -5,6 +5,8 @@ import type { DownloadComponents, DownloadOptions } from './builtin/download.ts'
 import type { Dataset } from './dataset.ts';
 import type { FileSet, NamedPart } from './discovery/file-sets.ts';
 import type { FoundFile } from './discovery/folder-tree.ts';
+import type { Preparation } from './preparation.ts';
+import type { Reference } from './reference.ts';
 import type { ColumnTypes } from './tables/column-types.ts';
 
 /** A reader for one kind of data. Every source is registered in `data-sources.ts`. */
@@ -15,6 +17,8 @@ export interface DataSource {
   readonly files: FileConvention | null;
   /** The default model from the zoo for this kind of data. */
   readonly model: string;
+  /** The kinds of model input that this source can give. The default is only `pictures`. */
+  readonly inputs?: readonly Preparation['input']['kind'][];
   /** The task, if it is the same for all data of this kind. Undefined if it must be inferred from the data. */
   readonly task?: TaskName;
   /**
@@ -69,6 +73,10 @@ export interface DataFields extends SampleCounts, DataOptions {
 export interface DataSpec extends DataFields {
   readonly kind: string;
   readonly path: string | null;
+  /** The private data of one or more sites, which are pooled. It replaces `path`. */
+  readonly paths?: readonly string[] | undefined;
+  /** The preprocessing of the model that the run starts from. */
+  readonly reference?: Reference | undefined;
 }
 
 /** The context that a source needs to open a data set. */
@@ -78,8 +86,8 @@ export interface SourceContext extends HoldoutOptions {
   readonly place: string;
   /** Finds the data set's files in the user's folder or the cache. Throws DATA_MISSING, CONFIG_INVALID. */
   findFiles(): Promise<FileSet>;
-  /** When opening private data: the data set that all peers share, which defines the columns, classes and scaling. */
-  readonly shared: Dataset | null;
+  /** Defines the columns, classes and scaling. If null, they are inferred from the data. */
+  readonly reference: Reference | null;
 }
 
 /** How samples are split into a training set and a test set. */

@@ -8,6 +8,7 @@ import type { Dataset } from './dataset.ts';
 import { type FileSource, findFiles } from './discovery/find-files.ts';
 import { augmented } from './images/augment.ts';
 import { type OpenData, openPrivateData } from './private-data.ts';
+import { type Reference, withSavedClasses } from './reference.ts';
 
 /**
  * Loads the data set that a manifest specifies. If there is no path, files are read from `cacheFolder`, which
@@ -26,9 +27,22 @@ export async function loadDataset(
     const search = { sources: [source].filter(hasFiles), others: fileSources(), field };
     return source.open(fields, { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others });
   };
-  const all = { path: data.path, field: 'data.path', holdsOut: true, shared: null };
-  const dataset = data.shards === 'own' ? await openPrivateData(data, source, open) : await open(data, all);
+  const saved = data.reference;
+  const reference = saved === undefined || saved.isAssumed ? null : saved;
+  if (reference !== null) requireSameInput(source, reference);
+  const all = { path: data.path, field: 'data.path', holdsOut: true, reference };
+  const opened = data.shards === 'own' ? await openPrivateData(data, source, open, reference) : await open(data, all);
+  const dataset = saved === undefined ? opened : withSavedClasses(opened, saved);
   return data.augment ? augmented(dataset) : dataset;
+}
+
+const INPUT_NAMES = { pictures: 'images', text: 'text', table: 'a table', numbers: 'arrays' } as const;
+
+function requireSameInput({ name, inputs = ['pictures'] }: DataSource, { preparation: { input } }: Reference): void {
+  if (inputs.includes(input.kind)) return;
+  const problem = `the model was trained on ${INPUT_NAMES[input.kind]}, but data.kind is ${name}`;
+  const hint = 'set data.kind and data.path to data of that kind, or remove start';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
 }
 
 /**
@@ -36,15 +50,24 @@ export async function loadDataset(
  *
  * @param place the name of a generated data set, or a file or folder
  * @param field the flag or scenario field that `place` came from, for error messages
+ * @param model the model's preprocessing, which gives a text its tokens and context, and images their class order
  * @throws DATA_MISSING if no complete data set is found, CONFIG_INVALID if the samples cannot be scaled without the
  * training data, DATA_CORRUPT
  */
-export async function loadTestSet(place: string, seed: number, disk: Disk, field: string): Promise<Dataset> {
+export async function loadTestSet(
+  place: string,
+  seed: number,
+  disk: Disk,
+  field: string,
+  model?: Reference,
+): Promise<Dataset> {
   const kinds = await kindsAt(place, disk, field);
   const [source] = kinds.map(dataSourceOf) as [DataSource];
   const path = source.files === null ? null : place;
   const counts = { train: trainCountForEvaluation(source), test: null };
-  const load = (kind: string) => loadDataset({ kind, path, ...counts }, seed, { disk, cacheFolder: '' });
+  const isText = source.name === 'text' && model?.preparation.input.kind === 'text';
+  const reference = model && { ...model, isAssumed: !isText, isEvaluated: true };
+  const load = (kind: string) => loadDataset({ kind, path, ...counts, reference }, seed, { disk, cacheFolder: '' });
   const dataset = await firstReadable(kinds, load);
   if (['table', 'numbers'].includes(dataset.preparation?.input.kind ?? '')) {
     const problem = `${place} holds tabular or numeric data, which can only be scaled with the training statistics`;

@@ -22,7 +22,8 @@ export interface CsvLayout {
 
 export function csvLayout(container: Container): CsvLayout {
   const { task, preparation } = usageOf(container);
-  const outputCount = elementCount(modelSpecOf(container.model.topology).outputShape);
+  const width = elementCount(modelSpecOf(container.model.topology).outputShape);
+  const outputCount = task === 'classification' ? Math.max(2, width) : width;
   const columns = columnsOf(task, (output) => preparation.outputs?.[output] ?? `${output}`, outputCount);
   return {
     header: (idName) => [idName, ...columns],

@@ -13,7 +13,7 @@ import type { TaskName } from '../tasks/task.ts';
 import { scoreContainer } from './evaluate.ts';
 import { predict } from './predict.ts';
 import type { OpenCompute } from './predict-samples.ts';
-import { usageOf } from './usage-of.ts';
+import { referenceOf, usageOf } from './usage-of.ts';
 
 /** A model's metrics on a test set, as `murmur evaluate --json` prints them. */
 export interface Evaluation extends Scores {
@@ -59,7 +59,7 @@ async function hasImageColumn(path: string): Promise<boolean> {
 }
 
 async function evaluateTestSet(container: Container, init: EvaluateInit): Promise<TaskEvaluation> {
-  const dataset = await loadTestSet(init.path, init.seed, nodeDisk, '--data');
+  const dataset = await loadTestSet(init.path, init.seed, nodeDisk, '--data', referenceOf(container));
   const score = await scoreContainer(container, { dataset, openCompute: init.openCompute });
   const warnings = [...(dataset.warnings ?? []), ...decodingWarnings(container.usage, dataset)];
   init.onRemarks({ notes: [], warnings });

@@ -3,6 +3,7 @@ import type { Compute } from '../compute/compute.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import type { ModelSpec, Topology } from '../models/model-spec.ts';
+import { asTwoLogits } from '../tasks/binary-logit.ts';
 import type { Task } from '../tasks/task.ts';
 import { answerOf, type PredictedRow, type PredictionScore } from './prediction.ts';
 import type { InputSamples } from './samples.ts';
@@ -48,7 +49,8 @@ export async function predictSamples(
       const name = samples.name(index);
       const id = samples.ids?.values[index] ?? name;
       const position = positions.get(index);
-      const outputs = position === undefined ? null : batchOutputs.subarray(position * width, (position + 1) * width);
+      const raw = position === undefined ? null : batchOutputs.subarray(position * width, (position + 1) * width);
+      const outputs = raw !== null && task.name === 'classification' && width === 1 ? asTwoLogits(raw) : raw;
       if (outputs === null || !outputs.every(Number.isFinite)) {
         if (outputs !== null) overflowed.push(name);
         take({ idName, id, name, prediction: null, outputs: NO_OUTPUTS });

@@ -1,4 +1,5 @@
 import { imagePreparation } from '../data/images/normalization.ts';
+import type { Reference } from '../data/reference.ts';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
@@ -28,4 +29,10 @@ function sidesOf(inputShape: readonly number[]): readonly number[] | null {
   if (first === FLAT_COLOR) return [32, 32, 3];
   const side = Math.sqrt(first!);
   return inputShape.length === 1 && Number.isInteger(side) ? [side, side] : null;
+}
+
+/** The preprocessing of a saved model. */
+export function referenceOf(saved: Pick<Container, 'usage' | 'model'>): Reference {
+  const { inputShape } = modelSpecOf(saved.model.topology);
+  return { ...usageOf(saved), field: 'start', sampleShape: inputShape, isAssumed: saved.usage === undefined };
 }

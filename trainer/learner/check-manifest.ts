@@ -22,11 +22,13 @@ export function requireKnownParts({
   exchange,
   compression,
   task,
-}: Pick<Manifest, 'peers' | 'data' | 'training' | 'exchange' | 'compression'> & {
+}: Pick<Manifest, 'peers' | 'training' | 'exchange' | 'compression'> & {
+  readonly data: Omit<Manifest['data'], 'path'>;
   readonly task?: { readonly name: string | null } | undefined;
 }): void {
   if (task?.name) lookUpRegistered(tasks, task.name, 'task.name');
   requireKnownOptions(data);
+  requireOneSplit(data);
   optimizerOf(training);
   for (const goal of [compression.goal ?? []].flat()) fileGoal(goal);
   for (const name of [compression.pruner].flat()) prunerOf(name);
@@ -46,6 +48,13 @@ export function requireKnownParts({
     const hint = 'use fewer peers, or set exchange.untrusted to false';
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
+}
+
+function requireOneSplit({ shards, labelsPerPeer, ...data }: Omit<Manifest['data'], 'path'>): void {
+  const field = (['dirichlet', 'sizes'] as const).find((name) => data[name] !== undefined);
+  if (field === undefined || (shards !== 'own' && labelsPerPeer === null)) return;
+  const problem = `cannot be combined with ${shards === 'own' ? 'private data' : 'data.labelsPerPeer'}`;
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: `data.${field}`, problem, hint: 'remove one of them' });
 }
 
 /** Throws CONFIG_INVALID if a pruner or quantizer is incompatible with the model or with the other settings. */

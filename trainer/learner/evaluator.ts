@@ -1,5 +1,5 @@
 import type { EvaluationScope } from '../../peer/learner/learner.ts';
-import { type Goal, reaches, type Scores } from '../../src/metrics.ts';
+import { reaches, type Scores, type Target } from '../../src/metrics.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import { type EvaluationSamples, pickSamples } from '../data/sampling/evaluation-samples.ts';
 import type { SharedModel } from './shared-model.ts';
@@ -22,10 +22,10 @@ export interface Evaluation {
 export class Evaluator implements Record<EvaluationScope, (parameters: Float32Array) => Promise<Evaluation>> {
   readonly #model: Pick<SharedModel, 'evaluate'>;
   readonly #samples: EvaluationSamples;
-  readonly #target: Goal;
+  readonly #target: Target;
   #hardest: Minibatch | null = null;
 
-  constructor(model: Pick<SharedModel, 'evaluate'>, samples: EvaluationSamples, target: Goal) {
+  constructor(model: Pick<SharedModel, 'evaluate'>, samples: EvaluationSamples, target: Target) {
     this.#model = model;
     this.#samples = samples;
     this.#target = target;

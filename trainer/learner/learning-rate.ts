@@ -25,11 +25,9 @@ export class Schedule {
     return learningRate * factorOf(schedule, progress) * warmupFactor(progress, warmup);
   }
 
-  /**
-   * Returns the L1 penalty coefficient. It is 0 after pruning, so that the remaining weights are free to fit the data.
-   */
-  l1(swarmSamples: number): number {
-    return this.progress(swarmSamples) < QUANTIZE_FROM ? this.#manifest.training.l1 : 0;
+  /** Returns the L1 penalty coefficient. It is 0 after pruning, so that the remaining weights are free to fit the data. */
+  l1(compressionProgress: number): number {
+    return compressionProgress < QUANTIZE_FROM ? this.#manifest.training.l1 : 0;
   }
 
   /** Returns the completed fraction of the run, in [0, 1]. */

@@ -3,19 +3,18 @@ import { restoreTensors, type StoredTensor } from '../../src/compression/coded-t
 import { merit } from '../../src/metrics.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { isTrainable, type TensorSlot } from '../../src/variable-layout.ts';
+import type { TensorSlot } from '../../src/variable-layout.ts';
 import { distill } from '../compression/model/distillation.ts';
-import { fileBytes } from '../compression/model/file-size.ts';
-import { foldNorms } from '../compression/model/fold-norms.ts';
+import type { FileSizer } from '../compression/model/file-size.ts';
 import type { ModelCompressor, Student } from '../compression/model/model-compressor.ts';
 import { shrink } from '../compression/model/shrink.ts';
 import { smallestStudent } from '../compression/model/smallest-student.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
 import type { EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
-import { encodeContainer } from '../formats/mur/encode-container.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
+import { encodeModelFile, usageOfData } from './model-file.ts';
 import type { SharedModel } from './shared-model.ts';
 
 export interface ModelExportComponents {
@@ -27,6 +26,7 @@ export interface ModelExportComponents {
   readonly shard: Uint32Array;
   /** Memory of the model's size, which any call may overwrite. */
   readonly scratch: Float32Array;
+  readonly sizeOf: FileSizer;
   /** Whether the saved model is always the shared weights, so that the two can use the same memory. */
   readonly isLossless: boolean;
 }
@@ -55,18 +55,41 @@ export class ModelExport {
    */
   async updateMasks(progress: number): Promise<Uint8Array | null> {
     const { compressor, model } = this.#components;
-    if (!compressor.isDue(progress)) return null;
+    if (!compressor.isDue(progress) || this.#isExported) return null;
     const shared = this.#values();
     await compressor.observe(shared, (tensor) => model.layerInputs(tensor, shared));
     compressor.refresh(shared, progress);
     return compressor.trainableMask();
   }
 
+  /**
+   * Trims the model to its size goal once that is due, and returns whether it is as compressed as its file has to be.
+   * Returns undefined for a dense model, and before the end for one that is compressed after training.
+   */
+  finish(isFinal: boolean): boolean | undefined {
+    const { compressor, sizeOf } = this.#components;
+    const { loss, student } = compressor;
+    if (loss === undefined && student === undefined) {
+      if (compressor.replicaSize === undefined) return undefined;
+      const shared = this.#values();
+      if (!this.#isExported) {
+        compressor.trim(shared);
+        // A model that counts for a target has at most its density.
+        if (this.#manifest.target.value !== null) compressor.settle(shared);
+      }
+      return compressor.isFinished(shared);
+    }
+    if (!isFinal) return undefined;
+    if (this.#smallest?.of !== this.#fingerprint()) return false;
+    const bytes = student?.budget.bytes;
+    return bytes === undefined || sizeOf(this.#smallest.tensors) <= bytes;
+  }
+
   /** Applies post-training compression if the peer's budget calls for it. `samples` measure the drop in score. */
   async shrink(samples: EvaluationSamples): Promise<void> {
     const { loss, student } = this.#components.compressor;
     const of = this.#fingerprint();
-    if (this.#smallest?.of === of || this.#exported === of) return;
+    if (this.#smallest?.of === of || this.#isExported) return;
     if (loss !== undefined) this.#smallest = { of, tensors: await this.#smallestWithin(loss, samples) };
     else if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
   }
@@ -76,21 +99,23 @@ export class ModelExport {
    * student. Students differ from the original on more samples, so they are evaluated on the whole test set.
    */
   async #smallestWithin(loss: number, samples: EvaluationSamples): Promise<readonly StoredTensor[]> {
-    const { student, coder } = this.#components.compressor;
-    const { layout } = this.#components.model;
+    const { compressor, model, sizeOf } = this.#components;
+    const { student } = compressor;
+    const { layout } = model;
     const shrunk = await this.#shrunk(loss, samples.subset);
     if (student === undefined) return shrunk;
     const own = await this.#meritOf(this.#values(), samples.whole);
-    const target = merit(this.#manifest.target.value, this.#manifest.target.metric);
+    const { metric, value } = this.#manifest.target;
+    const target = value === null ? Number.POSITIVE_INFINITY : merit(value, metric);
     // If the model has reached the target, a student must reach it too.
     const least = own >= target ? Math.max(target, own - loss) : own - loss;
-    const toBeat = fileBytes(shrunk, layout, coder);
+    const toBeat = sizeOf(shrunk);
     const smallest = await smallestStudent(toBeat, async (bytes) => {
       const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } });
       restoreTensors(tensors, layout, this.#restored);
       return (await this.#meritOf(this.#restored, samples.whole)) >= least ? tensors : null;
     });
-    return smallest !== null && fileBytes(smallest, layout, coder) < toBeat ? smallest : shrunk;
+    return smallest !== null && sizeOf(smallest) < toBeat ? smallest : shrunk;
   }
 
   async #meritOf(parameters: Float32Array, samples: Minibatch): Promise<number> {
@@ -99,12 +124,12 @@ export class ModelExport {
   }
 
   async #distilled(student: Student): Promise<readonly StoredTensor[]> {
-    const { model, dataset, shard } = this.#components;
+    const { model, dataset, shard, sizeOf } = this.#components;
     const { training, seed } = this.#manifest;
     const minibatches = new Minibatches(dataset, shard, training.batchSize, seededRandom(seed).fork('distillation'));
     const shared = this.#values();
     const teach = await model.teacher(shared);
-    return distill({ model, nextBatch: () => teach(minibatches.next()) }, shared, student);
+    return distill({ model, sizeOf, nextBatch: () => teach(minibatches.next()) }, shared, student);
   }
 
   #shrunk(loss: number, samples: Minibatch): Promise<readonly StoredTensor[]> {
@@ -117,9 +142,10 @@ export class ModelExport {
     return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, layerInputs });
   }
 
-  /** Writes the weights to `into` exactly as a reader of the model file would decode them. */
-  restore(into: Float32Array): void {
-    restoreTensors(this.#tensors(), this.#components.model.layout, into);
+  /** Writes the weights to `into` exactly as a reader of the model file would decode them, or else without compression. */
+  restore(into: Float32Array, isDense: boolean): void {
+    if (isDense) into.set(this.#values());
+    else restoreTensors(this.#tensors(), this.#components.model.layout, into);
   }
 
   /** Returns the `.mur` file. These weights are not compressed any further, so later scores describe this file. */
@@ -134,24 +160,22 @@ export class ModelExport {
 
   async #file(): Promise<Uint8Array> {
     const { compressor, model, dataset } = this.#components;
-    const { task, preparation } = dataset;
     const fingerprint = this.#fingerprint();
-    const learned = [...this.#tensors()];
+    const learned = this.#tensors();
     restoreTensors(learned, model.layout, this.#restored);
     const all = await model.complete(this.#restored);
-    const { topology, layout } = modelSpecOf(this.#manifest.model.topology);
-    const tensors = layout.tensors.map((slot) =>
-      isTrainable(slot) ? learned.shift()! : all.slice(slot.offset, slot.offset + slot.size),
-    );
-    const folded = foldNorms({ topology, tensors });
-    const named = { name: this.#manifest.model.name, topology: folded.topology };
-    const usage = preparation && { usage: { task, preparation } };
-    return encodeContainer({ model: named, fingerprint, tensors: folded.tensors, ...usage }, compressor.coder);
+    const otherTensor = ({ offset, size }: TensorSlot) => all.slice(offset, offset + size);
+    const header = { model: this.#manifest.model, fingerprint, usage: usageOfData(dataset), coder: compressor.coder };
+    return encodeModelFile(header, learned, otherTensor);
   }
 
   #tensors(): readonly StoredTensor[] {
     if (this.#smallest?.of === this.#fingerprint()) return this.#smallest.tensors;
     return this.#components.compressor.tensors(this.#values());
+  }
+
+  get #isExported(): boolean {
+    return this.#exported !== null && this.#exported === this.#fingerprint();
   }
 
   #fingerprint(): string {

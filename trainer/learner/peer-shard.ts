@@ -13,8 +13,20 @@ export function peerShard(
   { seed, peers, data }: ShardingConfig,
   peer: number,
 ): Shard {
-  const { labelsPerPeer, shards } = data;
-  return shardOf(dataset, shards === 'own' ? shards : { peers, peer, labelsPerPeer, random: seededRandom(seed) });
+  return shardOf(dataset, data.shards === 'own' ? 'own' : { ...data, peers, peer, random: seededRandom(seed) });
+}
+
+/** Whether the peers count by the sizes of their shards. An untrusted peer could claim any size. */
+export function countsBySize({
+  data,
+  exchange,
+}: {
+  readonly data: Pick<Manifest['data'], 'shards' | 'dirichlet' | 'sizes' | 'weighting'>;
+  readonly exchange: Pick<Manifest['exchange'], 'untrusted'>;
+}): boolean {
+  const { shards, dirichlet, sizes, weighting } = data;
+  const mayDiffer = shards === 'own' || dirichlet !== undefined || sizes !== undefined;
+  return mayDiffer && weighting !== 'equal' && !exchange.untrusted;
 }
 
 /** Returns the random generator that determines a peer's sample order. */

@@ -25,7 +25,8 @@ async function* readStart(path: string, warn: Warn): AsyncIterable<Uint8Array> {
 
 /** Removes this machine's paths and backend. A required path becomes a placeholder, which the receiver replaces. */
 function withoutLocalFields(manifest: Manifest): Manifest {
-  const { data, start } = manifest;
+  const { start } = manifest;
+  const { paths: _, ...data } = manifest.data;
   return {
     ...manifest,
     start: start && { ...start, path: '-' },

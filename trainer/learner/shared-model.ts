@@ -1,5 +1,11 @@
 import type { Scores } from '../../src/metrics.ts';
-import { isTrainable, type Layout, type TensorSlot, trainableLayout } from '../../src/variable-layout.ts';
+import {
+  isTrainable,
+  type Layout,
+  type TensorSlot,
+  trainableLayout,
+  usesBatchStatistics,
+} from '../../src/variable-layout.ts';
 import type { Compute, LayerInputs } from '../compute/compute.ts';
 import { DeviceModel } from '../compute/device/device-model.ts';
 import { DeviceLearner } from '../compute/device-learner.ts';
@@ -115,7 +121,7 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
   async complete(parameters: Float32Array): Promise<Float32Array> {
     if (this.#isAllTrainable) return parameters;
     this.#setParameters(parameters);
-    if (!this.#isMeasured && this.#compute.layout.tensors.some(({ role }) => role === 'statistic')) {
+    if (!this.#isMeasured && usesBatchStatistics(this.#compute.layout)) {
       this.#measuredOn ??= this.#samples();
       await this.#compute.measure(this.#all, this.#measuredOn);
       this.#isMeasured = true;

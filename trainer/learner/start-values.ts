@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import type { Layout } from '../../src/variable-layout.ts';
-import { isTrainable, trainableLayout } from '../../src/variable-layout.ts';
+import { isMeasured, isTrainable, type Layout, trainableLayout } from '../../src/variable-layout.ts';
+import { NEW_HEAD_HINT } from '../data/reference.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { openContainer } from '../machine/container-file.ts';
 import type { Manifest } from '../manifest.ts';
@@ -52,7 +52,12 @@ export async function readTrainableStart(manifest: InitialWeights): Promise<Int3
  * @throws CONFIG_INVALID if its weights do not fit the run's model.
  */
 export async function readStart(manifest: InitialWeights): Promise<Float32Array | null> {
-  const { start } = manifest;
+  const container = await openStart(manifest);
+  return container && startParameters(container, manifest);
+}
+
+/** Reads the run's start file, if it has one. Throws FILE_INVALID if that is missing or has the wrong checksum. */
+export async function openStart({ start }: Pick<Manifest, 'start'>): Promise<Container | null> {
   if (start === null) return null;
   const hash = createHash('sha256');
   const container = await openContainer(start.path, hash).catch((error) => {
@@ -61,7 +66,7 @@ export async function readStart(manifest: InitialWeights): Promise<Float32Array 
   if (hash.digest('hex') !== start.sha256) {
     throw invalidStart(start.path, 'does not match the checksum in the manifest');
   }
-  return startParameters(container, manifest);
+  return container;
 }
 
 /** The settings that initial weights must be compatible with: the model and the fixed-point range. */
@@ -79,17 +84,12 @@ export interface Startable {
 export function startParameters(container: Container, { model, exchange, seed = 0 }: Startable): Float32Array {
   const { layout } = modelSpecOf(model.topology);
   const given = modelSpecOf(container.model.topology).layout;
-  if (hasNorms(layout) && !hasNorms(given)) {
-    const problem =
-      "lacks the batch norm layers of the run's model, because they are folded into other layers on export";
-    throw incompatibleStart(problem, FOLDED_HINT);
-  }
   const adapts = isAdapted(layout) && !isAdapted(given);
   const difference = modelDifference(
     [container.model.topology, adapts ? withoutAdapters(model.topology) : model.topology],
     ['in the start file', "in the run's model"],
   );
-  if (difference !== null) throw incompatibleStart(difference, 'use the same model in both, or set start to null');
+  if (difference !== null) throw incompatibleStart(difference, `use the same model in both, or ${NEW_HEAD_HINT}`);
   let parameters = parametersOf(container);
   if (adapts) {
     const weights = new Map(
@@ -98,6 +98,8 @@ export function startParameters(container: Container, { model, exchange, seed = 
     parameters = initialParameters(layout, seededRandom(seed).fork('start'));
     for (const { name, offset } of layout.tensors) parameters.set(weights.get(name) ?? [], offset);
   }
+  // These are measured again, and need not fit into the fixed-point range.
+  for (const { offset, size } of layout.tensors.filter(isMeasured)) parameters.fill(0, offset, offset + size);
   const largest = MAX_FIXED_POINT_VALUE * fixedPointUnit(exchange.latticeBits);
   const tooLarge = parameters.find((value) => !(Math.abs(value) <= largest));
   if (tooLarge !== undefined) {
@@ -107,15 +109,6 @@ export function startParameters(container: Container, { model, exchange, seed = 
     );
   }
   return parameters;
-}
-
-const FOLDED_HINT =
-  'to train the folded model, convert the file with murmur export --to tfjs ' +
-  'and use the resulting model.json as both model and start';
-
-/** Whether a model has batch norm layers. */
-export function hasNorms({ tensors }: Layout): boolean {
-  return tensors.some(({ role }) => role === 'statistic');
 }
 
 function isAdapted({ tensors }: Layout): boolean {

@@ -1,7 +1,7 @@
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { contributionFactor, type SwarmConfig } from '../../src/swarm-config.ts';
 import { type Layout, trainableLayout } from '../../src/variable-layout.ts';
-import { maxAllowedLoss } from '../compression/model/budget.ts';
+import { kindsOfReplica, maxAllowedLoss } from '../compression/model/budget.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
@@ -21,6 +21,7 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
     evaluation,
     target,
     targetMargin: maxAllowedLoss(manifest),
+    compresses: manifest.compression.enabled && kindsOfReplica(manifest).some((kind) => kind !== null),
     limits,
     maxUpdateNorm: updateNormLimit(manifest, layout),
     manifest,

@@ -12,6 +12,7 @@ import { REFRESHES } from '../../src/compression/schedule.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { usesBatchStatistics } from '../../src/variable-layout.ts';
 import { budgetOf, compresses } from '../compression/model/budget.ts';
 import { createCompressor } from '../compression/model/create-compressor.ts';
 import type { ModelCompressor } from '../compression/model/model-compressor.ts';
@@ -32,11 +33,13 @@ import { Schedule } from './learning-rate.ts';
 import { LocalSteps } from './local-steps.ts';
 import { lossProbe } from './loss-probe.ts';
 import { ModelExport } from './model-export.ts';
+import { fileSizer, usageOfData } from './model-file.ts';
 import { peerShard, sampleRandom } from './peer-shard.ts';
 import { PolyakLimit } from './polyak-limit.ts';
 import { SharedModel } from './shared-model.ts';
-import { hasNorms, startValues } from './start-values.ts';
+import { startValues } from './start-values.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
+import { describeTrainer } from './trainer-info.ts';
 
 /** On a CPU, a step with fewer multiply-adds spends more on calls to TensorFlow's optimizer than it would on copies. */
 const MIN_DEVICE_WORK = 2 ** 23;
@@ -124,6 +127,8 @@ class Trainer implements Learner {
   readonly #steps: LocalSteps;
   /** The weights that the model currently trains or evaluates with. */
   readonly #scratch: Float32Array;
+  /** See `LocalRound.compressionProgress`. */
+  #progress = 0;
 
   constructor(parts: TrainerParts, manifest: Manifest, shard: number) {
     const { model, dataset, samples } = parts;
@@ -131,10 +136,11 @@ class Trainer implements Learner {
     const { training, seed } = manifest;
     const { indices, skew } = peerShard(dataset, manifest, shard);
     const budget = budgetOf(manifest, shard);
-    const compressor = createCompressor(model.layout, budget);
+    const sizeOf = fileSizer(manifest, usageOfData(dataset), budget?.coder);
+    const compressor = createCompressor(model.layout, budget, sizeOf);
     const optimizer = optimizerOf(training).create(model.layout, training);
     const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
-    const limit = new PolyakLimit(training, hasNorms(parts.compute.layout));
+    const limit = new PolyakLimit(training, usesBatchStatistics(parts.compute.layout));
     const stepParts = { limit, model, replica, lookahead, compressor, optimizer, minibatches, local: parts.weights };
     // With a pinned plan, pruning and the poisoning detector need the residual in host memory.
     const { untrusted } = manifest.exchange;
@@ -145,7 +151,7 @@ class Trainer implements Learner {
       !isPlanned(strategyOf(manifest.exchange), manifest.exchange);
     const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
 
-    this.info = describe(parts, manifest, shard, indices.length);
+    this.info = describeTrainer(parts, manifest, shard, indices);
     this.labelSkew = skew;
     this.sharedRefreshes = compresses(budget) ? REFRESHES : 0;
     this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
@@ -164,7 +170,16 @@ class Trainer implements Learner {
     this.#compressor = compressor;
     this.#scratch = new Float32Array(model.layout.size);
     this.#export = new ModelExport(
-      { replica, compressor, model, dataset, shard: indices, scratch: this.#scratch, isLossless: budget === null },
+      {
+        replica,
+        compressor,
+        model,
+        dataset,
+        shard: indices,
+        scratch: this.#scratch,
+        sizeOf,
+        isLossless: budget === null,
+      },
       manifest,
     );
     this.#evaluator = new Evaluator(model, samples, manifest.target);
@@ -190,25 +205,29 @@ class Trainer implements Learner {
     learningRateScale,
     minLearningRateScale: minFactor = 1,
     swarmSamples,
+    compressionProgress = 0,
     phase,
   }: LocalRound): Promise<number> {
     if (phase !== undefined) this.#compressor.enter(phase);
+    this.#progress = Math.max(this.#progress, compressionProgress);
     await this.#updateMasks(swarmSamples);
     const rate = this.#schedule.rate(swarmSamples) * learningRateScale;
-    const l1 = this.#schedule.l1(swarmSamples);
+    const l1 = this.#schedule.l1(this.#progress);
     const { clipNorm } = this.#manifest.training;
     return this.#steps.run({ localSteps: steps, rate, minFactor, l1, clipNorm }, this.#scratch);
   }
 
-  /** Scores the model as it would be saved, after pruning and quantization. */
+  /** Scores the model as it would be saved. Until compression begins, a run with a target scores the dense weights. */
   async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<LearnerScores> {
     await this.#updateMasks(swarmSamples);
     if (scope === 'final') await this.#export.shrink(this.#samples);
-    this.#export.restore(this.#scratch);
+    const isDense = scope !== 'final' && this.#manifest.target.value !== null && this.#compressor.isPending;
+    const isCompressed = isDense ? false : this.#export.finish(scope === 'final');
+    this.#export.restore(this.#scratch, isDense);
     const { scores, whole } = await this.#evaluator[scope](this.#scratch);
     const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
     const latentAccuracy = scope === 'final' ? await this.#localAccuracy() : null;
-    return { ...scores, whole, replicaBytes, latentAccuracy };
+    return { ...scores, whole, replicaBytes, latentAccuracy, isCompressed };
   }
 
   save(): Promise<Uint8Array> {
@@ -241,24 +260,8 @@ class Trainer implements Learner {
 
   /** Recomputes pruning masks and codebooks when they are due. */
   async #updateMasks(swarmSamples: number): Promise<void> {
-    const mask = await this.#export.updateMasks(this.#schedule.progress(swarmSamples));
+    this.#progress = Math.max(this.#progress, this.#schedule.progress(swarmSamples));
+    const mask = await this.#export.updateMasks(this.#progress);
     if (mask !== null) this.#optimizer.clearPruned(mask);
   }
-}
-
-function describe(
-  { compute, dataset }: TrainerParts,
-  { data }: Manifest,
-  shard: number,
-  shardSamples: number,
-): LearnerInfo {
-  // Only the first peer warns about data that all peers share.
-  const messages = shard === 0 || data.shards === 'own' ? (dataset.warnings ?? []) : [];
-  return {
-    backend: compute.backend,
-    shardSamples,
-    testSamples: dataset.test.count,
-    dataDigest: dataset.digest,
-    warnings: messages.map((message) => ({ code: 'DATA_VALUES', message })),
-  };
 }

@@ -51,6 +51,16 @@ export const optimizers = new Map<string, OptimizerKind>([
     },
   ],
   [
+    // The defaults of TensorFlow.js and PyTorch. Without weight decay, it is the same as AdamW.
+    'adam',
+    {
+      create: (...given) => new AdamW(...given),
+      onDevice: deviceAdam(false),
+      isNormalized: true,
+      defaults: { learningRate: 0.001, beta2: 0.999 },
+    },
+  ],
+  [
     'adamw',
     {
       create: (...given) => new AdamW(...given),

@@ -1,14 +1,15 @@
 import type * as core from '@tensorflow/tfjs-core';
 import type { Scores } from '../../src/metrics.ts';
 import { fused } from '../models/layers/fused.ts';
+import { withBinaryLogit } from './binary-logit.ts';
 import type { TargetMismatch, Task, TaskKind, TaskSettings } from './task.ts';
 
-/** Single-label classification. Each target is a class index, and the model outputs one logit per class. */
+/** Single-label classification. Each target is a class index, and the model outputs one logit per class, or only one for two classes. */
 export const classification: TaskKind = {
   settings: ['labelSmoothing', 'classWeights'],
 
   create(settings): Task {
-    return {
+    return withBinaryLogit({
       name: 'classification',
       metrics: ['accuracy', 'loss', 'error'],
       loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
@@ -16,7 +17,7 @@ export const classification: TaskKind = {
       scores: scoreClasses,
       scoresOn: scoreClassesOn,
       checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'class'),
-    };
+    });
   },
 };
 

@@ -7,6 +7,7 @@ import type { Clock } from '../../../src/support/clock.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { peerRandom } from '../../../src/swarm-config.ts';
 import { readFloats } from '../../checkpoint/checkpoint.ts';
+import type { SiteShare } from '../../membership/site-weights.ts';
 import type { BatchLosses, LossProbe } from '../../replica/guards/loss-probe.ts';
 import type { LearnerInfo } from '../../replica/replica-host.ts';
 import type { StepScaling } from '../../replica/step-scaling.ts';
@@ -38,9 +39,10 @@ export interface LearnerTraits {
   readonly sharedRefreshes: number | null;
 }
 
-export interface StepsRequest extends Pick<LocalRound, 'steps' | 'swarmSamples'>, WeightChanges {
-  /** The number of contributing peers, including this one. */
-  readonly members: number;
+export interface StepsRequest
+  extends Pick<LocalRound, 'steps' | 'swarmSamples' | 'compressionProgress'>,
+    WeightChanges {
+  readonly site: SiteShare;
   readonly phase: ReplicaPhase;
   /** A copy of the shared sum, if the learner needs a fresh one. */
   readonly shared: SharedCopy | null;
@@ -123,7 +125,8 @@ export class LearnerRunner {
   async train({
     steps,
     swarmSamples,
-    members,
+    compressionProgress,
+    site,
     phase,
     shared,
     correction,
@@ -143,8 +146,9 @@ export class LearnerRunner {
     const loss = await learner.train({
       steps,
       swarmSamples,
+      compressionProgress,
       phase,
-      ...learningRateScalesOf(learner.stepScaling ?? 'linear', members),
+      ...learningRateScalesOf(learner.stepScaling ?? 'linear', site),
     });
     await learner.deviceResidual?.syncToHost();
     this.#drawn += steps * this.#batchSize;
@@ -231,9 +235,9 @@ export class LearnerRunner {
  */
 function learningRateScalesOf(
   scaling: StepScaling,
-  members: number,
+  { weight, peers }: SiteShare,
 ): Pick<LocalRound, 'learningRateScale' | 'minLearningRateScale'> {
   return scaling === 'adaptive'
-    ? { learningRateScale: Math.min(members, LINEAR_PEERS) ** (1 / 4) }
-    : { learningRateScale: 1, minLearningRateScale: 1 / members };
+    ? { learningRateScale: weight * Math.min(peers, LINEAR_PEERS) ** (1 / 4) }
+    : { learningRateScale: weight, minLearningRateScale: 1 / peers };
 }

@@ -5,6 +5,7 @@ import { isFailure } from '../../../src/support/errors.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { PartitionSync, RoundReport } from '../../sync/partition-sync.ts';
+import type { CompressionSchedule } from '../compression-schedule.ts';
 import type { Upload } from './learner-runner.ts';
 import type { SharedCopy } from './own-weights.ts';
 import type { StreamedHost } from './streamed-host.ts';
@@ -16,6 +17,7 @@ export interface LearnerSyncComponents {
   readonly host: StreamedHost;
   readonly partitions: PartitionSync;
   readonly transfer: WeightTransfer;
+  readonly compression: CompressionSchedule;
 }
 
 /** The steps of one round, and the weights of its range afterward. */
@@ -92,7 +94,7 @@ export class LearnerSync {
   }
 
   async #takeSteps(): Promise<TakenSteps> {
-    const { engine, clock, host, partitions, transfer } = this.#components;
+    const { engine, clock, host, partitions, transfer, compression } = this.#components;
     const { batchSize, limits, layout } = this.#config;
     const { steps: plannedSteps, collectSteps, partition } = partitions.next;
     const members = engine.node.split.contributing();
@@ -104,7 +106,8 @@ export class LearnerSync {
     for (let taken = 0; ; taken += collectSteps) {
       const steps = Math.min(collectSteps, localSteps - taken);
       const swarmSamples = firstSamples + taken * members * batchSize;
-      const shared = await this.#sharedIfDue(swarmSamples);
+      const compressionProgress = compression.progress(swarmSamples);
+      const shared = await this.#sharedIfDue(compressionProgress);
       const changes = this.#copying(() => ({ replaced: transfer.download(), added: transfer.collect() }));
       const synced = taken + steps < localSteps ? null : (partition ?? { low: 0, high: layout.size });
       const { isMixed, isDense } = partitions.schedule;
@@ -113,7 +116,8 @@ export class LearnerSync {
         phase: { isMixed, isDense },
         steps,
         swarmSamples,
-        members,
+        compressionProgress,
+        site: engine.node.sites.share(members),
         shared,
         synced,
         correction: this.#correction,
@@ -131,11 +135,11 @@ export class LearnerSync {
     }
   }
 
-  async #sharedIfDue(swarmSamples: number): Promise<SharedCopy | null> {
+  async #sharedIfDue(progress: number): Promise<SharedCopy | null> {
     const { host } = this.#components;
     const { sharedRefreshes } = host.traits;
     if (sharedRefreshes !== null) {
-      const interval = Math.floor(Math.min(1, swarmSamples / this.#config.limits.samples) * sharedRefreshes);
+      const interval = Math.floor(progress * sharedRefreshes);
       if (interval <= this.#refreshedIn) return null;
       this.#refreshedIn = interval;
     }

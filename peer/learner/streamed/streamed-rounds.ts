@@ -53,11 +53,13 @@ export class StreamedRounds implements Rounds {
     );
     const weights = new LoopWeights({ replica: replica.core.replica, pool: inlinePool, start: null }, layout, null);
     const supervise = (task: Promise<void>) => this.#supervise(task);
-    const progress = () => ({
-      steps: engine.node.metrics.swarm.samples() / (config.peers * config.batchSize),
-      maxSteps: planning.maxSteps,
-      pace: 1,
-    });
+    const { compression } = init;
+    const progress = () => {
+      const samples = engine.node.metrics.swarm.samples();
+      const stepSamples = config.peers * config.batchSize;
+      const scheduled = compression.earlyStart === null ? samples : compression.progress(samples) * compression.samples;
+      return { steps: scheduled / stepSamples, maxSteps: Math.ceil(compression.samples / stepSamples), pace: 1 };
+    };
     const partitions = new PartitionSync(
       { network, clock, engine, replica, weights, supervise, progress },
       { config, layout, batchSize: null, depth: 1 },
@@ -67,7 +69,7 @@ export class StreamedRounds implements Rounds {
     this.#host = host;
     this.#config = config;
     this.#partitions = partitions;
-    this.#sync = new LearnerSync({ engine, clock, host, partitions, transfer }, config);
+    this.#sync = new LearnerSync({ engine, clock, host, partitions, transfer, compression }, config);
     this.#closing = new ClosingPasses(
       { engine, clock, replica: replica.core.replica, pause, rule: partitions.rule, pool: inlinePool },
       config,

@@ -232,14 +232,16 @@ export class RoundRunner {
     return (members * relativeStep(before, sampleEntries(residual), weights)) / Math.sqrt(setting.localSteps);
   }
 
-  #train({ members, delayRounds, swarmSamples, setting }: RoundInput): Promise<number> | number {
+  #train(input: RoundInput): Promise<number> | number {
+    const { members, delayRounds, swarmSamples, compressionProgress, setting, site } = input;
     const { strategy, config } = this.#components;
     const { localSteps } = setting;
     const { labelSkew = 0 } = this.#learner;
     const rule = (strategy.addsUp ?? strategy.isShared) ? config.exchange.contribution : 'sum';
-    const contribution = contributionFactor(rule, members, localSteps);
+    const { weight, peers } = site !== undefined && strategy.isShared ? site : { weight: 1, peers: members };
+    const learningRateScale = weight * contributionFactor(rule, peers, localSteps);
     this.#lookahead.beginRound({ members, localSteps, delayRounds, labelSkew });
-    return this.#learner.train({ steps: setting.localSteps, learningRateScale: contribution, swarmSamples });
+    return this.#learner.train({ steps: localSteps, learningRateScale, swarmSamples, compressionProgress });
   }
 
   /**

@@ -4,6 +4,7 @@ import { Engine } from '../../engine/engine.ts';
 import type { WaitOptions } from '../../engine/round-driver.ts';
 import type { StartupHooks } from '../../engine/startup.ts';
 import type { Completeness } from '../../membership/split-watch.ts';
+import type { CompressionSchedule } from '../compression-schedule.ts';
 import type { LearnerHost } from '../learner-host.ts';
 import type { Rounds, RoundsComponents, RoundsInit } from '../rounds.ts';
 import type { Strategy } from '../strategy.ts';
@@ -14,6 +15,7 @@ export class WholeRounds implements Rounds {
   readonly engine: Engine;
   readonly #replica: LearnerHost;
   readonly #strategy: Strategy;
+  readonly #compression: CompressionSchedule;
   #coordinator: Coordinator = {};
 
   constructor(components: RoundsComponents<LearnerHost>, init: RoundsInit, strategy: Strategy) {
@@ -21,6 +23,7 @@ export class WholeRounds implements Rounds {
     const { config } = init;
     this.#replica = replica;
     this.#strategy = strategy;
+    this.#compression = init.compression;
     this.engine = new Engine(components, {
       ...init,
       planning: {
@@ -50,7 +53,9 @@ export class WholeRounds implements Rounds {
     const bound = { ...wait, isBlocked: () => this.#coordinator.isBlocking ?? false };
     counters.blocked(await rounds.wait(bound));
     if (node.exchange.catchUp.ready) await rounds.absorb();
-    const output = await this.#replica.round({ arrived: rounds.takeArrived(), ...rounds.begin() });
+    const input = { arrived: rounds.takeArrived(), ...rounds.begin() };
+    const compressionProgress = this.#compression.progress(input.swarmSamples);
+    const output = await this.#replica.round({ ...input, compressionProgress });
     rounds.end({ ...output, published: output });
     await this.engine.checkpoints.saveIfDue();
     if (this.#strategy.isCollective) counters.blocked(await rounds.wait(bound));

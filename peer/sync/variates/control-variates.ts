@@ -123,7 +123,9 @@ export class ControlVariates {
   }
 
   #hold(peer: PeerName, announcement: Announcement): void {
-    this.#held.set(peer, { ...measure(announcement, this.#sides), step: this.#step });
+    const { sites, members } = this.#components.engine.node;
+    const siteWeight = sites.ratioOf(members.get(peer));
+    this.#held.set(peer, { ...measure(announcement, this.#sides), siteWeight, step: this.#step });
     this.#hasChanged = true;
   }
 

@@ -7,8 +7,8 @@ const SPREAD = { rows: 0.754877666, columns: 0.569840291 };
 /** A mean gradient that is more than this many times as large as another peer's may hold a bad batch. */
 const MAX_RATIO = 4;
 
-/** An announcement with the norm of its sample. */
-export type Measured = Announcement & { readonly norm: number };
+/** An announcement with the norm of its sample, and the weight of its site relative to this peer's, which defaults to 1. */
+export type Measured = Announcement & { readonly norm: number; readonly siteWeight?: number };
 
 export function measure(announcement: Announcement, sides: readonly Sides[]): Measured {
   return { ...announcement, norm: Math.sqrt(sampleOf(announcement, sides).reduce((sum, each) => sum + each ** 2, 0)) };
@@ -21,14 +21,15 @@ export function strengthOf(a: Measured, b: Measured): number {
 }
 
 /**
- * Returns what a peer adds to its gradients: the mean of all announcements minus its own. Two peers weight their difference
- * alike, and skip a tensor that either has omitted, so the corrections sum to zero.
+ * Returns what a peer adds to its gradients: the weighted mean of all announcements minus its own. Two peers correct their
+ * difference with the same strength, and skip a tensor that either has omitted, so the weighted corrections sum to zero.
  */
 export function correctionOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): Factors {
   const ours = byTensor(own, sides);
+  const total = others.reduce((sum, { siteWeight = 1 }) => sum + siteWeight, 1);
   const theirs = others.map((each) => ({
     parts: byTensor(each, sides),
-    weight: strengthOf(own, each) / (1 + others.length),
+    weight: (strengthOf(own, each) * (each.siteWeight ?? 1)) / total,
   }));
   const terms = ours.map((part, tensor) => {
     const added = theirs

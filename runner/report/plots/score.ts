@@ -1,4 +1,4 @@
-import { metrics as directions, type Goal } from '../../../src/metrics.ts';
+import { metrics as directions, type Goal, perfect } from '../../../src/metrics.ts';
 import { formatScore } from '../../../src/support/format.ts';
 import type { EvaluationPoint } from '../../sinks/run-metrics.ts';
 import { type CurvesInit, curvesFigure, type Point } from '../curves.ts';
@@ -45,8 +45,8 @@ function figure(
       ...peerCurves(run, 'solid', ({ index }) => points[index]!),
       swarmCurve('median', 'solid', medianScores(metrics, xOf)),
     ],
-    ...decisivePart(manifest.target, points.flat()),
-    target: { level: value, label: `target ${formatScore(value, metric)}` },
+    ...decisivePart({ metric, value: value ?? perfect[metric] }, points.flat()),
+    target: value === null ? null : { level: value, label: `target ${formatScore(value, metric)}` },
     reachedAt,
   });
 }

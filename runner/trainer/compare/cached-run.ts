@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../scenarios/manifest.ts';
 import { startFileOf } from '../../../scenarios/start.ts';
-import { perfect } from '../../../src/metrics.ts';
 import { manifestDigest } from '../../../src/run-identity.ts';
 import { linkedAbort } from '../../../src/support/linked-abort.ts';
 import { tokenizerCandidates } from '../../../trainer/data/text/text.ts';
@@ -50,7 +49,7 @@ export async function cachedRun(
   label: string,
   pacer?: ComparedRun,
 ): Promise<CachedRun | null> {
-  const scenario = contestant.prepare(given);
+  const scenario = await contestant.prepare(given, working);
   const manifest = await manifestFor(scenario, working);
   const out = join(place, contestant.name);
   const cell = { scenario, manifest, out, working, hosts };
@@ -58,7 +57,7 @@ export async function cachedRun(
   const setting = settingOf(manifest, scenario, contestant.name);
   const cache = new RunCache(out, comparedRunSchema, fresh);
   const textOf = (run: ComparedRun) =>
-    manifest.target.value === perfect[manifest.target.metric]
+    manifest.target.value === null
       ? completedText(run.total.seconds, run.finalScore)
       : reachedText(trainingSecondsOf(run), run.bytes);
   const kept: ComparedRun | null = (await cache.find(setting))?.record ?? (pacer ? learning.follow(cell, pacer) : null);
@@ -93,13 +92,13 @@ export async function manifestFor(scenario: Scenario, working: string): Promise<
 export function settingOf(manifest: Manifest, { mode, simulation, processes }: Scenario, system: string): string {
   const surroundings = mode === 'simulated' ? simulation : { processes };
   const {
-    data: { path, testPath, tokens },
+    data: { path, paths, testPath, tokens },
     compression,
     evaluation,
     backend,
   } = manifest;
   const files = fileStamps(
-    [path ?? [], testPath ?? [], tokens && path ? tokenizerCandidates(tokens, path) : []].flat(),
+    [paths ?? path ?? [], testPath ?? [], tokens && path ? tokenizerCandidates(tokens, path) : []].flat(),
   );
   // Data that is too large to check counts as changed.
   return cacheKeyOf(

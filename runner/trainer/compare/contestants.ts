@@ -1,10 +1,12 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type StrategyName, strategies } from '../../../peer/strategies.ts';
+import { privateDataFolders, resolveDataPaths } from '../../../scenarios/data.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import { withEpochsAsSamples } from '../../../scenarios/epochs.ts';
 import { peersCounted } from '../../../scenarios/manifest.ts';
 import { manifestDigest } from '../../../src/run-identity.ts';
-import { configError, isFailure } from '../../../src/support/errors.ts';
+import { isFailure } from '../../../src/support/errors.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { runScenario, type ScenarioComponents } from '../run-scenario.ts';
 import { type Measures, measuresOf } from './compared-run.ts';
@@ -27,7 +29,7 @@ export interface Contestant {
   /** The learning rate to use, or to start tuning from. */
   learningRate(scenario: Scenario): number;
   /** Adapts a scenario to this system. */
-  prepare(scenario: Scenario): Scenario;
+  prepare(scenario: Scenario, workingFolder: string): Scenario | Promise<Scenario>;
   /** Trains once. Returns the run's folder and measurements, or null if interrupted. */
   run(
     components: ScenarioComponents,
@@ -59,20 +61,17 @@ export const ONE_MACHINE = 'one-machine';
 const oneMachine: Contestant = {
   ...strategyContestant('none'),
   name: ONE_MACHINE,
-  prepare(scenario) {
+  async prepare(given, workingFolder) {
+    const scenario = await withEpochsAsSamples(given, workingFolder);
     const { data, exchange, limits, simulation } = scenario;
-    if (data.shards === 'own')
-      throw configError(
-        '--strategies',
-        `${ONE_MACHINE} cannot read the private data of all peers`,
-        'use none, with which each peer trains alone',
-      );
+    const placed = await resolveDataPaths(scenario, workingFolder);
+    const paths = await privateDataFolders({ data: placed, peers: scenario.peers });
     const step = { ...simulation.step, slowness: Math.min(...[simulation.step.slowness].flat()) };
     return {
       ...scenario,
       peers: 1,
       processes: null,
-      data: { ...data, labelsPerPeer: null },
+      data: { ...data, ...(paths && { path: paths }), labelsPerPeer: null, dirichlet: undefined, sizes: undefined },
       exchange: { ...exchange, strategy: 'none', untrusted: false },
       limits: { ...limits, samples: limits.samples * peersCounted(scenario) },
       simulation: { ...simulation, step, faults: [] },

@@ -1,5 +1,6 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { type MetricName, metrics, perfect } from '../../../src/metrics.ts';
+import { requireTarget } from '../../../scenarios/task.ts';
+import { metrics } from '../../../src/metrics.ts';
 import type { Setting, System } from '../../compare/comparison.ts';
 import { ownLengths } from '../../compare/lengths.ts';
 import { cachedRun, manifestFor, type RunContext } from './cached-run.ts';
@@ -24,7 +25,7 @@ export async function trainerSetting(
   init: TrainerSettingInit,
 ): Promise<Setting<TrainerRun, TrainerResults> | null> {
   const { common, conditions, entries, tune } = init;
-  const { metric, value } = (await manifestFor(common, context.working)).target;
+  const { metric, value } = requireTarget(await manifestFor(common, context.working));
   const target = { metric, value, better: metrics[metric] };
   const rates = new Map<string, number>();
   const systems: System<TrainerRun>[] = [];
@@ -48,7 +49,7 @@ export async function trainerSetting(
       name,
       isBaseline: name === ONE_MACHINE,
       async run({ seed, length }, label) {
-        const trial = length === null ? withRate(rate, seed) : completeRun(withRate(rate, seed), length, metric);
+        const trial = length === null ? withRate(rate, seed) : completeRun(withRate(rate, seed), length);
         const run = await cachedRun(context, contestant, trial, label, pacer);
         if (run === null) return null;
         if (length === null) pacer ??= run;
@@ -72,12 +73,12 @@ export async function trainerSetting(
 }
 
 /** Returns a scenario that trains for a length in the unit of its limit, and evaluates only at the end. */
-function completeRun(scenario: Scenario, length: number, metric: MetricName): Scenario {
+function completeRun(scenario: Scenario, length: number): Scenario {
   const { limits, target, evaluation } = scenario;
   return {
     ...scenario,
     limits: { ...limits, ...(limits.epochs === undefined ? { samples: Math.ceil(length) } : { epochs: length }) },
-    target: { ...target, value: perfect[metric] },
+    target: { ...target, value: null },
     evaluation: { ...evaluation, everySamples: 2 ** 36 },
   };
 }

@@ -18,7 +18,9 @@ export function trainerRunOf({ manifest, ...run }: CachedRun, target: LoggedTarg
       : [{ replica: run.replicas[0]?.replica ?? null, finalScore: run.finalScore }];
   const replicas = kinds.map(({ replica, finalScore }): ReplicaResult => {
     const seconds = kinds.length === 1 || shortfallOf(finalScore, target) <= 0 ? trainingSecondsOf(run) : null;
-    const before = byTime.findLast(({ x, y }) => seconds === null || (x < seconds && shortfallOf(y, target) > 0));
+    // The scores of a replica may meet the target before its compression has finished.
+    const isMiss = (score: number) => replica !== null || shortfallOf(score, target) > 0;
+    const before = byTime.findLast(({ x, y }) => seconds === null || (x < seconds && isMiss(y)));
     return {
       replica,
       seconds,

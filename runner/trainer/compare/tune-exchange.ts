@@ -1,4 +1,6 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import { requireTarget } from '../../../scenarios/task.ts';
+import type { Goal } from '../../../src/metrics.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { Progress } from '../../compare/progress.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
@@ -23,7 +25,7 @@ export interface TunedExchange {
   readonly best: ExchangeTrial;
   /** The scenario's own run if its strategy is `adaptive`, which has no settings to search. Otherwise null. */
   readonly adaptive: ComparedRun | null;
-  readonly target: Manifest['target'];
+  readonly target: Manifest['target'] & Goal;
 }
 
 /**
@@ -43,7 +45,8 @@ export async function tuneExchange(
     : null;
   if (isAdaptive && adaptive === null) return null;
   const contestant = strategyContestant('partial');
-  const { target } = await manifestFor(scenario, working);
+  const manifest = await manifestFor(scenario, working);
+  const target = { ...manifest.target, ...requireTarget(manifest) };
   const { localSteps, partitions, density } = scenario.exchange;
   const search = { metric: target.metric, trials, seed: scenario.seed };
   const made = await exchangeTrials({ localSteps, partitions, density }, search, (setting) => {

@@ -1,7 +1,10 @@
 import type { LearnerCall } from '../../../peer/learner/streamed/learner-link.ts';
 import { answerCall } from '../../../peer/learner/streamed/learner-link.ts';
 import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts';
+import type { Dataset } from '../../../trainer/data/dataset.ts';
+import { pathsOfShard, runDataOf } from '../../../trainer/learner/run-data.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
+import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import '../../../src/support/polyfill.ts';
 import { workerData } from 'node:worker_threads';
 import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
@@ -21,8 +24,8 @@ import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../../../trainer/data/check-sample-shape.ts';
 import { loadDataset } from '../../../trainer/data/load.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
-import { dataFieldsOf, taskForData } from '../../../trainer/data/task-for-data.ts';
-import { readStart, startValues } from '../../../trainer/learner/start-values.ts';
+import { taskForData } from '../../../trainer/data/task-for-data.ts';
+import { openStart, startParameters, startValues } from '../../../trainer/learner/start-values.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import { createTrainerRunner, type TrainerComponents, type TrainerInit } from '../../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
@@ -71,8 +74,8 @@ const hosted = new Map<number, readonly [RoundRunner, FrameUnpacker]>();
 /** The same for the default exchange. */
 const learners = new Map<number, LearnerRunner>();
 let manifest: Manifest;
-let compute: Compute;
-let components: TrainerComponents;
+/** The components of each peer with private data, or the only ones. */
+const sites: TrainerComponents[] = [];
 let nowMs = 0;
 
 /** Loads the components that all trainers in this thread share. They hold no per-peer state. */
@@ -80,26 +83,44 @@ async function load({ manifest: given, kernelThreads }: TrainersLoad): Promise<v
   manifest = given;
   useKernelThreads(kernelThreads);
   const { seed, model, evaluation } = manifest;
-  const loaded = await loadDataset(dataFieldsOf(manifest), seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
-  // All simulated peers use the same data, so there is no need to compare digests.
-  const dataset = { ...loaded, digest: null };
-  requireMatchingShapes(model.topology, dataset, modelAtFault);
-  const task = taskForData(manifest, dataset);
-  const backend = manifest.backend ?? REPRODUCIBLE_BACKEND;
-  compute = await createCompute({
-    topology: model.topology,
-    task,
-    backend,
-    tensorflowFolder: tensorflowFolder(),
-  });
-  components = {
-    dataset,
-    compute: shareEvaluations(compute),
-    samples: evaluationSamples(dataset, evaluation.samples, seededRandom(seed).fork('evaluation')),
-    start: startValues(manifest, compute.layout, await readStart(manifest)),
+  const saved = await openStart(manifest);
+  const data = runDataOf(manifest, saved);
+  const { layout } = modelSpecOf(model.topology);
+  const common = {
+    start: startValues(manifest, layout, saved && startParameters(saved, manifest)),
     clock: { nowMs: () => nowMs },
     reader: sharedReader(swarmConfigOf(manifest)),
   };
+  for (let site = 0; site < (data.paths === undefined ? 1 : manifest.peers); site++) {
+    const paths = data.paths && pathsOfShard(data.paths, manifest.peers, site);
+    const loaded = await loadDataset({ ...data, paths }, seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
+    // All simulated peers read the same files, so there is no need to compare digests.
+    const dataset = { ...loaded, digest: null };
+    requireMatchingShapes(model.topology, dataset, modelAtFault);
+    const [first] = sites;
+    // Balanced class weights depend on the site.
+    const sharesTask = first !== undefined && manifest.task?.classWeights !== 'balanced';
+    const samples =
+      first !== undefined && data.testPath !== undefined
+        ? first.samples
+        : evaluationSamples(dataset, evaluation.samples, seededRandom(seed).fork('evaluation'));
+    sites.push({ ...common, dataset, samples, compute: sharesTask ? first.compute : await computeFor(dataset) });
+  }
+}
+
+async function computeFor(dataset: Dataset): Promise<Compute> {
+  return shareEvaluations(
+    await createCompute({
+      topology: manifest.model.topology,
+      task: taskForData(manifest, dataset),
+      backend: manifest.backend ?? REPRODUCIBLE_BACKEND,
+      tensorflowFolder: tensorflowFolder(),
+    }),
+  );
+}
+
+function siteOf(shard: number): TrainerComponents {
+  return sites[shard % sites.length]!;
 }
 
 /** Wraps a handler so that it receives the addressed trainer, with the clock set to the time of the call. */
@@ -113,16 +134,17 @@ function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpack
 
 await answerCalls(workerData as CallChannel, {
   load,
-  measure: () => measureStepMs({ ...components, compute, clock: systemClock }, manifest.training.batchSize),
+  measure: () => measureStepMs({ ...siteOf(0), clock: systemClock }, manifest.training.batchSize),
   createLearner: ({ trainer, argument }: TrainerCall<Pick<TrainerStart, 'shard' | 'forgotten'>>) => {
     for (const former of argument.forgotten) learners.delete(former);
-    learners.set(trainer, new LearnerRunner(trainerSetupOf(components, manifest), components.clock, argument.shard));
+    const site = siteOf(argument.shard);
+    learners.set(trainer, new LearnerRunner(trainerSetupOf(site, manifest), site.clock, argument.shard));
   },
   learner: ({ trainer, argument }: TrainerCall<LearnerCall>) => answerCall(learners.get(trainer)!, argument),
   start: ({ trainer: number, atMs, argument }: TrainerCall<TrainerStart>) => {
     for (const former of argument.forgotten) hosted.delete(former);
     nowMs = atMs;
-    const trainer = createTrainerRunner(components, { manifest, ...argument });
+    const trainer = createTrainerRunner(siteOf(argument.shard), { manifest, ...argument });
     hosted.set(number, [trainer, new FrameUnpacker()]);
     return trainer.info();
   },

@@ -190,7 +190,7 @@ describe('the summary', () => {
     ]);
     const lines = Object.fromEntries(finalLines(summary(), null));
     expect(lines).toMatchObject({
-      lost: 'peer 2 (shard 1) killed by SIGKILL',
+      lost: 'peer 1 killed by SIGKILL',
       'applied updates': 'equal on the 2 that stayed to the end',
     });
   });
@@ -212,7 +212,7 @@ describe('the summary', () => {
     finish(2);
     expect(summary()).toMatchObject({ vectorsEqual: true, fingerprintsEqual: true, finalAccuracy: { min: 0.9 } });
     expect(Object.fromEntries(finalLines(summary(), null))).toMatchObject({
-      'left early': 'peer 1 (shard 0) with 5 of 16 updates',
+      'left early': 'peer 0 with 5 of 16 updates',
       'applied updates': 'equal on the 2 that stayed to the end',
       'shared weights': 'equal on the 2 that stayed to the end',
     });

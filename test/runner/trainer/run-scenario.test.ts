@@ -248,7 +248,7 @@ describe('a run of stand-in peers', () => {
     const { shown } = await run('warns');
     expect(shown).toMatch(/train loss.*\n.* 0\.125 /);
     expect(shown.match(/^warning: peer \d: using the next backend$/gm)).toHaveLength(1);
-    expect(shown).toContain('warning: peer 3: saved 2.mur\n');
+    expect(shown).toContain('warning: peer 2: saved 2.mur\n');
     expect(shown).not.toContain('printed by the runner already');
   });
 

@@ -11,7 +11,7 @@ test('the live page shows how each pair is connected, and what to do about it', 
     peer(0, { 'name-1': 'direct', 'name-2': 'relayed' }),
     peer(1, { 'name-0': 'direct', 'name-2': null }),
   ]);
-  expect(cellsOf(html)).toEqual(['peer 1', '', 'direct', 'relayed', 'peer 2', 'direct', '', 'not connected']);
+  expect(cellsOf(html)).toEqual(['peer 0', '', 'direct', 'relayed', 'peer 1', 'direct', '', 'not connected']);
   expect(html).toContain('forward a port');
   expect(html).toContain('start murmur relay');
 });

@@ -38,7 +38,7 @@ async function step({ learner }: StreamedHost, from: Float32Array | null) {
     ...changes,
     steps: 3,
     swarmSamples: 0,
-    members: 1,
+    site: { weight: 1, peers: 1 },
     synced: { low: 0, high: compute.layout.size },
   });
   return upload!.values;

@@ -31,7 +31,7 @@ test('the rate warms up before it follows its schedule', () => {
 
 test('the L1 penalty ends once replicas are pruned', () => {
   const schedule = new Schedule(testManifest({ training: { l1: 1e-4 }, limits: { samples: 1000 } }));
-  expect([0, 699, 700, 2000].map((samples) => schedule.l1(samples))).toEqual([1e-4, 1e-4, 0, 0]);
+  expect([0, 699, 700, 2000].map((samples) => schedule.l1(schedule.progress(samples)))).toEqual([1e-4, 1e-4, 0, 0]);
 });
 
 describe('the density', () => {

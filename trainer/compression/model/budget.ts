@@ -56,6 +56,11 @@ export function describeBudget(budget: CompressionBudget | null): string | null 
   return [density < 1 && `density ${density}`, levels && `${levels} levels`, quantizer].filter(Boolean).join(', ');
 }
 
+/** Returns the `describeBudget` of each peer. */
+export function kindsOfReplica(manifest: Compressed & Pick<Manifest, 'peers'>): (string | null)[] {
+  return Array.from({ length: manifest.peers }, (_, shard) => describeBudget(budgetOf(manifest, shard)));
+}
+
 /** Returns the largest drop in score that any peer's goal allows. */
 export function maxAllowedLoss({ compression: { enabled, goal = [] } }: Pick<Manifest, 'compression'>): number {
   const aims = enabled ? [goal].flat().map(fileGoal) : [];

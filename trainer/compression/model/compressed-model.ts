@@ -22,7 +22,7 @@ import { prunerOf } from '../pruners/pruners.ts';
 import type { Regularizer } from '../regularizers.ts';
 import { penalize, regularizerOf } from '../regularizers.ts';
 import { Codebooks } from './codebooks.ts';
-import { densityFor, fileBytes } from './file-size.ts';
+import { densityFor, type FileSizer, tensorBytes } from './file-size.ts';
 import type { CompressionBudget, ModelCompressor } from './model-compressor.ts';
 
 /**
@@ -42,6 +42,8 @@ const MAX_DENSITY_CHANGE = 1.5;
 const TRIMMED_FROM = 0.9;
 const MIN_SIZE_MARGIN = 0.01;
 const TRIMMING_STEP = 0.02;
+/** If the cutoff does not suffice, the density falls by at least this factor, at most this many times. */
+const TRIMMING = { factor: 0.97, tries: 24 };
 
 /**
  * Prunes and quantizes a model during training. It applies gradual pruning on a cubic schedule (Zhu and Gupta, To
@@ -51,6 +53,7 @@ const TRIMMING_STEP = 0.02;
 export class CompressedModel implements ModelCompressor {
   readonly #layout: Layout;
   readonly #budget: CompressionBudget;
+  readonly #sizeOf: FileSizer;
   /** The weight tensors that may be pruned. */
   readonly #prunable: readonly TensorSlot[];
   /** The target density of the prunable tensors. */
@@ -69,11 +72,22 @@ export class CompressedModel implements ModelCompressor {
   #localWeights: Float32Array | null = null;
   #isPruned = false;
   #refreshedAt = -1;
+  /** The place of the latest refresh in the schedule. */
+  #progress = 0;
   #phase: ReplicaPhase = { isMixed: false, isDense: false };
 
-  constructor(layout: Layout, given: CompressionBudget) {
+  /** @param sizeOf What a size goal refers to. By default, only the tensors count. */
+  constructor(
+    layout: Layout,
+    given: CompressionBudget,
+    sizeOf: FileSizer = (tensors) => tensorBytes(tensors, layout, given.coder),
+  ) {
     const { bytes, levels } = given;
-    const budget = bytes === undefined ? given : { ...given, density: densityFor(bytes, layout, levels) };
+    const budget =
+      bytes === undefined
+        ? given
+        : { ...given, density: densityFor(bytes - sizeOf(emptyTensors(layout)), layout, levels) };
+    this.#sizeOf = sizeOf;
     this.#layout = layout;
     this.#budget = budget;
     this.#pruner = prunerOf(budget.pruner);
@@ -84,7 +98,7 @@ export class CompressedModel implements ModelCompressor {
     const kernels = layout.tensors.filter((slot) => slot.role === 'kernel' && !sharesWindows(slot));
     const convolutions = kernels.filter(isConvolution);
     const left = budget.density * entriesOf(kernels);
-    const spares = budget.density === 1 || entriesOf(convolutions) <= CONVOLUTIONS_SHARE * left;
+    const spares = !this.#prunes || entriesOf(convolutions) <= CONVOLUTIONS_SHARE * left;
     const whole = spares ? convolutions : kernels.filter(isDepthwise);
     this.#prunable = kernels.filter((kernel) => !whole.includes(kernel));
     this.#density = Math.max(0, left - entriesOf(whole)) / Math.max(1, entriesOf(this.#prunable));
@@ -100,6 +114,14 @@ export class CompressedModel implements ModelCompressor {
   get replicaSize(): ReplicaSize {
     const { density, levels } = this.#budget;
     return { density, bitsPerWeight: density * (this.#quantizer.round ? 16 : Math.log2(levels ?? 2 ** 32)) };
+  }
+
+  get isPending(): boolean {
+    return this.#refreshedAt < 0;
+  }
+
+  get #prunes(): boolean {
+    return this.#budget.density < 1 || this.#budget.bytes !== undefined;
   }
 
   enter(phase: ReplicaPhase): void {
@@ -120,7 +142,7 @@ export class CompressedModel implements ModelCompressor {
   }
 
   async observe(shared: Float32Array, layerInputs: GetLayerInputs): Promise<void> {
-    if (this.#budget.density < 1) await this.#scorer?.observe?.(shared, layerInputs);
+    if (this.#prunes) await this.#scorer?.observe?.(shared, layerInputs);
   }
 
   isDue(progress: number): boolean {
@@ -133,10 +155,26 @@ export class CompressedModel implements ModelCompressor {
   refresh(shared: Float32Array, runProgress: number): void {
     const progress = compressionProgress(runProgress, this.#phase.isMixed);
     this.#refreshedAt = Math.floor(runProgress * REFRESHES);
+    this.#progress = progress;
     if (progress >= PRUNE_TO && this.#refreshedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
-    if (this.#budget.density < 1) this.#prune(shared, densityAt(progress, this.#density));
+    if (this.#prunes) this.#prune(shared, densityAt(progress, this.#density));
     if (progress >= QUANTIZE_FROM) this.#codebooks?.refresh(shared, this.#kept);
-    if (progress >= TRIMMED_FROM) this.#trim(shared);
+    this.#trim(shared, MIN_SIZE_MARGIN);
+  }
+
+  trim(shared: Float32Array): void {
+    this.#trim(shared, 0);
+  }
+
+  settle(shared: Float32Array): void {
+    if (this.#budget.bytes === undefined && this.#prunes && this.#progress >= PRUNE_TO)
+      this.#prune(shared, this.#density, 1);
+  }
+
+  isFinished(shared: Float32Array): boolean {
+    const { bytes } = this.#budget;
+    if (this.#prunes && this.#progress < PRUNE_TO) return false;
+    return bytes === undefined || this.#sizeOf(this.tensors(shared)) <= bytes;
   }
 
   compress(parameters: Float32Array, into: Float32Array): void {
@@ -205,17 +243,24 @@ export class CompressedModel implements ModelCompressor {
   #reachSize(shared: Float32Array): void {
     const { bytes } = this.#budget;
     if (bytes === undefined || !this.#isPruned) return;
-    const change = ((1 - SIZE_MARGIN) * bytes) / fileBytes(this.tensors(shared), this.#layout, this.coder);
+    const change = ((1 - SIZE_MARGIN) * bytes) / this.#sizeOf(this.tensors(shared));
     this.#density = Math.min(1, this.#density * Math.max(1 / MAX_DENSITY_CHANGE, Math.min(MAX_DENSITY_CHANGE, change)));
   }
 
   /** Prunes until the file fits. Hysteresis would otherwise make the mask lag behind a reduced density. */
-  #trim(shared: Float32Array): void {
+  #trim(shared: Float32Array, margin: number): void {
     const { bytes } = this.#budget;
-    if (bytes === undefined || !this.#isPruned) return;
+    if (bytes === undefined || this.#progress < TRIMMED_FROM) return;
+    const excess = () => this.#sizeOf(this.tensors(shared)) / ((1 - margin) * bytes);
     for (let below = PRUNE_BELOW + TRIMMING_STEP; below < RESTORE_ABOVE; below += TRIMMING_STEP) {
-      if (fileBytes(this.tensors(shared), this.#layout, this.coder) <= (1 - MIN_SIZE_MARGIN) * bytes) return;
+      const factor = excess();
+      if (factor <= 1) return;
+      if (factor > RESTORE_ABOVE) break;
       this.#prune(shared, this.#density, below);
+    }
+    for (let tries = 0, factor = excess(); tries < TRIMMING.tries && factor > 1; tries++, factor = excess()) {
+      this.#density *= Math.min(TRIMMING.factor, 1 / factor);
+      this.#prune(shared, this.#density, RESTORE_ABOVE);
     }
   }
 
@@ -258,6 +303,10 @@ export class CompressedModel implements ModelCompressor {
 const copyAt = nativeLoop('copyAt', (into: Float32Array, from: Float32Array, places: Uint32Array): void => {
   for (let k = 0; k < places.length; k++) into[places[k]!] = from[places[k]!]!;
 });
+
+function emptyTensors({ tensors }: Layout): StoredTensor[] {
+  return tensors.map(({ size }) => ({ codes: new Uint8Array(size), codebook: Float32Array.of(1) }));
+}
 
 function isConvolution({ role, shape }: TensorSlot): boolean {
   return role === 'kernel' && shape.length > 2;

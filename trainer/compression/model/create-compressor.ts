@@ -2,11 +2,16 @@ import type { Layout } from '../../../src/variable-layout.ts';
 import { penalize, regularizerOf } from '../regularizers.ts';
 import { compresses } from './budget.ts';
 import { CompressedModel } from './compressed-model.ts';
+import type { FileSizer } from './file-size.ts';
 import type { CompressionBudget, ModelCompressor } from './model-compressor.ts';
 
 /** Creates the compressor for a budget. A null budget gives one that leaves the weights unchanged. */
-export function createCompressor(layout: Layout, budget: CompressionBudget | null): ModelCompressor {
-  return compresses(budget) ? new CompressedModel(layout, budget) : identityCompressor(layout, budget);
+export function createCompressor(
+  layout: Layout,
+  budget: CompressionBudget | null,
+  sizeOf?: FileSizer,
+): ModelCompressor {
+  return compresses(budget) ? new CompressedModel(layout, budget, sizeOf) : identityCompressor(layout, budget);
 }
 
 function identityCompressor(layout: Layout, budget: CompressionBudget | null): ModelCompressor {
@@ -15,6 +20,7 @@ function identityCompressor(layout: Layout, budget: CompressionBudget | null): M
     coder: budget?.coder,
     loss: budget?.loss,
     student: budget?.student,
+    isPending: false,
     enter: () => {},
     addNoise: () => {},
     learn: () => {},
@@ -22,6 +28,9 @@ function identityCompressor(layout: Layout, budget: CompressionBudget | null): M
     observe: async () => {},
     isDue: () => false,
     refresh: () => {},
+    trim: () => {},
+    settle: () => {},
+    isFinished: () => true,
     compress: (parameters, into) => into.set(parameters),
     kept: () => null,
     trainable: () => null,

@@ -6,6 +6,7 @@ import type { Compute, LayerInputs } from '../../compute/compute.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import { AdamW } from '../../optimizers/adamw.ts';
 import { CompressedModel } from './compressed-model.ts';
+import type { FileSizer } from './file-size.ts';
 import type { Student } from './model-compressor.ts';
 
 /** The initial learning rate, as a fraction of the RMS of the teacher's weights. */
@@ -16,6 +17,7 @@ export interface DistillationComponents {
   readonly model: Pick<Compute, 'layout' | 'gradient'> & {
     layerInputs(tensor: TensorSlot, parameters: Float32Array): Promise<LayerInputs>;
   };
+  readonly sizeOf: FileSizer;
   /** Returns the next batch, including the teacher's outputs for it. */
   readonly nextBatch: () => Promise<Minibatch>;
 }
@@ -26,12 +28,12 @@ export interface DistillationComponents {
  * if they also moved the teacher.
  */
 export async function distill(
-  { model, nextBatch }: DistillationComponents,
+  { model, sizeOf, nextBatch }: DistillationComponents,
   teacher: Float32Array,
   { budget, steps }: Student,
 ): Promise<readonly StoredTensor[]> {
   const { layout } = model;
-  const student = new CompressedModel(layout, budget);
+  const student = new CompressedModel(layout, budget, sizeOf);
   const optimizer = new AdamW(layout, { momentum: MOMENTUM });
   const localWeights = teacher.slice();
   const weights = new Float32Array(layout.size);
@@ -49,6 +51,7 @@ export async function distill(
     student.learn(weights, gradient);
     optimizer.step({ gradient, clip: 1, weights, rate: rate * (1 - step / steps) }, localWeights, student.trainable());
   }
+  student.trim(localWeights);
   return student.tensors(localWeights);
 }
 

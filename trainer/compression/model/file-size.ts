@@ -6,25 +6,25 @@ import type { Layout } from '../../../src/variable-layout.ts';
 /** Approximate bits per parameter in tensors that are never pruned, such as biases. */
 const FINE_BITS = 4;
 
-/** Approximate size of the file header, including the topology. */
-const HEAD_BYTES = 120;
+/** Returns the size of the model file that has these trainable tensors. */
+export type FileSizer = (tensors: readonly StoredTensor[]) => number;
 
-/** Estimates the size of a `.mur` file with these tensors. */
-export function fileBytes(tensors: readonly StoredTensor[], { tensors: slots }: Layout, coder?: string): number {
+/** Returns the size of these tensors in a `.mur` file. */
+export function tensorBytes(tensors: readonly StoredTensor[], { tensors: slots }: Layout, coder?: string): number {
   const coders = codersNamed(coder);
   return tensors.reduce((sum, tensor, index) => {
     if (tensor instanceof Float32Array) return sum + tensor.byteLength;
     const { codes, codebook } = tensor;
     const context = { shape: slots[index]!.shape, levels: codebook.length };
     return sum + 2 * codebook.length + shortestCode(codes, context, coders).payload.length;
-  }, HEAD_BYTES);
+  }, 0);
 }
 
-/** Estimates, before training, the weight density at which the file will take `bytes` bytes. */
+/** Estimates, before training, the weight density at which the trainable tensors will take `bytes` bytes. */
 export function densityFor(bytes: number, { tensors }: Layout, levels: number | null): number {
   const entries = (isKernel: boolean) =>
     tensors.reduce((sum, { role, size }) => sum + ((role === 'kernel') === isKernel ? size : 0), 0);
-  const left = 8 * (bytes - HEAD_BYTES) - FINE_BITS * entries(false);
+  const left = 8 * bytes - FINE_BITS * entries(false);
   const bitsOf = (density: number) =>
     density * entries(true) * (sparseSignBits(density) - 1 + (levels === null ? 32 : Math.log2(levels)));
   let low = 1e-5;

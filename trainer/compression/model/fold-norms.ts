@@ -31,8 +31,13 @@ const FOLDABLE_LAYERS = ['Dense', 'Conv2D', 'DepthwiseConv2D', 'SeparableConv2D'
  * Folding is not possible if those weights are quantized (scaling would break their levels) or if another layer also
  * uses the output. The batch norm then becomes a 1x1 depthwise convolution, with two parameters per channel instead of
  * four.
+ *
+ * @param mayFold Decides for a batch norm that would otherwise start at this index of the result's nodes.
  */
-export function foldNorms(model: StoredModel): StoredModel {
+export function foldNorms(
+  model: StoredModel,
+  mayFold = (_index: number, _shape: readonly number[]) => true,
+): StoredModel {
   const { nodes, inputShape, layout } = modelSpecOf(model.topology);
   if (!layout.tensors.some(({ role }) => role === 'statistic')) return model;
   const input = { className: 'InputLayer', config: { batch_input_shape: [null, ...inputShape] }, inputs: [] };
@@ -50,14 +55,26 @@ export function foldNorms(model: StoredModel): StoredModel {
     }
     let at = inputs[0]!;
     const affine = affineOf(config, tensors);
-    if (isOnlyConsumer(node, nodes) && canFoldInto(layers[at]!)) {
+    if (isOnlyConsumer(node, nodes) && canFoldInto(layers[at]!) && mayFold(layers.length - 1, outputShape)) {
       layers[at] = foldInto(layers[at]!, affine);
     } else {
-      for (const layer of pixelwise(affine, outputShape)) at = layers.push({ ...layer, inputs: [at] }) - 1;
+      for (const layer of pixelwise(affine, outputShape, config['trainable']))
+        at = layers.push({ ...layer, inputs: [at] }) - 1;
     }
     places.push(at);
   }
   return { topology: specifyGraph(layers).topology, tensors: layers.flatMap((layer) => layer.tensors) };
+}
+
+/** Folds the batch norms of a topology in the way in which those of a saved model were, which depended on its weights. */
+export function foldedLike(topology: unknown, saved: Topology): Topology {
+  const spec = modelSpecOf(topology);
+  const { nodes } = modelSpecOf(saved);
+  const tensors = spec.layout.tensors.map(({ size }) => new Float32Array(size).fill(Math.PI));
+  return foldNorms({ topology: spec.topology, tensors }, (index, shape) => {
+    const node = nodes[shape.length === 3 ? index : index + 1];
+    return node?.className !== 'DepthwiseConv2D' || `${node.config['kernel_size']}` !== '1,1';
+  }).topology;
 }
 
 function affineOf(config: ModelNode['config'], tensors: readonly StoredTensor[]): Affine {
@@ -104,8 +121,16 @@ function foldInto(layer: StoredLayer, { factors, shifts }: Affine): StoredLayer 
 }
 
 /** Expresses a per-channel affine transform as a 1x1 depthwise convolution, with reshapes for non-image inputs. */
-function pixelwise({ factors, shifts }: Affine, shape: readonly number[]): Omit<StoredLayer, 'inputs'>[] {
-  const convolution = { className: 'DepthwiseConv2D', config: { kernel_size: 1 }, tensors: [factors, shifts] };
+function pixelwise(
+  { factors, shifts }: Affine,
+  shape: readonly number[],
+  trainable: unknown,
+): Omit<StoredLayer, 'inputs'>[] {
+  const convolution = {
+    className: 'DepthwiseConv2D',
+    config: { kernel_size: 1, trainable },
+    tensors: [factors, shifts],
+  };
   if (shape.length === 3) return [convolution];
   const reshape = (target_shape: readonly number[]) => ({
     className: 'Reshape',

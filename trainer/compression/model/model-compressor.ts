@@ -42,6 +42,8 @@ export interface ModelCompressor {
   readonly student?: Student | undefined;
   /** See `Learner`. Omitted if the model is not compressed during training. */
   readonly replicaSize?: ReplicaSize;
+  /** Whether the model will be pruned or quantized during training, and that has not begun yet. */
+  readonly isPending: boolean;
   /** Changes what the following steps train, but not what is saved. */
   enter(phase: ReplicaPhase): void;
   /** Adds noise to the weights before the forward pass, if the pruner needs it. */
@@ -58,6 +60,12 @@ export interface ModelCompressor {
   isDue(progress: number): boolean;
   /** Recomputes masks and codebooks from the shared weights, so that peers get similar masks without communicating. */
   refresh(shared: Float32Array, progress: number): void;
+  /** Near the end of the schedule, prunes until the file of these weights meets its size goal. */
+  trim(shared: Float32Array): void;
+  /** After pruning, removes the weights that only hysteresis has kept. They add a few percent to the density. */
+  settle(shared: Float32Array): void;
+  /** Returns whether the file of these weights has its density and size. */
+  isFinished(shared: Float32Array): boolean;
   /** Writes the pruned and quantized weights to `into`. Pruned entries of `parameters` are not read. */
   compress(parameters: Float32Array, into: Float32Array): void;
   /** Returns the indices of the unpruned weights. */

@@ -9,7 +9,7 @@ import {
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
-import { unknownClass } from '../private-data.ts';
+import { describeReference, NEW_HEAD_HINT, type Reference, unknownClass } from '../reference.ts';
 import { holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { arrayFiles } from './array-names.ts';
 import { type ArrayPair, findPairs } from './array-pairs.ts';
@@ -24,6 +24,7 @@ export const arrays: DataSource = {
   model: 'mlp-64',
   name: 'arrays',
   files: arrayFiles,
+  inputs: ['numbers', 'pictures'],
   options: ['shards', 'testPath'],
   open: openArrays,
 };
@@ -37,7 +38,7 @@ interface Part {
 
 async function openArrays(
   fields: DataFields,
-  { disk, findFiles, shared, ...holdout }: SourceContext,
+  { disk, findFiles, reference, ...holdout }: SourceContext,
 ): Promise<Dataset> {
   const pairs = await findPairs(disk, await findFiles());
   const { train, test, notes } =
@@ -50,14 +51,17 @@ async function openArrays(
         };
   const all = { notes: [...pairs.notes, ...notes] };
   const targets =
-    shared === null ? arrayTargets([train.targets, test.targets], fields.task) : sharedTargets(shared, train);
-  const common = shared?.preparation?.input.kind;
+    reference === null || reference.hasNewHead
+      ? arrayTargets([train.targets, test.targets], fields.task)
+      : sharedTargets(reference, [train, test]);
+  const common = reference?.preparation.input.kind;
   const layout = targets.task === 'classification' && common !== 'numbers' ? imageLayout(train.samples) : null;
   if (layout !== null && imageLayout(test.samples) !== null) {
     const pixels = [train, test].map((part) => pixelsOf(part.samples, layout, part.rows, labelsOf(part, targets)!));
     return { ...pixelDataset(arrays.name, layout.shape, targets.classes!, pixels[0]!, pixels[1]!), ...all };
   }
-  const input = shared === null ? prepareNumbers(train.samples, train.rows) : sharedScaling(shared, train.samples);
+  const input =
+    reference === null ? prepareNumbers(train.samples, train.rows) : sharedScaling(reference, train.samples);
   return withDigest({
     name: arrays.name,
     task: targets.task,
@@ -66,7 +70,7 @@ async function openArrays(
     outputShape: [targets.outputs],
     preparation: { input, outputs: targets.classes && [...targets.classes], scale: targets.scale },
     ...all,
-    ...(shared !== null && { warnings: outlierWarnings(shared, input, train) }),
+    ...(reference?.dataset && { warnings: outlierWarnings(reference.dataset, input, train) }),
     train: splitOf(train, input, targets),
     test: splitOf(test, input, targets),
   });
@@ -93,35 +97,36 @@ async function splitWithHoldout(pair: ArrayPair, fields: DataFields, holdout: Ho
   };
 }
 
-/**
- * Interprets private targets like those of the shared data set. Throws DATA_CORRUPT or CONFIG_INVALID on a mismatch.
- */
-function sharedTargets(shared: Dataset, { targets, rows }: Part): ArrayTargets {
-  const common = targetsAsIn({ task: shared.task, preparation: shared.preparation! });
-  if (common.task !== 'classification') {
-    if (sizeOf(targets) === common.size) return common;
-    throw formatMismatch(targets, 'targets', `each sample has ${sizeOf(targets)} targets instead of ${common.size}`);
+/** Interprets targets like those of a reference. Throws DATA_CORRUPT or CONFIG_INVALID on a mismatch. */
+function sharedTargets(reference: Reference, parts: readonly Part[]): ArrayTargets {
+  const common = targetsAsIn(reference);
+  for (const { targets, rows } of parts) {
+    const isOneClass = common.task === 'classification' && sizeOf(targets) === 1;
+    if (!isOneClass && sizeOf(targets) !== common.outputs) {
+      const problem = `each sample has ${sizeOf(targets)} targets instead of ${common.outputs}`;
+      throw formatMismatch(targets, 'targets', problem, reference);
+    }
+    const strange = common.task === 'classification' ? rows.find((row) => common.read(targets, row, 0) < 0) : undefined;
+    if (strange !== undefined)
+      throw unknownClass(reference.field, targets.file, String(targets.values[strange]), common.classes!);
   }
-  const strange = rows.find((row) => common.read(targets, row, 0) < 0);
-  if (strange === undefined) return common;
-  throw unknownClass('data.testPath', targets.file, String(targets.values[strange]), common.classes!);
+  return common;
 }
 
-/** Returns the shared data set's scaling. Throws DATA_CORRUPT if the private samples have another type or shape. */
-function sharedScaling({ preparation }: Dataset, samples: NpyArray): NumbersPreparation {
-  const { input } = preparation!;
-  if (input.kind !== 'numbers') throw formatMismatch(samples, 'samples', 'the array does not hold 8-bit images');
+/** Returns the scaling of a reference. Throws DATA_CORRUPT if the samples have another type or shape. */
+function sharedScaling(reference: Reference, samples: NpyArray): NumbersPreparation {
+  const { input } = reference.preparation;
+  if (input.kind !== 'numbers')
+    throw formatMismatch(samples, 'samples', 'the array does not hold 8-bit images', reference);
   const sides = samples.shape.length === 1 ? [1] : samples.shape.slice(1);
   if (sides.join() === input.shape.join()) return input;
-  throw formatMismatch(
-    samples,
-    'samples',
-    `each sample has the shape ${sides.join(' x ')} instead of ${input.shape.join(' x ')}`,
-  );
+  const problem = `each sample has the shape ${sides.join(' x ')} instead of ${input.shape.join(' x ')}`;
+  throw formatMismatch(samples, 'samples', problem, reference);
 }
 
-function formatMismatch({ file }: NpyArray, field: string, problem: string): MurmurError {
-  const hint = 'use the same format as the shared file in data.testPath';
+function formatMismatch({ file }: NpyArray, field: string, problem: string, reference: Reference): MurmurError {
+  const head = field === 'targets' && reference.field === 'start' ? `, or ${NEW_HEAD_HINT}` : '';
+  const hint = `use the same format as ${describeReference(reference)}${head}`;
   return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
 }
 

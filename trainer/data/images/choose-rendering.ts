@@ -1,4 +1,4 @@
-import type { Dataset } from '../dataset.ts';
+import type { Reference } from '../reference.ts';
 import type { ImageListing } from './image-folder.ts';
 import { imageFormat } from './image-formats.ts';
 import type { ImageFile } from './image-order.ts';
@@ -54,9 +54,9 @@ export function detectRendering(sample: readonly ImageFile[], reader: Pick<Image
   return chooseRendering(statistics);
 }
 
-/** Returns the rendering settings of a data set that is already open. */
-export function renderingOf({ preparation }: Dataset): Rendering {
-  if (preparation?.input.kind !== 'pictures') return {};
+/** Returns the rendering settings of a reference. */
+export function renderingOf({ preparation }: Reference): Rendering {
+  if (preparation.input.kind !== 'pictures') return {};
   const { bitDepth, background } = preparation.input;
   return { ...(bitDepth !== undefined && { bitDepth }), ...(background !== undefined && { background }) };
 }

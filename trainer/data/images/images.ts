@@ -9,6 +9,7 @@ import {
 } from '../data-source.ts';
 import { classificationFields, type Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
+import type { Reference } from '../reference.ts';
 import { holdoutSplit } from '../sampling/holdout.ts';
 import { describeRendering, detectRendering, renderingOf, renderingSample } from './choose-rendering.ts';
 import { imageDecoder } from './decode.ts';
@@ -50,7 +51,7 @@ export const images: DataSource = {
 };
 
 async function openImages(fields: DataFields, context: SourceContext): Promise<Dataset> {
-  const { disk, place: folder, shared } = context;
+  const { disk, place: folder, reference } = context;
   const { listImages } = await import('./list-images.ts');
   const listed = await listImages(context, fields.target);
   const { classes, skipped } = listed;
@@ -62,11 +63,11 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
   const sample = renderingSample(listed);
   await listed.load?.([...used.train, ...used.test, ...sample]);
   const decode = await imageDecoder();
-  const rendering = shared === null ? detectRendering(sample, { disk, decode }) : renderingOf(shared);
+  const rendering = reference === null ? detectRendering(sample, { disk, decode }) : renderingOf(reference);
   skipped.notes.push(...describeRendering(rendering));
   const reader: ImageReader = { disk, decode, skipped: skipped, rendering };
   const inspected = { train: inspect(used.train, reader, folder), test: inspect(used.test, reader, folder) };
-  const form = chooseShape(inspected.train, inspected.test, fields.size);
+  const form = chooseShape(inspected.train, inspected.test, fields.size, savedShape(reference));
   const { height, width, channels } = form;
   const sampleShape = channels === 1 ? [height, width] : [height, width, channels];
   const preparation = imagePreparation(sampleShape, classes);
@@ -114,19 +115,34 @@ function inspect(files: readonly ImageFile[], reader: ImageReader, folder: strin
 }
 
 /**
- * Chooses the input size (`size` if given) and the channels. The input is grayscale only if all inspected images are.
+ * Chooses the input size (`size` if given) and the channels. Without a saved model, the input is grayscale only if all
+ * inspected images are.
  */
-function chooseShape(train: Inspected, test: Inspected, size: number | undefined): ImageShape {
+function chooseShape(
+  train: Inspected,
+  test: Inspected,
+  size: number | undefined,
+  saved: ImageSides | null,
+): ImageShape {
   const all = [...train.readable, ...test.readable];
-  const channels = all.every(isGrayscale) ? 1 : 3;
+  const channels = (saved === null ? all.every(isGrayscale) : saved[2] === 1) ? 1 : 3;
   const pixelsOf = ({ file, readable }: Inspected) => ({ file, pixels: readable.map(({ pixels }) => pixels) });
   const numbers = normalizationTables(channels, whiteLevel(pixelsOf(train), pixelsOf(test)));
+  if (saved !== null && size === undefined) return { height: saved[0], width: saved[1], channels, numbers };
   const [{ width, height }] = all as [Image];
   const isOwn = all.every((each) => each.width === width && each.height === height);
   if (size === undefined && isOwn && Math.max(width, height) <= MAX_NATIVE_SIDE)
     return { width, height, channels, numbers };
   const side = size ?? DEFAULT_SIDE;
   return { width: side, height: side, channels, numbers };
+}
+
+/** Height, width and channels. */
+type ImageSides = readonly [number, number, number];
+
+function savedShape(reference: Reference | null): ImageSides | null {
+  const input = reference?.field === 'start' ? reference.preparation.input : null;
+  return input?.kind === 'pictures' ? input.shape : null;
 }
 
 function corrupt(file: string, problem: string, hint: string): MurmurError {

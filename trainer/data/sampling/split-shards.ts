@@ -1,11 +1,12 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Random } from '../../../src/support/random.ts';
 import type { Dataset, Split } from '../dataset.ts';
+import { countsByPeer, type UnequalSplit } from './unequal-shards.ts';
 
 /** The parts of a split that sharding depends on. */
 export type Shardable = Pick<Split, 'count' | 'labels' | 'isText'>;
 
-export interface Sharding {
+export interface Sharding extends UnequalSplit {
   readonly peers: number;
   /** The index of the peer, from 0 to `peers - 1`. */
   readonly peer: number;
@@ -22,10 +23,10 @@ export interface Sharding {
  * every label. Otherwise the samples are sorted by label and cut into pieces that are assigned at random (McMahan et
  * al., AISTATS 2017, section 3), and a piece may contain two labels.
  *
- * @throws CONFIG_INVALID if there are fewer samples than peers, or if `labelsPerPeer` is set for data without classes
+ * @throws CONFIG_INVALID if there are fewer samples than peers, or if labels are to be split in data without classes
  */
 export function shardIndices({ count, labels, isText }: Shardable, sharding: Sharding): Uint32Array {
-  const { peers, labelsPerPeer } = sharding;
+  const { peers, labelsPerPeer, dirichlet, sizes } = sharding;
   if (count < peers) {
     throw new MurmurError({
       code: 'CONFIG_INVALID',
@@ -35,21 +36,20 @@ export function shardIndices({ count, labels, isText }: Shardable, sharding: Sha
     });
   }
   const random = sharding.random.fork('shards');
+  if (dirichlet !== undefined) {
+    return splitUnequally(groupByLabel(requireLabels(labels, 'data.dirichlet'), random), sharding, random);
+  }
+  if (sizes !== undefined) {
+    const all = new Uint32Array(count).map((_, index) => index);
+    return splitUnequally([isText ? all : random.shuffle(all)], sharding, random);
+  }
   if (labelsPerPeer === null && isText) {
     const from = Math.floor((sharding.peer * count) / peers);
     const to = Math.floor(((sharding.peer + 1) * count) / peers);
     return Uint32Array.from({ length: to - from }, (_, index) => from + index);
   }
   if (labelsPerPeer === null) return splitEvenly(count, sharding, random);
-  if (labels === null) {
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'data.labelsPerPeer',
-      problem: 'this option needs classification data, with one class per sample',
-      hint: 'remove it to split the samples evenly among the peers',
-    });
-  }
-  const groups = groupByLabel(labels, random);
+  const groups = groupByLabel(requireLabels(labels, 'data.labelsPerPeer'), random);
   if (labelsPerPeer >= groups.length) return splitEvenly(count, sharding, random);
   const pieces = countPieces(groups, peers, labelsPerPeer);
   return pieces ? splitByLabel(groups, pieces, sharding, random) : splitSorted(groups, count, sharding, random);
@@ -64,6 +64,14 @@ export function labelSkew(labels: Int32Array | null, shard: Uint32Array, classes
   const counts = new Float64Array(classes);
   for (let i = 0; i < shard.length; i++) counts[labels[shard[i]!]!]!++;
   return distance(counts, countsOf(labels, classes));
+}
+
+/** Returns how far the labels of a shard are from those of a reference, beyond what chance explains. */
+export function excessSkew(labels: Int32Array, reference: Int32Array | null, classes: number): number {
+  const expected = reference === null ? new Float64Array(classes).fill(1) : countsOf(reference, classes);
+  // This is about the distance of a random sample from its distribution.
+  const chance = (samples: number) => Math.sqrt(classes / (2 * Math.PI * samples));
+  return distance(countsOf(labels, classes), expected) - chance(Math.min(labels.length, reference?.length ?? Infinity));
 }
 
 function countsOf(labels: Int32Array, classes: number): Float64Array {
@@ -105,6 +113,32 @@ export function shardOf(
   // The other peers' labels are unknown, so assume that all classes are equally frequent overall.
   const even = new Float64Array(classes).fill(1);
   return { indices, skew: train.labels === null ? 0 : distance(countsOf(train.labels, classes), even) };
+}
+
+function requireLabels(labels: Int32Array | null, field: string): Int32Array {
+  if (labels !== null) return labels;
+  throw new MurmurError({
+    code: 'CONFIG_INVALID',
+    field,
+    problem: 'this option needs classification data, with one class per sample',
+    hint: 'remove it to split the samples evenly among the peers',
+  });
+}
+
+function splitUnequally(groups: readonly Uint32Array[], sharding: Sharding, random: Random): Uint32Array {
+  const { peers, peer } = sharding;
+  const counts = countsByPeer(
+    groups.map(({ length }) => length),
+    peers,
+    sharding,
+    random,
+  );
+  return joined(
+    groups.map((group, at) => {
+      const from = counts[at]!.slice(0, peer).reduce((sum, count) => sum + count, 0);
+      return group.subarray(from, from + counts[at]![peer]!);
+    }),
+  );
 }
 
 function splitEvenly(samples: number, { peers, peer }: Sharding, random: Random): Uint32Array {

@@ -1,7 +1,6 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields } from '../data-source.ts';
-import type { Dataset } from '../dataset.ts';
-import { unknownClass } from '../private-data.ts';
+import { type Reference, unknownClass } from '../reference.ts';
 import { type CellFormat, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, columnFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
@@ -164,26 +163,25 @@ function targetFormat(table: FileColumns, column: Column, type: ColumnType | und
 }
 
 /**
- * Interprets the target of a private table with the classes or scale of the shared data set.
+ * Interprets the target of a table with the classes or scale of a reference.
  *
  * @throws CONFIG_INVALID if a row has an unknown class, DATA_CORRUPT if a regression target holds text
  */
-export function targetAsIn({ task, preparation }: Dataset, { table, column, rows }: LabeledRows): Target {
-  const { outputs, scale = [] } = preparation!;
+export function targetAsIn({ task, preparation, field }: Reference, files: readonly LabeledRows[]): Target {
+  const { outputs, scale = [] } = preparation;
   if (task === 'regression') {
-    requireNumbers(column, table);
+    for (const { table, column } of files) requireNumbers(column, table);
     return { classes: null, scale: scale[0]! };
   }
   const target = { classes: outputs!, scale: null };
-  const valueIn = targetReader(table, column, target);
-  const strange = rows.find((row) => Number.isNaN(valueIn(row)));
-  if (strange === undefined) return target;
-  throw unknownClass(
-    'data.testPath',
-    `${table.file}, ${column.placeOf(strange)}, column ${quoted(column.name)},`,
-    column.cellAt(strange),
-    outputs!,
-  );
+  for (const { table, column, rows } of files) {
+    const valueIn = targetReader(table, column, target);
+    const strange = rows.find((row) => Number.isNaN(valueIn(row)));
+    if (strange === undefined) continue;
+    const place = `${table.file}, ${column.placeOf(strange)}, column ${quoted(column.name)},`;
+    throw unknownClass(field, place, column.cellAt(strange), outputs!);
+  }
+  return target;
 }
 
 /** Returns the class names of a numeric target column, or null if it is a regression target. */

@@ -1,9 +1,10 @@
-import type { MurmurError } from '../../../src/support/errors.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
 import { unreadable } from '../read-file.ts';
+import { describeReference, type Reference } from '../reference.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
 import { majorityFormat, unitOf } from './infer-format.ts';
@@ -24,33 +25,35 @@ export const table: DataSource = {
   model: 'mlp-64',
   name: 'table',
   files: tableFiles,
+  inputs: ['table', 'pictures'],
   options: ['target', 'columns', 'shards', 'testPath'],
   open: openTable,
 };
 
 async function openTable(fields: DataFields, context: SourceContext): Promise<Dataset> {
-  const { shared } = context;
-  const sharedInput = shared?.preparation?.input;
+  const { reference } = context;
+  const sharedInput = reference?.preparation.input;
+  const known = reference?.hasNewHead ? null : reference;
   const name = fields.target ?? (sharedInput?.kind === 'table' ? sharedInput.target : undefined);
   const { train, test, notes } = await readTrainAndTest({ ...fields, target: name }, context);
-  // A private table is preprocessed like the shared table, so it may omit the columns that are dropped there.
+  // A table that is preprocessed like another one may omit the columns that are dropped there.
   const names = train.table.columns.map((column) => column.name);
-  const types = resolveColumnTypes(names, sharedInput?.kind === 'table' ? {} : fields.columns);
+  const types = resolveColumnTypes(names, sharedInput?.kind === 'table' && known !== null ? {} : fields.columns);
   const options = { task: fields.task, type: types.get(names.indexOf(train.column.name)), isNamed: name !== undefined };
-  const target = shared === null ? targetOf([train, test], train.rows, options) : targetAsIn(shared, train);
+  const target = known === null ? targetOf([train, test], train.rows, options) : targetAsIn(known, [train, test]);
   const merged = target.merged ? [`column ${quoted(train.column.name)}: ${target.merged}`] : [];
   const dropped = new Set(names.filter((_, at) => types.get(at) === 'drop'));
   const side =
     target.classes === null || sharedInput?.kind === 'table' ? null : imageSide(pixelColumns(train, dropped));
   if (side !== null) return imageDataset({ train, test, notes: [...notes, ...merged] }, target, side, dropped);
-  if (sharedInput?.kind === 'pictures') throw notImages(train);
+  if (sharedInput?.kind === 'pictures') throw notImages(train, reference!);
 
   const prepared =
     sharedInput?.kind === 'table'
-      ? sharedColumns(train, sharedInput)
+      ? sharedColumns(train, sharedInput, reference!)
       : prepareColumns(train.table, train.column, train.rows, types);
   const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
-  const numeric = target.scale === null ? null : (shared?.numericTarget ?? numericTarget(train, target.scale));
+  const numeric = target.scale === null ? null : (known?.numericTarget ?? numericTarget(train, target.scale));
   const limit = clipLimit(numeric?.maxDeviations);
   const writeTrain = rowWriter(train.table, input);
   const writeTest = test.table === train.table ? writeTrain : rowWriter(test.table, input);
@@ -79,19 +82,32 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   });
 }
 
-/** Returns the columns of a private table, which uses the preprocessing of the shared table. */
-function sharedColumns({ table, column: target }: LabeledRows, { columns }: TablePreparation): PreparedColumns {
+/** Returns the columns of a table that follows a reference. Throws CONFIG_INVALID if its target is an input there. */
+function sharedColumns(
+  { table, column: target }: LabeledRows,
+  { columns }: TablePreparation,
+  reference: Reference,
+): PreparedColumns {
   const find = columnFinder(table.columns);
   const inputs = new Map(columns.map((prepared) => [find(prepared.name), prepared]));
+  if (inputs.has(target)) {
+    const problem = `${quoted(target.name)} is an input of ${describeReference(reference)}`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'choose another column' });
+  }
   const summaries = table.columns.flatMap((column): ColumnSummary[] => {
     if (column === target) return [];
     const prepared = inputs.get(column);
-    const detail = 'is not an input in the shared table (data.testPath)';
+    const detail = `is not an input of ${describeReference(reference)}`;
     return [
       prepared ? inputSummary(prepared) : { name: column.name, type: 'unparsed', role: 'dropped', inputs: 0, detail },
     ];
   });
-  return { columns, summaries, notes: [] };
+  const ignored = reference.field === 'start' ? summaries.filter(({ role }) => role === 'dropped') : [];
+  return {
+    columns,
+    summaries,
+    notes: ignored.map(({ name, detail }) => `dropped column ${quoted(name)} because it ${detail}`),
+  };
 }
 
 /** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
@@ -139,8 +155,8 @@ function imageDataset(
   };
 }
 
-function notImages({ table: { file } }: LabeledRows): MurmurError {
-  const problem = 'the shared file in data.testPath holds images, but these columns are not pixels';
+function notImages({ table: { file } }: LabeledRows, reference: Reference): MurmurError {
+  const problem = `${describeReference(reference)} is for images, but these columns are not pixels`;
   return unreadable(file, 'columns', problem, 'write each pixel as an integer from 0 to 255');
 }
 

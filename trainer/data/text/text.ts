@@ -4,11 +4,12 @@ import type { Disk } from '../../../src/support/disk.ts';
 import type { PublishedFile } from '../../../src/support/download.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { downloadFiles } from '../builtin/download.ts';
-import type { DataFields, DataSource } from '../data-source.ts';
+import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { charactersOf } from './characters.ts';
 import { type Passage, passagesOf } from './passage.ts';
+import { savedTokens } from './saved-tokens.ts';
 import { findText, TOKENIZER_NAME } from './text-files.ts';
 import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokenizerOf } from './tokens.ts';
 import { windowsOf } from './windows.ts';
@@ -45,6 +46,7 @@ export const text: DataSource = {
   model: 'gpt-char',
   name: 'text',
   task: 'next-token',
+  inputs: ['text'],
   files: {
     description: 'text files',
     partOf: () => null,
@@ -60,21 +62,27 @@ export const text: DataSource = {
   },
   fetch: (folder, components, options) =>
     downloadFiles(components, shakespeareFiles, folder, { mirrors: shakespeareMirrors, ...options }),
-  open: (fields, { disk, place }) => openText(fields, place, disk),
+  open: openText,
 };
 
-async function openText(fields: DataFields, place: string, disk: Disk): Promise<Dataset> {
-  const { tokens: requested = 'characters', context = DEFAULT_CONTEXT } = fields;
-  if (fields.shards === 'own' && requested === 'characters') {
+async function openText(fields: DataFields, { place, disk, reference }: SourceContext): Promise<Dataset> {
+  const input = reference?.field === 'start' ? reference.preparation.input : null;
+  const saved = input?.kind === 'text' ? input.tokens : null;
+  const { tokens: requested = 'characters', context = saved ? reference!.sampleShape[0]! : DEFAULT_CONTEXT } = fields;
+  if (fields.shards === 'own' && requested === 'characters' && saved === null) {
     const problem = 'with private text, each peer would build a different character vocabulary';
     const hint = 'set data.tokens to "bytes", or to a tokenizer.json that every peer has';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
   }
-  const isSimple = requested === 'characters' || requested === 'bytes';
+  const isSimple = saved === null ? requested === 'characters' || requested === 'bytes' : saved.kind !== 'tokenizer';
   const maxBytes = isSimple ? MAX_IN_MEMORY_BYTES : MAX_TOKENIZED_BYTES;
   const found = await findText(disk, place, 'data.path', fields.target);
   const passages = passagesOf(found, maxBytes);
-  const tokens = await tokensOf(requested, passages, place, disk);
+  const own = (name: string) => tokensOf(name, passages, place, disk);
+  const tokens =
+    saved === null
+      ? await own(requested)
+      : await savedTokens(saved, { ...reference!, requested: fields.tokens, place, own });
   const tokenizer = tokenizerOf(tokens);
   const windows = (split: 'train' | 'test', passage: Passage) =>
     windowsOf(passage, { tokenizer, context, split, requested: fields[split], place });

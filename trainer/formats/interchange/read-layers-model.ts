@@ -4,8 +4,10 @@ import { decodeText } from '../../../src/support/decode-text.ts';
 import type { Disk } from '../../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import { MAX_PARAMETERS, type ModelSpec, specifyGraph, type Topology } from '../../models/model-spec.ts';
+import type { Container } from '../mur/container.ts';
 import { type KerasTopology, readKerasTopology } from './read-keras-topology.ts';
 import { Weights, weightsManifestSchema } from './read-weights.ts';
+import { usageFromMetadata } from './usage-metadata.ts';
 
 /** A 1,000-layer topology takes under 1 MB, but the file may also embed a tokenizer of up to 64 MB. */
 const MAX_JSON_BYTES = 2 ** 26;
@@ -62,6 +64,15 @@ export function readLayersModel(disk: Disk, path: string): Promise<ImportedModel
  */
 export function readTopology(disk: Disk, path: string): Promise<Topology> {
   return withFileErrors(path, async () => (await readLayers(disk, path)).spec.topology);
+}
+
+/** Reads what `murmur export` has recorded about a model's data, or returns null. Throws FILE_INVALID. */
+export function readLayersUsage(disk: Disk, path: string): Promise<Pick<Container, 'model' | 'usage'> | null> {
+  return withFileErrors(path, async () => {
+    const { json, spec } = await readLayers(disk, path);
+    const usage = usageFromMetadata(json.userDefinedMetadata);
+    return usage && { model: { name: 'model', topology: spec.topology }, usage };
+  });
 }
 
 async function readLayers(disk: Disk, path: string) {

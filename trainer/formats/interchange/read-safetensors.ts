@@ -4,7 +4,9 @@ import type { Disk } from '../../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import type { TensorSlot } from '../../../src/variable-layout.ts';
 import { MAX_PARAMETERS, type ModelSpec, modelSpecOf } from '../../models/model-spec.ts';
+import type { Container } from '../mur/container.ts';
 import type { ImportedModel } from './read-layers-model.ts';
+import { usageFromMetadata } from './usage-metadata.ts';
 
 /** The same limit as the safetensors library. The header may embed a tokenizer. */
 const MAX_HEADER_BYTES = 100_000_000;
@@ -34,14 +36,8 @@ const dtypes: ReadonlyMap<string, readonly [bytes: number, read: (view: DataView
  * @param wanted the model to assume if the file's metadata has no topology
  * @throws FILE_INVALID
  */
-export async function readSafetensors(disk: Disk, path: string, wanted: ModelSpec): Promise<ImportedModel> {
-  const bytes = await disk.read(path, MAX_BYTES).catch((error: unknown) => {
-    throw isFailure(error) ? invalid(path, `is unreadable or larger than ${MAX_BYTES} bytes`, SOURCE_HINT) : error;
-  });
-  if (bytes === null) throw invalid(path, 'does not exist', SOURCE_HINT);
-  try {
-    const { header, data } = split(bytes);
-    const { __metadata__: metadata, ...entries } = headerSchema.parse(header);
+export function readSafetensors(disk: Disk, path: string, wanted: ModelSpec): Promise<ImportedModel> {
+  return withFile(disk, path, ({ __metadata__: metadata, ...entries }, data) => {
     const { topology } = metadata;
     const spec = topology === undefined ? wanted : modelSpecOf(JSON.parse(topology));
     const { tensors } = spec.layout;
@@ -57,6 +53,31 @@ export async function readSafetensors(disk: Disk, path: string, wanted: ModelSpe
           ? ["does not record its activation functions, so those of this run's model are used"]
           : [],
     };
+  });
+}
+
+/** Reads what `murmur export` has recorded about a model's data, or returns null. Throws FILE_INVALID. */
+export function readSafetensorsUsage(disk: Disk, path: string): Promise<Pick<Container, 'model' | 'usage'> | null> {
+  return withFile(disk, path, ({ __metadata__: { topology, preparation, ...metadata } }) => {
+    if (topology === undefined || preparation === undefined) return null;
+    const usage = usageFromMetadata({ ...metadata, preparation: JSON.parse(preparation) });
+    return usage && { model: { name: 'model', topology: modelSpecOf(JSON.parse(topology)).topology }, usage };
+  });
+}
+
+/** Passes a file's header and data to `read`, and converts any error to FILE_INVALID. */
+async function withFile<T>(
+  disk: Disk,
+  path: string,
+  read: (header: z.output<typeof headerSchema>, data: DataView) => T,
+): Promise<T> {
+  const bytes = await disk.read(path, MAX_BYTES).catch((error: unknown) => {
+    throw isFailure(error) ? invalid(path, `is unreadable or larger than ${MAX_BYTES} bytes`, SOURCE_HINT) : error;
+  });
+  if (bytes === null) throw invalid(path, 'does not exist', SOURCE_HINT);
+  try {
+    const { header, data } = split(bytes);
+    return read(headerSchema.parse(header), data);
   } catch (error) {
     if (isFailure(error, 'FILE_INVALID')) throw error;
     const problem = error instanceof z.ZodError ? error.issues[0]!.message : (error as Error).message.split('\n')[0]!;

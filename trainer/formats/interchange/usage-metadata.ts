@@ -4,6 +4,7 @@ import { usageOf } from '../../inference/usage-of.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { TaskName } from '../../tasks/task.ts';
 import type { Container } from '../mur/container.ts';
+import { type Usage, usageSchema } from '../mur/usage.ts';
 
 /** Metadata saved with an exported model, so that other frameworks can prepare its inputs and read its outputs. */
 export interface UsageMetadata {
@@ -29,6 +30,13 @@ export function usageMetadata(container: Pick<Container, 'model' | 'usage'>): Us
       tokenizer === null ? preparation : { ...preparation, input: { kind: 'text', tokens: { kind: 'tokenizer' } } },
     ...(tokenizer !== null && { tokenizer }),
   };
+}
+
+/** Reverses `usageMetadata`. Returns null for any other metadata. */
+export function usageFromMetadata(metadata: unknown): Usage | null {
+  const { task, preparation, tokenizer: json } = (metadata ?? {}) as Partial<UsageMetadata>;
+  const input = json === undefined ? {} : { input: { kind: 'text', tokens: { kind: 'tokenizer', json } } };
+  return usageSchema.safeParse({ task, preparation: { ...(preparation as object), ...input } }).data ?? null;
 }
 
 function inputText({ model }: Pick<Container, 'model'>, input: Preparation['input']): string {

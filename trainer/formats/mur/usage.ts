@@ -23,7 +23,7 @@ const STRUCTURE_PER_BYTE = 64;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
-const schema = z.strictObject({
+export const usageSchema = z.strictObject({
   task: z.enum(['classification', 'labels', 'next-token', 'regression']),
   preparation: preparationSchema,
 });
@@ -43,7 +43,7 @@ export function unpackUsage(bytes: Uint8Array): Usage {
   if (structureOf(json) > FREE_STRUCTURE + STRUCTURE_PER_BYTE * bytes.length) {
     throw invalidContainer('usage', 'contains too many JSON values');
   }
-  const parsed = schema.safeParse(parsedJson(json));
+  const parsed = usageSchema.safeParse(parsedJson(json));
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   throw invalidContainer('usage', `${issue!.path.join('.') || 'top level'}: ${issue!.message}`);

@@ -5,6 +5,7 @@ import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts'
 import type { LearnerInfo } from '../../../peer/replica/replica-host.ts';
 import { requireDeviceMemory } from '../../machine/memory-needs.ts';
 import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
+import { runDataOf } from '../run-data.ts';
 import { storeModel } from '../store-model.ts';
 import { trainerSetupOf } from '../trainer.ts';
 import '../../../src/support/polyfill.ts';
@@ -27,10 +28,10 @@ import { createCompute } from '../../compute/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../../data/check-sample-shape.ts';
 import { loadDataset } from '../../data/load.ts';
 import { evaluationSamples } from '../../data/sampling/evaluation-samples.ts';
-import { dataFieldsOf, taskForData } from '../../data/task-for-data.ts';
+import { taskForData } from '../../data/task-for-data.ts';
 import { probeBackend } from '../../machine/tensorflow-home.ts';
 import type { Manifest } from '../../manifest.ts';
-import { readStart, startValues } from '../start-values.ts';
+import { openStart, startParameters, startValues } from '../start-values.ts';
 import { swarmConfigOf } from '../swarm-config-of.ts';
 import { createTrainerRunner, type TrainerComponents } from '../trainer.ts';
 
@@ -88,7 +89,8 @@ function lowerPriority(): void {
 /** Loads the data set and the compute backend, which all replicas of the thread share. */
 async function loadComponents(): Promise<TrainerComponents> {
   const { manifest, isShared, cacheFolder, tensorflowFolder } = init;
-  const dataset = await loadDataset(dataFieldsOf(manifest), manifest.seed, { disk: nodeDisk, cacheFolder });
+  const saved = await openStart(manifest);
+  const dataset = await loadDataset(runDataOf(manifest, saved), manifest.seed, { disk: nodeDisk, cacheFolder });
   const { model, backend } = manifest;
   requireMatchingShapes(model.topology, dataset, modelAtFault);
   const compute = await createCompute({
@@ -103,7 +105,7 @@ async function loadComponents(): Promise<TrainerComponents> {
   requireDeviceMemory(compute.backend, compute.layout.size);
   const random = seededRandom(manifest.seed).fork('evaluation');
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, random);
-  const start = startValues(manifest, compute.layout, await readStart(manifest));
+  const start = startValues(manifest, compute.layout, saved && startParameters(saved, manifest));
   return {
     compute,
     dataset,

@@ -35,7 +35,7 @@ const schema = (rank: number) =>
 
 /**
  * Batch normalization (Ioffe and Szegedy, ICML 2015). The moving mean and variance are not tracked during training.
- * Each peer recomputes them before it evaluates or exports the model.
+ * Each peer recomputes them before it evaluates or exports the model. A frozen layer keeps them and always uses them, as in Keras.
  */
 export const batchNormalization: Layer = {
   prefix: 'batch_normalization',
@@ -47,7 +47,7 @@ export const batchNormalization: Layer = {
       { name: 'moving_mean', shape, role: 'statistic', initializer: zeros },
       { name: 'moving_variance', shape, role: 'statistic', initializer: ones },
     ];
-    return { ...spec, variables: [...spec.variables, ...statistics] };
+    return { ...spec, variables: [...spec.variables, ...frozenIf(given.trainable === false, statistics)] };
   },
   call([x], call) {
     const { core, config, variables, mode } = call;
@@ -55,7 +55,7 @@ export const batchNormalization: Layer = {
     const learned = variables.slice(0, -2);
     const epsilon = config['epsilon'] as number;
     const channels = x!.shape.at(-1)!;
-    if (mode === 'infer') {
+    if (mode === 'infer' || config['trainable'] === false) {
       const normal = core.mul(core.sub(x!, mean), core.rsqrt(core.add(variance, epsilon)));
       return scaled(normal, learned, call);
     }

@@ -56,6 +56,7 @@ export async function externalRun(
   { system, manifest, folder, places, sentBy }: ExternalInit,
 ): Promise<Measures | null> {
   const { peers, target, limits } = manifest;
+  const isReached = ({ score }: { readonly score: number }) => target.value !== null && score >= target.value;
   const job = await mkdtemp(join(folder, 'job-'));
   const addresses = Array.from({ length: peers }, (_, peer) => places?.[peer]?.address ?? '127.0.0.1');
   /** When all processes had started and connected. */
@@ -75,7 +76,7 @@ export async function externalRun(
       cancelDeadline = clock.after(1000 * limits.seconds, end);
     } else if (data?.type === 'score') {
       scores.push(data);
-      if (data.score >= target.value) end();
+      if (isReached(data)) end();
     }
   };
   const started: ReturnType<typeof startTraining>[] = [];
@@ -103,7 +104,7 @@ export async function externalRun(
   if (interrupt.aborted) return null;
   if (over.signal.reason !== null) throw over.signal.reason;
   const secondsAt = ({ atMs }: Score) => (atMs - startedMs) / 1000;
-  const reached = scores.find(({ score }) => score >= target.value);
+  const reached = scores.find(isReached);
   const last = scores.at(-1);
   if (last === undefined) throw failed(system, `no score was reported within ${limits.seconds} s`);
   return {

@@ -7,7 +7,8 @@ import { type Dataset, type Split, sampleSize } from '../../../../trainer/data/d
 import { Minibatches } from '../../../../trainer/data/sampling/minibatches.ts';
 import { Schedule } from '../../../../trainer/learner/learning-rate.ts';
 import { peerShard, sampleRandom } from '../../../../trainer/learner/peer-shard.ts';
-import { readStart, startValues } from '../../../../trainer/learner/start-values.ts';
+import { runDataOf } from '../../../../trainer/learner/run-data.ts';
+import { openStart, readStart, startValues } from '../../../../trainer/learner/start-values.ts';
 import type { Manifest } from '../../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../../trainer/models/model-spec.ts';
 
@@ -40,7 +41,7 @@ export async function writeJob(
   const layers = layersOf(manifest);
   const { training, exchange, evaluation, limits, target, seed, peers } = manifest;
   const { layout } = modelSpecOf(manifest.model.topology);
-  const dataset = await openData(manifest.data, seed);
+  const dataset = await openData(runDataOf(manifest, await openStart(manifest)), seed);
   const unit = fixedPointUnit(exchange.latticeBits);
   const start = Float32Array.from(startValues(manifest, layout, await readStart(manifest)), (value) => value * unit);
   const samplesPerStep = training.batchSize * peers;
@@ -76,7 +77,8 @@ export async function writeJob(
     steps,
     every: Math.max(1, Math.round(evaluation.everySamples / peers / samplesPerStep)),
     samples: evaluation.samples,
-    target: target.value,
+    // No accuracy reaches this value.
+    target: target.value ?? 2,
   };
   await writeFile(join(folder, 'job.json'), JSON.stringify(job));
 }

@@ -160,7 +160,15 @@ function layerOf(side: number, conditions: Partial<SyncConditions>, steps = 1) {
   const rule = new DampedSum({ ...tensor, outputAxis: 'first', precision: 'float32' }, 2 ** -24);
   const residual = new Float32Array(size);
   const block = { low: 0, high: size, columns: side, firstRow: 0, steps, holdsEdit: false, residual };
-  const steady = { inFlight: 0, weight: 1, scaling: 'adaptive', conflict: 0, swing: 0, isStalled: false, soloFactor: null };
+  const steady = {
+    inFlight: 0,
+    weight: 1,
+    scaling: 'adaptive' as const,
+    conflict: 0,
+    swing: 0,
+    isStalled: false,
+    soloFactor: null,
+  };
   const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
   const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
     withWorkspace(() => {
@@ -238,7 +246,8 @@ test('the residual of a large swarm decays, although its replicas add more than 
 });
 
 test('with long passes, a large swarm sums far more of the steps of SGD than of those of Adam', () => {
-  const summed = (scaling) => 64 * new Factors({ peers: 64, steps: 32, backlog: 1, weight: 1, scaling }).gain;
+  const summed = (scaling: 'adaptive' | 'linear') =>
+    64 * new Factors({ peers: 64, steps: 32, backlog: 1, weight: 1, scaling }).gain;
   expect(summed('adaptive')).toBeCloseTo(4 * 1.3);
   expect(summed('linear')).toBeCloseTo(43.3, 1);
 });
@@ -263,7 +272,15 @@ describe('a rare row of a table', () => {
     const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
     const rule = new DampedSum({ ...tensor, precision: 'float32' }, unit);
     const swarm = { receivedPasses: 0, rate: 0.1, takenSteps: 100, finalOthers: null };
-    const steady = { inFlight: 0, weight: 1, scaling: 'adaptive', conflict: 0, swing: 0, isStalled: false, soloFactor: null };
+    const steady = {
+      inFlight: 0,
+      weight: 1,
+      scaling: 'adaptive' as const,
+      conflict: 0,
+      swing: 0,
+      isStalled: false,
+      soloFactor: null,
+    };
     const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false };
     const sync = ({ members = 2, isEdit = false, cosine = 0, isBacklogged = false } = {}) =>
       withWorkspace(() => {

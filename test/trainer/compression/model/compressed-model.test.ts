@@ -3,7 +3,7 @@ import { type CodedTensor, restoreTensors } from '../../../../src/compression/co
 import { QUANTIZE_FROM } from '../../../../src/compression/schedule.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { CompressedModel } from '../../../../trainer/compression/model/compressed-model.ts';
-import { fileBytes } from '../../../../trainer/compression/model/file-size.ts';
+import { tensorBytes } from '../../../../trainer/compression/model/file-size.ts';
 import { modelSpecOf } from '../../../../trainer/models/model-spec.ts';
 import { network } from '../../../../trainer/models/network.ts';
 import { layoutOf } from '../../../support/layouts.ts';
@@ -52,7 +52,7 @@ describe('a compressed model', () => {
     const sizes = [700, 1200, 2400].map((bytes) => {
       const replica = new CompressedModel(layout, { bytes, density: 1, levels: 8 });
       for (let progress = 0.25; progress < 1; progress += 1 / 150) replica.refresh(shared, progress);
-      return fileBytes(replica.tensors(shared), layout);
+      return tensorBytes(replica.tensors(shared), layout);
     });
     expect(sizes[0]).toBeGreaterThan(630);
     expect(sizes[0]).toBeLessThanOrEqual(700);
@@ -69,7 +69,7 @@ describe('a compressed model', () => {
     const mask = maskOf(replica);
     const grown = shared.map((value, i) => (mask[i] === 0 && i % 15 === 0 ? 2 * Math.sign(value) + value : value));
     replica.refresh(grown, 0.99);
-    expect(fileBytes(replica.tensors(grown), layout)).toBeLessThanOrEqual(1200);
+    expect(tensorBytes(replica.tensors(grown), layout)).toBeLessThanOrEqual(1200);
   });
 
   test('trains learned codebooks from the gradients', () => {

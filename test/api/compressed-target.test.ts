@@ -1,0 +1,71 @@
+/** @module-tag slow */
+import { expect, test } from 'vitest';
+import { api, compressionOf, ScenarioRuns } from './scenario-runs.ts';
+
+const runs = new ScenarioRuns();
+const data = runs.clusters('rows.csv', 3000);
+const target = { value: 0.85 };
+
+test.each(['adaptive', 'partial', 'all-reduce'] as const)(
+  'with %s, a target that the dense weights reach early counts only once each file has its density',
+  async (strategy) => {
+    const compression = { enabled: true, density: [1, 0.5, 0.2], levels: [null, 16, 16] };
+    const run = await runs.run({
+      peers: 3,
+      data,
+      compression,
+      target,
+      exchange: { strategy },
+      limits: { epochs: 400 },
+    });
+    expect(run).toMatchObject({ converged: true, fingerprintsEqual: true });
+    expect(run.timeToDenseTargetSeconds).toBeLessThan(run.timeToTargetSeconds!);
+    // The schedule over the whole limit would not even have begun.
+    expect(run.samplesToTarget).toBeLessThan(100 * 2400);
+    for (const [index, { file, accuracy }] of run.peers.entries()) {
+      expect(accuracy).toBeGreaterThanOrEqual(target.value);
+      expect((await compressionOf(file!)).density).toBeLessThanOrEqual(1.002 * compression.density[index]!);
+    }
+  },
+);
+
+test('a run whose pruned replica misses the target has not converged, although most peers meet it', async () => {
+  const compression = { enabled: true, density: [1, 1, 0.01], levels: null };
+  const run = await runs.run({ peers: 3, data, compression, target: { value: 0.7 }, limits: { epochs: 20 } });
+  expect(run.peers.map(({ accuracy }) => accuracy! >= 0.7)).toEqual([true, true, false]);
+  expect(run.converged).toBe(false);
+});
+
+test('a run that ends before its pruning says so', async () => {
+  const compression = { enabled: true, density: 0.2 };
+  const run = await runs.run({ data, compression, limits: { epochs: 1000, seconds: 1 } });
+  expect(run.codes).toEqual(['COMPRESSION_UNFINISHED', 'COMPRESSION_UNFINISHED']);
+  expect(run).toMatchObject({ converged: null, peers: [{ isCompressed: false }, { isCompressed: false }] });
+});
+
+const wide = (trainable: boolean) =>
+  api.network([8], ({ Dense }, x) => {
+    const hidden = { units: 100, activation: 'relu', trainable };
+    return Dense(Dense(Dense(x, hidden), hidden), { units: 8 });
+  });
+
+test.each([
+  { goal: '3 kB', bytes: 3000, model: wide(true) },
+  { goal: '3 kB', bytes: 3000, model: wide(true), distillation: 40 },
+  { goal: '45.1 kB', bytes: 45_100, model: wide(false) },
+])('a goal of $goal is the size of the whole file', async ({ goal, bytes, model, distillation }) => {
+  const { file, codes } = await runs.run({ peers: 1, data, model, compression: { goal, distillation } });
+  const saved = await compressionOf(file);
+  expect(saved.bytes).toBeLessThanOrEqual(bytes);
+  expect(saved.bytes).toBeGreaterThan(0.85 * bytes);
+  expect(codes).toEqual([]);
+});
+
+test('a goal that the frozen tensors exceed is refused before training', async () => {
+  const events: string[] = [];
+  const scenario = { data, model: wide(false), compression: { goal: '3 kB' } };
+  await expect(runs.run(scenario, { onEvent: ({ type }) => events.push(type) })).rejects.toThrow(
+    /compression\.goal.*3 kB is too small.*frozen tensors take 44 kB.*unfreeze layers/,
+  );
+  expect(events).toEqual([]);
+});

@@ -1,0 +1,75 @@
+/** @module-tag slow */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { api, ScenarioRuns } from './scenario-runs.ts';
+
+const runs = new ScenarioRuns();
+const noisy = { spread: 0.8 };
+const paths = [4000, 30, 30].map((rows, site) => runs.clusters(`sites/${site}/rows.csv`, rows, noisy).path);
+const testPath = runs.clusters('shared.csv', 2000, noisy).path;
+const sites = { kind: 'table', path: paths, testPath } as const;
+const limits = { epochs: 4 };
+
+test('two tiny sites do not spoil the model of a large one, unless all count alike', async () => {
+  const accuracyOf = async (peers: number, data: object) =>
+    (await runs.run({ peers, data: { ...sites, ...data }, limits })).finalAccuracy!.median;
+  const alone = await accuracyOf(1, { path: paths.slice(0, 1) });
+  expect(await accuracyOf(3, {})).toBeGreaterThan(alone - 0.01);
+  expect(await accuracyOf(3, { weighting: 'equal' })).toBeLessThan(alone - 0.02);
+});
+
+test('a list of paths and a folder of sites give the same bits', async () => {
+  const short = { peers: 3, limits: { samples: 3000 } };
+  const listed = await runs.run({ ...short, data: sites });
+  const found = await runs.run({ ...short, data: { ...sites, path: join(runs.folder, 'sites'), shards: 'own' } });
+  expect(readFileSync(found.file)).toEqual(readFileSync(listed.file));
+});
+
+test('real peers read their own paths', async () => {
+  const samples: number[] = [];
+  await runs.run(
+    { mode: 'real', data: { ...sites, path: paths.slice(0, 2) }, limits: { samples: 500 } },
+    { onEvent: (event) => event.type === 'ready' && samples.splice(event.shard!, 0, event.shardSamples) },
+  );
+  expect(samples).toEqual([4000, 30]);
+});
+
+test('one machine in a comparison has the data of all sites', async () => {
+  const halves = [0, 1].map(
+    (site) =>
+      runs.table(`half-${site}.csv`, 200, (random) => ({ x: site + random.normal() / 9, label: `site${site}` })).path,
+  );
+  const both = runs.write(
+    'both.csv',
+    halves.map((path, at) => readFileSync(path, 'utf8').split('\n').slice(at).join('\n')).join('\n'),
+  );
+  const scenario = {
+    name: 'halves',
+    data: { kind: 'table', path: halves, testPath: both },
+    target: { value: 0.99 },
+    limits,
+  } as const;
+  const [compared] = await api.compare(scenario, {
+    strategies: ['adaptive', 'one-machine'],
+    seeds: 1,
+    out: join(runs.folder, 'compared'),
+  });
+  expect(compared!.systems.map(({ missed }) => missed)).toEqual([0, 0]);
+});
+
+test.each([
+  ['BatchNormalization', { dirichlet: 0.1 }, true],
+  ['BatchNormalization', { sizes: [50, 1] as number[] }, false],
+  ['LayerNormalization', { dirichlet: 0.1 }, false],
+] as const)('%s on shards with %o gets a warning: %s', async (norm, split, warns) => {
+  const model = api.network([8], (layers, x) =>
+    layers.Dense(layers[norm](layers.Dense(x, { units: 8 })), { units: 8 }),
+  );
+  const { codes } = await runs.run({
+    model,
+    data: { kind: 'table', path: testPath, ...split },
+    limits: { samples: 200 },
+  });
+  expect(codes.includes('BATCH_NORM_NON_IID')).toBe(warns);
+});

@@ -1,0 +1,23 @@
+import type { DataSpec } from '../data/data-source.ts';
+import { dataFieldsOf } from '../data/task-for-data.ts';
+import type { Container } from '../formats/mur/container.ts';
+import { referenceOf } from '../inference/usage-of.ts';
+import type { Manifest } from '../manifest.ts';
+
+/**
+ * Says which data a run reads, and how.
+ *
+ * @param start The contents of the run's start file.
+ */
+export function runDataOf(
+  manifest: Pick<Manifest, 'data' | 'task' | 'start'>,
+  start: Pick<Container, 'model' | 'usage'> | null,
+): DataSpec {
+  const keeps = start !== null && manifest.start?.keepsPreprocessing;
+  return { ...dataFieldsOf(manifest), ...(keeps && { reference: referenceOf(start) }) };
+}
+
+/** Returns the entries of `data.paths` that a peer trains on. With more of them than peers, each pools several. */
+export function pathsOfShard(paths: readonly string[], peers: number, shard: number): string[] {
+  return paths.filter((_, index) => index % peers === shard % peers);
+}

@@ -1,0 +1,52 @@
+import type { LearnerInfo } from '../../peer/replica/replica-host.ts';
+import { usesBatchStatistics } from '../../src/variable-layout.ts';
+import type { Compute } from '../compute/compute.ts';
+import type { Dataset } from '../data/dataset.ts';
+import { excessSkew } from '../data/sampling/split-shards.ts';
+import type { Manifest } from '../manifest.ts';
+import { countsBySize } from './peer-shard.ts';
+
+/** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
+const MAX_BATCH_NORM_SKEW = 0.25;
+
+const BATCH_NORM_WARNING = {
+  code: 'BATCH_NORM_NON_IID',
+  message:
+    'the peers have different classes, so batch norm sees other statistics in training than in inference, and the model ' +
+    'may score far lower; use GroupNormalization or LayerNormalization',
+};
+
+/** @param indices The samples of the peer's shard. */
+export function describeTrainer(
+  { compute, dataset }: { readonly compute: Compute; readonly dataset: Dataset },
+  manifest: Manifest,
+  shard: number,
+  indices: Uint32Array,
+): LearnerInfo {
+  // Only the first peer warns about data that all peers share.
+  const messages = shard === 0 || manifest.data.shards === 'own' ? (dataset.warnings ?? []) : [];
+  const isMisled = usesBatchStatistics(compute.layout) && manifest.peers > 1 && isSkewed(dataset, manifest, indices);
+  return {
+    backend: compute.backend,
+    shardSamples: indices.length,
+    ...(countsBySize(manifest) && { countsBySize: true }),
+    testSamples: dataset.test.count,
+    dataDigest: dataset.digest,
+    warnings: [
+      ...messages.map((message) => ({ code: 'DATA_VALUES', message })),
+      ...(isMisled ? [BATCH_NORM_WARNING] : []),
+    ],
+  };
+}
+
+function isSkewed(
+  { train: { labels }, test, outputShape }: Dataset,
+  { data }: Manifest,
+  indices: Uint32Array,
+): boolean {
+  if (labels === null) return false;
+  // The labels of other sites are unknown, but a shared test set stands for them.
+  const all = data.shards !== 'own' ? labels : data.testPath === undefined ? null : test.labels;
+  const own = Int32Array.from(indices, (index) => labels[index]!);
+  return excessSkew(own, all, outputShape.at(-1)!) > MAX_BATCH_NORM_SKEW;
+}
