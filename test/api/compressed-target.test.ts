@@ -24,7 +24,7 @@ test.each(['adaptive', 'partial', 'all-reduce'] as const)(
     expect(run.samplesToTarget).toBeLessThan(100 * 2400);
     for (const [index, { file, accuracy }] of run.peers.entries()) {
       expect(accuracy).toBeGreaterThanOrEqual(target.value);
-      expect((await compressionOf(file!)).density).toBeLessThanOrEqual(1.002 * compression.density[index]!);
+      expect((await compressionOf(file!)).density).toBeLessThanOrEqual(1.021 * compression.density[index]!);
     }
   },
 );

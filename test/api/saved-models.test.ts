@@ -132,8 +132,7 @@ test('every saved file scores as reported, has its compression or a warning, and
       const own = <T>(value: unknown) => [value].flat().at(index % [value].flat().length) as T;
       const saved = await compressionOf(file!);
       if (goal !== undefined) expect(saved.bytes).toBeLessThanOrEqual(10_000);
-      // Without a target, the hysteresis of the mask remains.
-      expect(saved.density).toBeLessThanOrEqual((drawing.ending === 'target' ? 1.005 : 1.1) * own<number>(density));
+      expect(saved.density).toBeLessThanOrEqual(1.021 * own<number>(density));
       expect(saved.levels).toBeLessThanOrEqual(own<number | null>(levels) ?? Number.POSITIVE_INFINITY);
     }
 

@@ -63,7 +63,7 @@ export class ModelExport {
   }
 
   /**
-   * Trims the model to its size goal once that is due, and returns whether it is as compressed as its file has to be.
+   * Trims the model to its density or size once that is due, and returns whether it is as compressed as its file has to be.
    * Returns undefined for a dense model, and before the end for one that is compressed after training.
    */
   finish(isFinal: boolean): boolean | undefined {
@@ -72,11 +72,7 @@ export class ModelExport {
     if (loss === undefined && student === undefined) {
       if (compressor.replicaSize === undefined) return undefined;
       const shared = this.#values();
-      if (!this.#isExported) {
-        compressor.trim(shared);
-        // A model that counts for a target has at most its density.
-        if (this.#manifest.target.value !== null) compressor.settle(shared);
-      }
+      if (!this.#isExported) compressor.trim(shared);
       return compressor.isFinished(shared);
     }
     if (!isFinal) return undefined;

@@ -42,6 +42,8 @@ const MAX_DENSITY_CHANGE = 1.5;
 const TRIMMED_FROM = 0.9;
 const MIN_SIZE_MARGIN = 0.01;
 const TRIMMING_STEP = 0.02;
+/** Hysteresis keeps some weights below the threshold. A model that is scored or saved may exceed its density by this factor. */
+const MAX_DENSITY_EXCESS = 1.02;
 /** If the cutoff does not suffice, the density falls by at least this factor, at most this many times. */
 const TRIMMING = { factor: 0.97, tries: 24 };
 
@@ -164,11 +166,9 @@ export class CompressedModel implements ModelCompressor {
 
   trim(shared: Float32Array): void {
     this.#trim(shared, 0);
-  }
-
-  settle(shared: Float32Array): void {
-    if (this.#budget.bytes === undefined && this.#prunes && this.#progress >= PRUNE_TO)
-      this.#prune(shared, this.#density, 1);
+    if (this.#budget.bytes !== undefined || !this.#prunes || this.#progress < PRUNE_TO) return;
+    const kept = this.#prunable.reduce((sum, slot) => sum + this.#kept[this.#layout.tensors.indexOf(slot)]!.length, 0);
+    if (kept > MAX_DENSITY_EXCESS * this.#density * entriesOf(this.#prunable)) this.#prune(shared, this.#density, 1);
   }
 
   isFinished(shared: Float32Array): boolean {

@@ -29,7 +29,6 @@ function identityCompressor(layout: Layout, budget: CompressionBudget | null): M
     isDue: () => false,
     refresh: () => {},
     trim: () => {},
-    settle: () => {},
     isFinished: () => true,
     compress: (parameters, into) => into.set(parameters),
     kept: () => null,

@@ -60,10 +60,8 @@ export interface ModelCompressor {
   isDue(progress: number): boolean;
   /** Recomputes masks and codebooks from the shared weights, so that peers get similar masks without communicating. */
   refresh(shared: Float32Array, progress: number): void;
-  /** Near the end of the schedule, prunes until the file of these weights meets its size goal. */
+  /** Late in the schedule, prunes until the file of these weights has its density or size. */
   trim(shared: Float32Array): void;
-  /** After pruning, removes the weights that only hysteresis has kept. They add a few percent to the density. */
-  settle(shared: Float32Array): void;
   /** Returns whether the file of these weights has its density and size. */
   isFinished(shared: Float32Array): boolean;
   /** Writes the pruned and quantized weights to `into`. Pruned entries of `parameters` are not read. */
