@@ -5,9 +5,25 @@ import { runTool, type Tool } from './tool.ts';
 
 /** The Node-API version in whose folder the package looks for its binding. Node has supported it since 15.12. */
 const NAPI_VERSION = 8;
-/** The binding shares this set between threads without a lock, which crashes one in four runs with two workers. */
-const SHARED_SET = 'static std::set<std::string> ATTR_NAME_SET;';
-const SET_OF_EACH_THREAD = 'static thread_local std::set<std::string> ATTR_NAME_SET;';
+/** Corrections of the binding's source. */
+const PATCHES = [
+  // The binding shares this set between threads without a lock, which crashes one in four runs with two workers.
+  {
+    name: 'thread-safety',
+    text: 'static std::set<std::string> ATTR_NAME_SET;',
+    replacement: 'static thread_local std::set<std::string> ATTR_NAME_SET;',
+  },
+  // A long run uses more than 2^31 tensors, so their IDs wrap to 0, and skip those that are still in use.
+  {
+    name: 'tensor ID',
+    text: '  return tfe_handle_map_.insert(std::make_pair(next_tensor_id_++, tfe_handle))\n      .first->first;',
+    replacement: `  for (;;) {
+    const int32_t id = next_tensor_id_;
+    next_tensor_id_ = id == INT32_MAX ? 0 : id + 1;
+    if (tfe_handle_map_.emplace(id, tfe_handle).second) return id;
+  }`,
+  },
+];
 
 export function compiler(env: NodeJS.ProcessEnv): Tool {
   const hint = 'install a C++ compiler (on Debian and Ubuntu: apt-get install g++), or set CXX to your compiler';
@@ -26,7 +42,8 @@ export async function buildBinding(
   tool: Tool,
   signal: AbortSignal,
 ): Promise<string> {
-  await patchThreadSafety(join(packageFolder, 'binding', 'tfjs_backend.cc'));
+  const source = join(packageFolder, 'binding', 'tfjs_backend.cc');
+  await writeFile(source, patched(source, await readFile(source, 'utf8')));
   const binding = join('lib', `napi-v${NAPI_VERSION}`, 'tfjs_binding.node');
   await mkdir(join(packageFolder, dirname(binding)), { recursive: true });
   const library = join('deps', 'tensorflow');
@@ -42,11 +59,11 @@ export async function buildBinding(
   return binding;
 }
 
-async function patchThreadSafety(source: string): Promise<void> {
-  const text = await readFile(source, 'utf8');
-  if (!text.includes(SHARED_SET)) {
-    const problem = `cannot apply the thread-safety patch, because ${source} has unexpected content`;
+/** Returns the binding's source with all corrections. Throws BACKEND_UNAVAILABLE. */
+export function patched(file: string, source: string): string {
+  return PATCHES.reduce((changed, { name, text, replacement }) => {
+    if (changed.includes(text)) return changed.replace(text, replacement);
+    const problem = `cannot apply the ${name} patch, because ${file} has unexpected content`;
     throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: 'tensorflow', problem, hint: 'update murmuration' });
-  }
-  await writeFile(source, text.replace(SHARED_SET, SET_OF_EACH_THREAD));
+  }, source);
 }
