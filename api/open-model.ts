@@ -19,7 +19,7 @@ export function openCompute({ backend, onWarning = () => {} }: BackendOptions): 
   let selected = backend ?? null;
   return async (topology, task) => {
     // The environment must be set before TensorFlow.js loads.
-    setTensorFlowEnvironment();
+    const showOtherGpus = setTensorFlowEnvironment();
     const { createCompute } = await import('../trainer/compute/tensorflow-compute.ts');
     const compute = await createCompute({
       topology,
@@ -28,7 +28,7 @@ export function openCompute({ backend, onWarning = () => {} }: BackendOptions): 
       tensorflowFolder: tensorflowFolder(),
       probe: probeBackend,
       onFallback: onWarning,
-    });
+    }).finally(showOtherGpus);
     selected = compute.backend;
     return compute;
   };

@@ -31,7 +31,15 @@ const DEVICE_HINT = 'update the driver, or use another backend';
 
 /** Measures the training speed of each backend in turn. */
 export async function* backendFindings(clock: Clock): AsyncIterable<Finding> {
-  setTensorFlowEnvironment();
+  const showOtherGpus = setTensorFlowEnvironment();
+  try {
+    yield* measureBackends(clock);
+  } finally {
+    showOtherGpus();
+  }
+}
+
+async function* measureBackends(clock: Clock): AsyncIterable<Finding> {
   for (const backend of backendNames) {
     const check = `backend ${backend}`;
     const unsupported = backend === 'tensorflow-gpu' ? unsupportedGpuError() : null;

@@ -17,11 +17,10 @@ export const dense: Strategy = {
 
 /** Encodes every entry of a partition. */
 export function allEntries(
-  { config: { layout }, replica, entries }: PublisherComponents,
+  { config: { layout }, replica }: PublisherComponents,
   code: UpdateCodec = denseFp32Codec,
 ): PartEncoder {
   return async ({ range }) => {
-    await entries.fetchRange(range);
     const { residual, unit } = replica;
     return { code: code.id, ...code.encode(residual, null, { layout, range, unit }) };
   };

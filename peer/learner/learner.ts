@@ -2,7 +2,6 @@ import type { Scores } from '../../src/metrics.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { LossProbe } from '../replica/guards/loss-probe.ts';
-import type { HostEntries, ResidualEntries } from '../replica/publishing/residual-entries.ts';
 import type { LearnerInfo } from '../replica/replica-host.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { ReplicaPhase, ReplicaSize } from '../sync/replica-schedule.ts';
@@ -66,7 +65,7 @@ export interface Learner {
   readonly lossProbe?: LossProbe;
   /** Set this if the learner keeps its weights on a device under the default exchange, instead of in `LocalWeights`. */
   readonly weightStore?: WeightStore | undefined;
-  /** Set this if the learner keeps the residual in GPU memory during training. */
+  /** @deprecated Use `weightStore`. */
   readonly deviceResidual?: DeviceResidual | undefined;
 }
 
@@ -116,14 +115,23 @@ export interface LearnerScores extends Scores {
   readonly isCompressed?: boolean | undefined;
 }
 
-/** Gives the peer access to a residual that is kept in GPU memory. */
+/** A residual that is kept in GPU memory during `Learner.train`. */
 export interface DeviceResidual {
-  /** Returns top-k selection that runs on the device. Use `fallback` for anything that the device cannot do. */
-  entries(fallback: HostEntries, random: Random): ResidualEntries;
-  /** Copies the residual and the optimizer state from the device to host memory. */
-  syncToHost(): Promise<void>;
-  /** Throws if the copies in host memory are out of date. */
-  assertSynced(): void;
-  /** Copies the residual and the optimizer state from host memory to the device. */
+  /** Copies the residual and the optimizer state from host memory to the device, before `train`. */
   syncToDevice(): Promise<void>;
+  /** Copies them back, after `train`. */
+  syncToHost(): Promise<void>;
+  /** @deprecated Never called, because entries are selected in host memory. */
+  // biome-ignore lint/suspicious/noExplicitAny: Implementations may use any method of it.
+  entries(fallback: any, random: Random): unknown;
+  /** @deprecated Never called. */
+  assertSynced(): void;
+}
+
+/** Runs a learner's steps, and returns their mean loss. */
+export async function trainRound(learner: Learner, round: LocalRound): Promise<number> {
+  await learner.deviceResidual?.syncToDevice();
+  const loss = await learner.train(round);
+  await learner.deviceResidual?.syncToHost();
+  return loss;
 }

@@ -2,14 +2,16 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { BroadcastChannel, type MessagePort, Worker, workerData } from 'node:worker_threads';
 import { inlinePool, type Job, type JobPool, type Steps } from '../../src/compute/job-pool.ts';
-import { batchesOf } from '../../src/support/batches.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import { packViews, unpackViews } from './shared-views.ts';
+import { Staging } from './staging.ts';
 import { failureOutcome, type Outcome, unwrapOutcome } from './thread-calls.ts';
 
 /** Other work waits for a whole batch, and threads idle at its end. This many jobs per thread keep both short. */
 const BATCH_JOBS = 8;
+/** A batch of `forEach` also ends once this many bytes of its inputs have been copied to shared memory. */
+const BATCH_STAGED_BYTES = 2 ** 25;
 /** The heap of a thread holds little but code. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 32 };
 
@@ -29,9 +31,26 @@ interface Batch {
 /** The outcomes of the jobs that one thread has taken from a batch. */
 type Answer = readonly [first: number, outcomes: [index: number, Outcome][]];
 
-interface RunningBatch {
+/** The inputs of a batch's jobs. */
+class Inputs {
+  readonly packed: unknown[] = [];
+  readonly staging: Staging;
   /** While they are reachable, their memory stays mapped. */
-  readonly inputs: readonly unknown[];
+  readonly #given: unknown[] = [];
+
+  constructor(staging: Staging) {
+    this.staging = staging;
+  }
+
+  /** Returns the index of the input. */
+  add(input: unknown): number {
+    this.packed.push(packViews(input, this.staging));
+    return this.#given.push(input) - 1;
+  }
+}
+
+interface RunningBatch {
+  readonly inputs: Inputs;
   readonly outcomes: Map<number, Outcome>;
   readonly resolve: (outcomes: Outcome[]) => void;
   readonly reject: (error: unknown) => void;
@@ -39,7 +58,7 @@ interface RunningBatch {
 
 /** Calls of one job that have not been sent yet. */
 interface Gathered {
-  readonly inputs: unknown[];
+  readonly inputs: Inputs;
   readonly outcomes: Promise<Outcome[]>;
 }
 
@@ -101,8 +120,10 @@ class ThreadPool implements JobPool {
   readonly #gathering = new Map<string, Gathered>();
   readonly #running = new Map<number, RunningBatch>();
   readonly #channel: BroadcastChannel;
+  readonly #stagingBuffers: SharedArrayBuffer[] = [];
   #jobs = 0;
-  #failure: unknown = null;
+  /** After a thread has failed, this gives the error once all have stopped. */
+  #failure: Promise<unknown> | null = null;
 
   constructor(threads: readonly Worker[], channel: string) {
     this.#threads = threads;
@@ -127,7 +148,7 @@ class ThreadPool implements JobPool {
   /** Calls that are made at once share their messages. */
   async call<Input, Output>(job: Job<Input, Output>, input: Input): Promise<Output> {
     const { inputs, outcomes } = this.#gathering.get(job.name) ?? this.#gather(job.name);
-    const index = inputs.push(input) - 1;
+    const index = inputs.add(input);
     return outputOf((await outcomes)[index]!);
   }
 
@@ -136,11 +157,18 @@ class ThreadPool implements JobPool {
     job: Job<Input, Output>,
     { prepare, conclude }: Steps<Item, Input, Output>,
   ): SlicedTask {
-    for (const batch of batchesOf(items, BATCH_JOBS * this.threads)) {
+    for (let first = 0; first < items.length; ) {
       yield this.#mutex.run(async () => {
-        const inputs = batch.map((item) => prepare(item));
+        const inputs = new Inputs(new Staging(this.#stagingBuffers));
+        for (const item of items.slice(first, first + BATCH_JOBS * this.threads)) {
+          inputs.add(prepare(item));
+          if (inputs.staging.bytes >= BATCH_STAGED_BYTES) break;
+        }
         const outputs = (await this.#run(job.name, inputs)).map(outputOf<Output>);
-        for (const [index, item] of batch.entries()) conclude?.(outputs[index]!, item);
+        for (const output of outputs) {
+          conclude?.(output, items[first]!);
+          first++;
+        }
       });
     }
   }
@@ -157,7 +185,7 @@ class ThreadPool implements JobPool {
   }
 
   #gather(name: string): Gathered {
-    const inputs: unknown[] = [];
+    const inputs = new Inputs(new Staging(this.#stagingBuffers));
     const outcomes = Promise.resolve().then(() => {
       this.#gathering.delete(name);
       return this.#run(name, inputs);
@@ -166,11 +194,11 @@ class ThreadPool implements JobPool {
     return { inputs, outcomes };
   }
 
-  async #run(name: string, inputs: readonly unknown[]): Promise<Outcome[]> {
-    if (this.#failure !== null) throw this.#failure;
+  async #run(name: string, inputs: Inputs): Promise<Outcome[]> {
+    if (this.#failure !== null) throw await this.#failure;
     const first = this.#jobs;
-    this.#channel.postMessage({ first, name, inputs: inputs.map(packViews) } satisfies Batch);
-    this.#jobs += inputs.length;
+    this.#channel.postMessage({ first, name, inputs: inputs.packed } satisfies Batch);
+    this.#jobs += inputs.packed.length;
     this.#channel.ref();
     return new Promise((resolve, reject) => this.#running.set(first, { inputs, outcomes: new Map(), resolve, reject }));
   }
@@ -178,15 +206,19 @@ class ThreadPool implements JobPool {
   #receive([first, answered]: Answer): void {
     const { inputs, outcomes, resolve } = this.#running.get(first)!;
     for (const [index, outcome] of answered) outcomes.set(index, outcome);
-    if (outcomes.size < inputs.length) return;
+    if (outcomes.size < inputs.packed.length) return;
     this.#running.delete(first);
     if (this.#running.size === 0) this.#channel.unref();
-    resolve(inputs.map((_, index) => outcomes.get(index)!));
+    inputs.staging.release();
+    resolve(inputs.packed.map((_, index) => outcomes.get(index)!));
   }
 
+  /** Stops the other threads before it fails any job, so that none still writes to memory that is then being saved. */
   #fail(error: unknown): void {
-    this.#failure ??= error;
-    this.#channel.unref();
-    for (const { reject } of this.#running.values()) reject(this.#failure);
+    this.#failure ??= Promise.all(this.#threads.map((thread) => thread.terminate())).then(() => {
+      this.#channel.unref();
+      for (const { reject } of this.#running.values()) reject(error);
+      return error;
+    });
   }
 }

@@ -149,9 +149,8 @@ export class ReplicaCore {
   }
 
   /** Computes the fingerprint of the shared sum, and checks it against the applied updates. */
-  *check(): SlicedTask<SumCheck> {
+  *check(pool = this.#components.pool ?? inlinePool): SlicedTask<SumCheck> {
     const { sum } = this.replica;
-    const { pool = inlinePool } = this.#components;
     const { hashSeed } = this.#context;
     let fingerprint = zeroFingerprint;
     yield* pool.forEach(chunksOf({ low: 0, high: sum.values.length }, HASHED_AT_ONCE), hashJob, {

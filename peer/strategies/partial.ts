@@ -28,7 +28,7 @@ export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamp
 }
 
 /** Selects the top-k entries of a partition and encodes them as one sign per entry and one magnitude per tensor. */
-export function topKEntries({ config, replica, entries }: PublisherComponents): PartEncoder {
+export function topKEntries({ config, replica, selector }: PublisherComponents): PartEncoder {
   const { layout } = config;
   // Both codecs produce the same delta. The adaptive one is more compact but over ten times slower to decode, which
   // matters with hundreds of peers.
@@ -36,7 +36,7 @@ export function topKEntries({ config, replica, entries }: PublisherComponents): 
   return async ({ range, density, mask }) => {
     const { residual, unit } = replica;
     const wanted = Math.max(1, Math.floor((range.high - range.low) * density));
-    const positions = await entries.topK(range, wanted, mask);
+    const positions = selector.topK(range, wanted, mask);
     const code = positions.length > MAX_ADAPTIVE_ENTRIES ? signMagnitudeCodec : usual;
     return { code: code.id, ...code.encode(residual, positions, { layout, range, unit }) };
   };

@@ -1,5 +1,5 @@
 import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
-import { TRELLIS_CODEC_ID } from '../../src/codecs/trellis-codec.ts';
+import { TRELLIS_CODEC_ID, trellisCodec } from '../../src/codecs/trellis-codec.ts';
 import { sparseSignBits } from '../../src/entropy-coding/entropy.ts';
 import type { Strategy } from '../learner/strategy.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
@@ -11,7 +11,7 @@ import { partial, topKEntries } from './partial.ts';
 export const trellis: Strategy = {
   ...partial,
   createPublisher: (components) => {
-    const { replica, entries } = components;
+    const { replica } = components;
     const { layout } = components.config;
     const topK = topKEntries(components);
     return new PartitionPublisher(components, async (part) => {
@@ -21,7 +21,10 @@ export const trellis: Strategy = {
       // values are then better), or if the budget is below the smallest possible sketch.
       if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return topK(part);
       const context = { layout, range, unit: replica.unit };
-      return { code: TRELLIS_CODEC_ID, ...(await entries.sketch(Math.round(entriesPerBit), context)) };
+      return {
+        code: TRELLIS_CODEC_ID,
+        ...trellisCodec(Math.round(entriesPerBit)).encode(replica.residual, null, context),
+      };
     });
   },
 };

@@ -22,7 +22,7 @@ import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
 import { DeltaMemory } from '../replica/delta-memory.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { ExchangeSetting, Publication, Publisher, PublisherComponents } from '../replica/publishing/publisher.ts';
-import { HostEntries } from '../replica/publishing/residual-entries.ts';
+import { ResidualSelector } from '../replica/publishing/residual-selector.ts';
 import { inStream, withoutEntries } from '../replica/publishing/stream-codec.ts';
 import { applyFrame } from '../replica/publishing/update-frames.ts';
 import type { ReplicaCoreComponents } from '../replica/replica-core.ts';
@@ -115,8 +115,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     const read = (frame: ArrivedFrame) => this.#take(frame);
     this.core = new ReplicaCore({ ...components, ...init, read }, origin);
     const { replica } = this.core;
-    const entries = new HostEntries(replica, random, config.exchange);
-    const parts = { config, replica, entries, guard, phase: 0, sinceMs: null, measuresResidual };
+    const selector = new ResidualSelector(replica, random, config.exchange);
+    const parts = { config, replica, selector, guard, phase: 0, sinceMs: null, measuresResidual };
     this.#components = components;
     this.#init = init;
     const reader = components.reader ?? new FrameReader(config.layout, replica.unit);
@@ -207,8 +207,8 @@ export class StreamedReplica implements ReplicaHost, UpdateReader {
     })();
   }
 
-  check(): Promise<SumCheck> {
-    return this.#runLong(() => runInSlices(this.core.check(), this.#components.pause));
+  check(pool?: JobPool): Promise<SumCheck> {
+    return this.#runLong(() => runInSlices(this.core.check(pool), this.#components.pause));
   }
 
   async #encode(

@@ -1,16 +1,22 @@
-import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { formatSharedKey, KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
-import { gpuForRank, parseGpuList } from '../../trainer/compute/gpu-assignment.ts';
+import { gpuShare, parseGpuList, parseVisibleDevices } from '../../trainer/compute/gpu-assignment.ts';
+import { nvidiaSmi } from '../../trainer/machine/nvidia-gpus.ts';
 
-/** `nvidia-smi` can hang if a GPU has fallen off the bus. */
-const LIST_GPUS_TIMEOUT_MS = 20_000;
+/** By default, JAX and TensorFlow reserve most of a GPU's memory at their first operation. */
+const WITHOUT_PREALLOCATION = { XLA_PYTHON_CLIENT_PREALLOCATE: 'false', TF_FORCE_GPU_ALLOW_GROWTH: 'true' };
+
+/** Into how many parts a machine is divided. Both default to the number of copies. */
+interface MachineParts {
+  readonly coreParts?: number;
+  readonly gpuParts?: number | undefined;
+}
 
 type SwarmSettings = Pick<ScriptScenario, 'name' | 'peers' | 'budget' | 'seed'>;
 
-export interface LocalSwarm extends SwarmSettings {
+export interface LocalSwarm extends SwarmSettings, Pick<MachineParts, 'gpuParts'> {
   /** The loopback port of shard 0, which the other copies join. */
   readonly port: number;
   /** The absolute path of the event log that all copies append to. */
@@ -34,9 +40,9 @@ export function copyVariables({ name, peers, budget, seed }: SwarmSettings, shar
 
 /** Returns the environment of each copy of a real swarm on this machine. */
 export function copyEnvironments(swarm: LocalSwarm, inherited: NodeJS.ProcessEnv): NodeJS.ProcessEnv[] {
-  const { peers, port, eventsFile } = swarm;
+  const { peers, port, eventsFile, gpuParts } = swarm;
   const key = formatSharedKey(randomBytes(KEY_BYTES));
-  const shareOf = machineShares(peers, inherited);
+  const shareOf = machineShares(peers, inherited, { gpuParts });
   return Array.from({ length: peers }, (_, shard) => ({
     ...shareOf(shard),
     ...copyVariables(swarm, shard),
@@ -47,26 +53,26 @@ export function copyEnvironments(swarm: LocalSwarm, inherited: NodeJS.ProcessEnv
   }));
 }
 
-/** Returns a function that gives a copy its GPU, and one of this many `parts` of the cores. */
-export function machineShares(parts: number, inherited: NodeJS.ProcessEnv): (rank: number) => NodeJS.ProcessEnv {
-  const visible = inherited['CUDA_VISIBLE_DEVICES'];
-  const gpus = visible === undefined ? listGpus() : [];
-  return (rank) => {
-    const gpu = gpuForRank(rank, visible, () => gpus);
-    return {
-      OMP_NUM_THREADS: String(Math.max(1, Math.floor(availableParallelism() / parts))),
-      ...inherited,
-      MURMUR_LOCAL_RANK: String(rank),
-      ...(gpu !== null && { CUDA_VISIBLE_DEVICES: gpu }),
-    };
-  };
+/** Returns a function that gives each of this many copies its GPUs, and one of `coreParts` parts of the cores. */
+export function machineShares(
+  copies: number,
+  inherited: NodeJS.ProcessEnv,
+  { coreParts = copies, gpuParts = copies }: MachineParts = {},
+): (rank: number) => NodeJS.ProcessEnv {
+  const gpus = visibleGpus(inherited);
+  return (rank) => ({
+    OMP_NUM_THREADS: String(Math.max(1, Math.floor(availableParallelism() / coreParts))),
+    ...(copies > Math.max(1, gpus.length) && WITHOUT_PREALLOCATION),
+    ...inherited,
+    MURMUR_LOCAL_RANK: String(rank),
+    ...(gpus.length > 0 && { CUDA_VISIBLE_DEVICES: gpuShare(gpus, rank, gpuParts).join() }),
+  });
+}
+
+export function visibleGpus({ CUDA_VISIBLE_DEVICES: visible }: NodeJS.ProcessEnv): string[] {
+  return visible === undefined ? parseGpuList(nvidiaSmi('-L')) : parseVisibleDevices(visible);
 }
 
 function loopback(port: number): string {
   return `/ip4/127.0.0.1/tcp/${port}`;
-}
-
-function listGpus(): string[] {
-  const options = { encoding: 'utf8', timeout: LIST_GPUS_TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
-  return parseGpuList(spawnSync('nvidia-smi', ['-L'], options).stdout ?? '');
 }

@@ -27,9 +27,9 @@ export async function execCopies(
   scenario: ScriptScenario,
   folder: RunFolder,
 ): Promise<Pick<ScriptRun, 'copies'>> {
-  const { signal, notify, onEvent } = components;
+  const { signal, notify, onEvent, gpuParts } = components;
   const eventsFile = resolve(folder.file('events.jsonl'));
-  const environments = copyEnvironments({ ...scenario, port: await freePort(), eventsFile }, process.env);
+  const environments = copyEnvironments({ ...scenario, port: await freePort(), eventsFile, gpuParts }, process.env);
   const log = new AppendedLog(eventsFile);
   const emit = (event: RunnerEvent) => {
     log.event(event);

@@ -21,6 +21,8 @@ export interface ScriptComponents {
   readonly notify: (line: string) => void;
   /** Called with every event of a run on this machine. It must not throw. */
   readonly onEvent?: ((event: RunEvent) => void) | undefined;
+  /** Among how many copies the GPUs are divided, if not among the run's own. All machines of a comparison are alike. */
+  readonly gpuParts?: number | undefined;
   /** Stops all copies. */
   readonly signal: AbortSignal;
 }

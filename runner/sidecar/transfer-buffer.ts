@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { temporaryFileError } from '../../peer/machine/temporary-file-error.ts';
@@ -9,6 +9,8 @@ import { BUFFER_SLOTS } from './messages.ts';
 import { SharedFile } from './shared-file.ts';
 
 const SHARED_MEMORY_FOLDER = '/dev/shm';
+/** The most that a buffer takes of the free space there. Data loaders need the rest, and Docker's default is 64 MB. */
+const MAX_SHARE = 1 / 32;
 
 /** The slots through which a client and its sidecar pass chunks of tensors. They divide the `words` equally. */
 export type ChunkSlots = Pick<TransferBuffer, 'path' | 'words' | 'load' | 'store' | 'unlink' | 'close'>;
@@ -19,7 +21,7 @@ export function slotOf({ words }: ChunkSlots, slot: number, count: number, at = 
   return sliceOf(words, first, first + count);
 }
 
-/** A small file for the slots. Where the system has shared memory, it lives there. */
+/** A small file for the slots. Where the system has plenty of shared memory, it lives there. */
 export class TransferBuffer extends SharedFile {
   /** Creates a buffer. The space is reserved at once, because a mapped page that cannot be stored kills the process. */
   static create(chunkValues: number, pool: JobPool): TransferBuffer {
@@ -34,9 +36,9 @@ export class TransferBuffer extends SharedFile {
       return new TransferBuffer(path, pool);
     };
     try {
-      if (process.platform === 'linux' && existsSync(SHARED_MEMORY_FOLDER)) return createIn(SHARED_MEMORY_FOLDER);
+      if (process.platform === 'linux' && hasRoomFor(BUFFER_SLOTS * chunkValues)) return createIn(SHARED_MEMORY_FOLDER);
     } catch {
-      // Containers often have little shared memory, or none that is writable.
+      // A container may have no shared memory that is writable.
     }
     return createIn(tmpdir());
   }
@@ -50,4 +52,9 @@ export class TransferBuffer extends SharedFile {
       if (process.platform !== 'win32') throw error;
     }
   }
+}
+
+function hasRoomFor(words: number): boolean {
+  const { bavail, bsize } = statfsSync(SHARED_MEMORY_FOLDER);
+  return Float32Array.BYTES_PER_ELEMENT * words <= MAX_SHARE * bavail * bsize;
 }

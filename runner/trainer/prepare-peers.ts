@@ -7,7 +7,7 @@ import type { BackendName } from '../../trainer/compute/compute.ts';
 import { dataSourceOf } from '../../trainer/data/data-sources.ts';
 import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
-import { assignGpu } from '../../trainer/machine/tensorflow-home.ts';
+import { setTensorFlowEnvironment } from '../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { allowedPeers } from '../allowed-peers.ts';
 import { FIRST_PORT, launchedPlace, launchedRanks, localPlace, threadsOfProcess } from '../launcher-environment.ts';
@@ -79,7 +79,7 @@ async function run(
 ): ReturnType<PreparedPeers['run']> {
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, signal));
   if (signal.aborted) return { converged: false, reports: [] };
-  assignGpu(settings.localRank ?? localPlace(process.env).localRank);
+  setTensorFlowEnvironment(settings.localRank ?? localPlace(process.env).localRank);
   // Imported lazily, because libp2p and TensorFlow.js are slow to load.
   const { runPeers } = await import('../../trainer/learner/run-peers.ts');
   const shards = settings.shards ?? [null];

@@ -17,7 +17,7 @@ const MAX_DENSITY = 0.3;
 const RICE_OVERHEAD_BITS = 0.1;
 
 /** Returns the ascending positions of about the `wanted` largest entries in `range`. The caller copies them. */
-export type SelectTopK = (range: Range, wanted: number) => Uint32Array | Promise<Uint32Array>;
+export type SelectTopK = (range: Range, wanted: number) => Uint32Array;
 
 export interface CodedUpdate {
   /** The ID of the codec. */
@@ -30,14 +30,14 @@ export interface CodedUpdate {
  * Encodes a range of the residual in about `rate` bits per parameter. Low rates send the signs of the top-k entries,
  * and high rates quantize every entry.
  */
-export async function encodeAtRate(
+export function encodeAtRate(
   residual: Float32Array,
   rate: number,
   context: CodecContext,
   select: SelectTopK,
-): Promise<CodedUpdate> {
+): CodedUpdate {
   if (rate >= MIN_DENSE_RATE) return encodeDensely(residual, rate, context);
-  const positions = await topKPerTensor(context.layout, context.range, densityAtRate(rate), select);
+  const positions = topKPerTensor(context.layout, context.range, densityAtRate(rate), select);
   return { code: signMagnitudeCodec.id, ...signMagnitudeCodec.encode(residual, positions, context) };
 }
 
@@ -60,13 +60,13 @@ export function densityAtRate(rate: number): number {
  * Selects the same fraction of every tensor. With one threshold for all, a tensor with large updates, such as a tied
  * embedding, would take nearly the whole update.
  */
-async function topKPerTensor(layout: TensorLayout, range: Range, density: number, select: SelectTopK) {
+function topKPerTensor(layout: TensorLayout, range: Range, density: number, select: SelectTopK) {
   const slices = [...tensorSlices(layout, range)];
   const wantedOf = ({ low, high }: Range) => Math.ceil(density * (high - low));
   const positions = new Uint32Array(slices.reduce((count, slice) => count + wantedOf(slice), 0));
   let count = 0;
   for (const slice of slices) {
-    const selected = await select(slice, wantedOf(slice));
+    const selected = select(slice, wantedOf(slice));
     positions.set(selected, count);
     count += selected.length;
   }

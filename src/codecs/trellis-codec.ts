@@ -44,24 +44,6 @@ function encode(residual: Float32Array, perBit: number, context: CodecContext) {
   signsOf(bits, perBit, signs);
   let dotProduct = 0;
   for (let i = 0; i < signs.length; i++) dotProduct += signs[i]! * rotated[i]!;
-  return encodeSketch({ perBit, seed, bits, dotProduct }, context);
-}
-
-/** The result of trellis-coded quantization, computed on either the host or a device. */
-export interface Sketch {
-  readonly perBit: number;
-  /** The seed of the random rotation. */
-  readonly seed: number;
-  /** The trellis path, one bit per byte. Its length is `codedLength(count, perBit) / perBit`. */
-  readonly bits: Uint8Array;
-  /** The dot product of the rotated entries with their quantized signs. */
-  readonly dotProduct: number;
-}
-
-/** Serializes a sketch, and returns it with the delta that receivers will decode from it. */
-export function encodeSketch({ perBit, seed, bits, dotProduct }: Sketch, context: CodecContext) {
-  const signs = new Float32Array(bits.length * perBit);
-  signsOf(bits, perBit, signs);
   requireFinite(dotProduct);
   // The forward and inverse transforms are both unnormalized, so divide by their combined gain.
   const mean = dotProduct / HADAMARD_SIZE / Math.max(1, signs.length);

@@ -2,7 +2,7 @@ import type { SlicedTask } from '../support/sliced-task.ts';
 
 /**
  * A function of plain data and typed arrays that may run on any thread. The arrays that it writes must be mapped, or come
- * from `JobPool.allocate`. Any other array reaches a thread as a copy.
+ * from `JobPool.allocate`. Any other array reaches a thread as a copy, which is valid only until the job returns.
  */
 export interface Job<Input, Output> {
   readonly name: string;

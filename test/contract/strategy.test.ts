@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Publication, Publisher } from '../../peer/replica/publishing/publisher.ts';
-import { HostEntries } from '../../peer/replica/publishing/residual-entries.ts';
+import { ResidualSelector } from '../../peer/replica/publishing/residual-selector.ts';
 import { Replica } from '../../peer/replica/replica.ts';
 import { strategies, strategyOf } from '../../peer/strategies.ts';
 import { updateCodecById } from '../../src/codecs/update-codecs.ts';
@@ -36,9 +36,9 @@ function peerOf(exchange: Partial<Manifest['exchange']>, phase = 0, seed = 1): P
   const random = seededRandom(seed).fork(phase);
   const replica = new Replica(new Int32Array(layout.size), { unit, origin, hashSeed: 3 });
   const manifest = testManifest({ exchange });
-  const entries = new HostEntries(replica, random.fork('own'), manifest.exchange);
+  const selector = new ResidualSelector(replica, random.fork('own'), manifest.exchange);
   const config = { ...swarmConfigOf(manifest), layout };
-  const components = { config, replica, entries, phase, sinceMs: null };
+  const components = { config, replica, selector, phase, sinceMs: null };
   const strategy = strategyOf(manifest.exchange);
   const publisher = strategy.createPublisher(components);
   const setting = strategy.settings(config);

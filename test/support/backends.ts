@@ -4,6 +4,8 @@ import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { type BackendName, backendNames } from '../../trainer/compute/compute.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 
+// The tests compare backends to the precision of float32.
+process.env['NVIDIA_TF32_OVERRIDE'] = '0';
 setTensorFlowEnvironment();
 
 /** What a peer takes by itself. Asked first: a driver that imitates a GPU serves once somebody has insisted on it. */

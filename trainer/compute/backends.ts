@@ -7,6 +7,9 @@ import { loadNativeTensorFlow } from './native-tensorflow.ts';
 import { WASM } from './wasm-backend.ts';
 import { loadWebGpu } from './webgpu/webgpu-backend.ts';
 
+/** Matches TensorFlow's errors, and captures the tensor's shape if one is named. */
+export const OUT_OF_MEMORY = /OOM when allocating tensor with shape ?(\[[\d,]*\])|failed to allocate memory/;
+
 /** Lazy loaders for each backend. `folder` is where `murmur setup` installs optional packages. */
 const loaders: Record<BackendName, (folder: string | null, isForced: boolean) => Promise<void>> = {
   'tensorflow-gpu': async (folder) => loadNativeTensorFlow('tensorflow-gpu', folder),
@@ -71,16 +74,14 @@ export async function onBackend<T>(name: BackendName, work: () => T | Promise<T>
   try {
     return work();
   } catch (error) {
-    const allocation = /OOM when allocating tensor with shape ?(\[[\d,]*\])|failed to allocate memory/.exec(
-      String(error),
-    );
+    const allocation = OUT_OF_MEMORY.exec(String(error));
     if (allocation === null) throw error;
     const problem = `the device is out of memory for a tensor ${allocation[1] ?? ''}`.trim();
     throw new MurmurError({
       code: 'DEVICE_FAILED',
       backend: name,
       problem,
-      hint: 'lower training.batchSize, or use a smaller model',
+      hint: 'run fewer peers on each device, or use a smaller model',
     });
   }
 }

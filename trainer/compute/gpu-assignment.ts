@@ -15,8 +15,15 @@ export function gpuForRank(
   return gpus.length === 0 ? null : gpus[localRank % gpus.length]!;
 }
 
+/** Returns the GPUs of one of several processes: an equal share, or one that it has in common with others. */
+export function gpuShare(gpus: readonly string[], rank: number, processes: number): string[] {
+  const count = Math.max(1, Math.floor(gpus.length / processes));
+  const first = (rank * count) % gpus.length;
+  return gpus.slice(first, first + count);
+}
+
 /** Parses the list as CUDA does, stopping at the first invalid entry, such as `-1`. */
-function parseVisibleDevices(visible: string): string[] {
+export function parseVisibleDevices(visible: string): string[] {
   const entries = visible.split(',').map((entry) => entry.trim());
   const invalid = entries.findIndex((entry) => !/^(\d+|(GPU|MIG)-\S+)$/.test(entry));
   return invalid < 0 ? entries : entries.slice(0, invalid);

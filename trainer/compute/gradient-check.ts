@@ -1,28 +1,36 @@
 import { seededRandom } from '../../src/support/random.ts';
 import { initialParameters } from '../models/initial-parameters.ts';
-import { topologyOf } from '../models/zoo.ts';
+import { network } from '../models/network.ts';
 import type { BackendName } from './compute.ts';
 import { createCompute } from './tensorflow-compute.ts';
 
-/** Backends sum in different orders, which makes their gradients differ by up to 2e-6 of the largest entry. */
-export const GRADIENT_TOLERANCE = 1e-5;
+/** It allows for TF32, NVIDIA's default since the RTX 30, which keeps about three digits of a product's operands. */
+export const GRADIENT_TOLERANCE = 0.01;
 
 const SAMPLES = 16;
 
 /**
- * Compares a backend's gradient for a small model with that of the reference backend `cpu`. Returns the largest
- * difference relative to the largest entry. Throws BACKEND_UNAVAILABLE.
+ * Compares a backend's gradient for a small model with that of the reference backend `cpu`. Returns the relative error
+ * of the tensor that has the largest. Throws BACKEND_UNAVAILABLE.
  */
 export async function gradientError(backend: BackendName, tensorflowFolder?: string): Promise<number> {
-  const actual = await gradientOn(backend, tensorflowFolder);
-  const expected = await gradientOn('cpu');
-  const peak = expected.reduce((max, entry) => Math.max(max, Math.abs(entry)), 0);
-  const maxError = expected.reduce((max, entry, i) => Math.max(max, Math.abs(entry - actual[i]!)), 0);
-  return maxError / peak;
+  const actual = await gradientsOn(backend, tensorflowFolder);
+  const errors = (await gradientsOn('cpu')).map((expected, k) => {
+    const differences = expected.map((entry, i) => entry - actual[k]![i]!);
+    return normOf(differences) / normOf(expected);
+  });
+  return Math.max(...errors);
 }
 
-async function gradientOn(backend: BackendName, tensorflowFolder?: string): Promise<Float32Array> {
-  const { topology } = topologyOf('mlp-100');
+function normOf(values: Float32Array): number {
+  return Math.sqrt(values.reduce((sum, value) => sum + value * value, 0));
+}
+
+async function gradientsOn(backend: BackendName, tensorflowFolder?: string): Promise<Float32Array[]> {
+  // The activation is smooth, because rounding would flip the gradient of a ReLU whose input is nearly zero.
+  const topology = network([784], ({ Dense }, input) =>
+    Dense(Dense(input, { units: 100, activation: 'tanh' }), { units: 10 }),
+  ).toJSON();
   const compute = await createCompute({ topology, backend, tensorflowFolder });
   try {
     const random = seededRandom(1);
@@ -32,7 +40,7 @@ async function gradientOn(backend: BackendName, tensorflowFolder?: string): Prom
     const inputs = Float32Array.from({ length: SAMPLES * entries }, () => random.uniform());
     const targets = Float32Array.from({ length: SAMPLES }, () => random.below(10));
     await compute.gradient(parameters, { count: SAMPLES, inputs, targets }, gradient);
-    return gradient;
+    return compute.layout.tensors.map(({ offset, size }) => gradient.subarray(offset, offset + size));
   } finally {
     compute.dispose();
   }

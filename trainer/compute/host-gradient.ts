@@ -8,6 +8,7 @@ import {
   tidy,
   valueAndGrads,
 } from '@tensorflow/tfjs-core';
+import { addScaled } from '../../src/compute/vectors.ts';
 import { isTrainable } from '../../src/variable-layout.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
@@ -38,8 +39,21 @@ export class HostGradient {
     this.#trainable = [...spec.layout.tensors.keys()].filter((index) => isTrainable(spec.layout.tensors[index]!));
   }
 
-  /** Writes the gradient to `into` and returns the loss. Call it inside `onBackend`. */
-  take(parameters: Float32Array, batch: Minibatch, into: Float32Array): number {
+  /** Writes the gradient of a batch, given in parts, to `into`, and returns the loss. Call it inside `onBackend`. */
+  take(parameters: Float32Array, parts: readonly Minibatch[], into: Float32Array): number {
+    if (parts.length === 1) return this.#takeOne(parameters, parts[0]!, into);
+    const samples = parts.reduce((sum, { count }) => sum + count, 0);
+    const gradient = new Float32Array(into.length);
+    let loss = 0;
+    into.fill(0);
+    for (const part of parts) {
+      loss += (this.#takeOne(parameters, part, gradient) * part.count) / samples;
+      addScaled(into, gradient, part.count / samples);
+    }
+    return loss;
+  }
+
+  #takeOne(parameters: Float32Array, batch: Minibatch, into: Float32Array): number {
     const on = backend() as unknown as Partial<WasmBackend>;
     // Tensors that are not trainable have a zero gradient.
     if (this.#trainable.length < this.#spec.layout.tensors.length) into.fill(0);

@@ -4,7 +4,7 @@ import { findBackend, registerKernel } from '@tensorflow/tfjs-core';
 import { MurmurError } from '../../src/support/errors.ts';
 import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
 import type { NodeBackend } from './tensorflow-binding.ts';
-import { cacheConstants, skipIdentities } from './tensorflow-binding.ts';
+import { cacheConstants, freeNegativeIds, skipIdentities } from './tensorflow-binding.ts';
 import { tensorFlowKernels } from './tensorflow-fused.ts';
 import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
@@ -72,6 +72,7 @@ function useFusedOperators(): void {
   const backend = findBackend(NATIVE_ENGINE) as unknown as Partial<NodeBackend> | null;
   if (backend?.binding === undefined) return;
   cacheConstants(backend as NodeBackend);
+  freeNegativeIds(backend as NodeBackend);
   skipIdentities(NATIVE_ENGINE);
   for (const [kernelName, kernelFunc] of Object.entries(tensorFlowKernels))
     registerKernel({ kernelName, backendName: NATIVE_ENGINE, kernelFunc });

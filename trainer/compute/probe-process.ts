@@ -3,12 +3,6 @@ import '../../src/support/polyfill.ts';
 import { failedTrial, type ProbeRequest, type Trial } from './backend-selection.ts';
 import { NoAdapter, openGpu, WEBGPU } from './webgpu/adapter.ts';
 
-/**
- * The allowed gradient error, relative to the largest entry. It is loose enough for TF32, the NVIDIA default, which
- * keeps about three digits.
- */
-const MAX_GRADIENT_ERROR = 0.1;
-
 async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest): Promise<Trial> {
   // Check for a GPU first, so that a machine without one does not wait for TensorFlow.js to load.
   if (backend === WEBGPU) await openGpu(tensorflowFolder, false);
@@ -16,9 +10,9 @@ async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest)
   const trial = await tryModel({ backend, topology, tensorflowFolder });
   if (trial.outcome !== 'passed') return trial;
   // A kernel that fails to launch can leave finite but meaningless numbers.
-  const { gradientError } = await import('./gradient-check.ts');
+  const { GRADIENT_TOLERANCE, gradientError } = await import('./gradient-check.ts');
   const error = await gradientError(backend, tensorflowFolder ?? undefined);
-  if (error <= MAX_GRADIENT_ERROR) return trial;
+  if (error <= GRADIENT_TOLERANCE) return trial;
   return { outcome: 'failed', problem: "its gradients do not match the cpu backend's" };
 }
 

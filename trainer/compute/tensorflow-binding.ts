@@ -1,9 +1,11 @@
 import type { KernelFunc, Tensor, TensorInfo } from '@tensorflow/tfjs-core';
 
-import { getKernel, registerKernel, unregisterKernel } from '@tensorflow/tfjs-core';
+import { getKernel, registerKernel, tidy, unregisterKernel } from '@tensorflow/tfjs-core';
 
 /** Scalars such as a learning rate change with every step, so only the latest stay on the device. */
-const MAX_CACHED_SCALARS = 1024;
+const MAX_CONSTANTS = 1024;
+/** A shape or a list of axes has at most this many integers. */
+const MAX_RANK = 6;
 
 interface Attribute {
   readonly name: string;
@@ -26,7 +28,11 @@ export interface NodeBackend {
     ): { id: number }[];
   };
   /** `values` is null once a tensor has been uploaded. */
-  readonly tensorMap: { get(dataId: object): { readonly shape: readonly number[]; values: unknown; id: number } };
+  readonly tensorMap: {
+    has(dataId: object): boolean;
+    get(dataId: object): { readonly shape: readonly number[]; values: unknown; id: number };
+  };
+  disposeData(dataId: object, force?: boolean): boolean;
   getInputTensorIds(tensors: readonly Partial<TensorInfo>[]): number[];
   executeMultipleOutputs(
     name: string,
@@ -47,7 +53,15 @@ export type Execute = (
   outputs?: number,
 ) => Tensor[];
 
-export function executorOf({ backend }: Parameters<KernelFunc>[0]): Execute {
+/** Defines a kernel in terms of TensorFlow's operators. All tensors except its results are freed. */
+export function kernel<Inputs extends string, Settings = object>(
+  compute: (execute: Execute, inputs: Record<Inputs, Tensor>, settings: Settings) => Tensor | Tensor[],
+): KernelFunc {
+  return (args) =>
+    tidy(() => compute(executorOf(args), args.inputs as Record<Inputs, Tensor>, args.attrs as unknown as Settings));
+}
+
+function executorOf({ backend }: Parameters<KernelFunc>[0]): Execute {
   const node = backend as NodeBackend;
   return (name, inputs, attributes = {}, outputs = 1) =>
     node.executeMultipleOutputs(
@@ -67,22 +81,24 @@ function attributeOf({ binding }: NodeBackend, name: string, value: Attributes[s
 }
 
 /**
- * Uploads each scalar once, and fills uniform tensors on the device. TensorFlow.js creates both anew in many operations and
- * gradients, and every upload waits for all queued kernels.
+ * Uploads each scalar, shape and list of axes once, and fills uniform tensors on the device. TensorFlow.js creates all of
+ * these anew in many operations and gradients, and every upload waits for all queued kernels.
  */
 export function cacheConstants(backend: NodeBackend): void {
   const upload = backend.getInputTensorIds.bind(backend);
-  /** By their bits, with the least recently used first. */
-  const scalars = new Map<number, number>();
-  const scalarOf = (values: Float32Array) => {
+  /** The least recently used comes first. */
+  const constants = new Map<string | number, number>();
+  const constantOf = (shape: readonly number[], values: Float32Array | Int32Array) => {
     const { binding } = backend;
-    const bits = new Int32Array(values.buffer, values.byteOffset, 1)[0]!;
-    const id = scalars.get(bits) ?? binding.createTensor([], binding.TF_FLOAT, values.slice(0, 1));
-    scalars.delete(bits);
-    scalars.set(bits, id);
-    if (scalars.size > MAX_CACHED_SCALARS) {
-      const [oldest, unused] = scalars.entries().next().value!;
-      scalars.delete(oldest);
+    const isFloat = values instanceof Float32Array;
+    const key = isFloat ? new Int32Array(values.buffer, values.byteOffset, 1)[0]! : `${shape}:${values}`;
+    const type = isFloat ? binding.TF_FLOAT : binding.TF_INT32;
+    const id = constants.get(key) ?? binding.createTensor(shape, type, values.slice());
+    constants.delete(key);
+    constants.set(key, id);
+    if (constants.size > MAX_CONSTANTS) {
+      const [oldest, unused] = constants.entries().next().value!;
+      constants.delete(oldest);
       binding.deleteTensor(unused);
     }
     return id;
@@ -90,17 +106,32 @@ export function cacheConstants(backend: NodeBackend): void {
   backend.getInputTensorIds = (tensors) =>
     tensors.map((tensor) => {
       const stored = tensor.dataId && backend.tensorMap.get(tensor.dataId);
-      if (stored?.values === null) return stored.id;
-      if (!(stored?.values instanceof Float32Array && isUniform(stored.values))) return upload([tensor])[0]!;
-      const { binding } = backend;
-      const scalar = scalarOf(stored.values);
-      if (stored.shape.length === 0) return scalar;
-      const shape = binding.createTensor([stored.shape.length], binding.TF_INT32, Int32Array.from(stored.shape));
-      stored.id = binding.executeOp('Fill', [], [shape, scalar], 1)[0]!.id;
+      if (stored === undefined) return upload([tensor])[0]!;
+      const { shape, values } = stored;
+      if (values === null) return stored.id;
+      if (values instanceof Int32Array && values.length <= MAX_RANK) return constantOf(shape, values);
+      if (!(values instanceof Float32Array && isUniform(values))) return upload([tensor])[0]!;
+      const scalar = constantOf([], values.subarray(0, 1));
+      if (shape.length === 0) return scalar;
+      const sides = constantOf([shape.length], Int32Array.from(shape));
+      stored.id = backend.binding.executeOp('Fill', [], [sides, scalar], 1)[0]!.id;
       stored.values = null;
-      binding.deleteTensor(shape);
       return stored.id;
     });
+}
+
+/**
+ * The binding counts tensors in 32 bits, and tfjs-node never frees one whose ID has become negative. `murmur setup`
+ * makes the counter wrap around to 0, but a binding from npm or from an older installation still overflows.
+ */
+export function freeNegativeIds(backend: NodeBackend): void {
+  const dispose = backend.disposeData.bind(backend);
+  backend.disposeData = (dataId, force) => {
+    const stored = backend.tensorMap.has(dataId) ? backend.tensorMap.get(dataId) : null;
+    const isFreed = dispose(dataId, force);
+    if (isFreed && stored?.values === null && stored.id < 0) backend.binding.deleteTensor(stored.id);
+    return isFreed;
+  };
 }
 
 function isUniform({ buffer, byteOffset, byteLength }: Float32Array): boolean {

@@ -1,8 +1,10 @@
 import * as core from '@tensorflow/tfjs-core';
-import { keep, type Tensor, tensor1d, tidy, valueAndGrads } from '@tensorflow/tfjs-core';
+import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { sumOf } from '../../src/compute/simd/matrices.ts';
-import { requireDeviceMemory } from '../machine/memory-needs.ts';
+import { maxMicroBatchSize, requireDeviceMemory } from '../machine/memory-needs.ts';
+import { GradientAccumulator } from './backpropagation.ts';
 import { hasDeviceMemory, isGpu } from './compute.ts';
+import { microBatches } from './micro-batches.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
 import type { MetricName, Scores } from '../../src/metrics.ts';
@@ -15,7 +17,7 @@ import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
 import { type ProbeRequest, selectBackend, type Trial } from './backend-selection.ts';
-import { chooseBackend, onBackend } from './backends.ts';
+import { chooseBackend, OUT_OF_MEMORY, onBackend } from './backends.ts';
 import {
   type BackendName,
   backendNames,
@@ -45,6 +47,8 @@ export interface ComputeInit {
   readonly task?: Task | undefined;
   /** The backend to use. Null selects the best one that passes a trial step. */
   readonly backend: BackendName | null;
+  /** The most samples in one pass. The gradients of a larger batch are accumulated. Defaults to as many as fit. */
+  readonly microBatchSize?: number;
   /** The directory in which `murmur setup` installs native backends. If omitted, it is not searched. */
   readonly tensorflowFolder?: string | undefined;
   /** Called for each backend that is skipped because its trial step failed. Defaults to printing to standard error. */
@@ -66,7 +70,7 @@ export async function createCompute(init: ComputeInit): Promise<Compute> {
     backend = selection.backend;
   }
   await chooseBackend(backend, tensorflowFolder);
-  return new TensorFlowCompute(backend, spec, init.task ?? taskOf());
+  return new TensorFlowCompute(backend, spec, init.task ?? taskOf(), init.microBatchSize);
 }
 
 function printFallback(message: string): void {
@@ -100,7 +104,7 @@ export async function tryModel({ backend, topology, tensorflowFolder: folder }: 
   }
   const spec = modelSpecOf(topology);
   // Running out of memory would leave WebAssembly unusable.
-  if (computesInThreads(backend)) requireDeviceMemory(backend, spec.layout.size);
+  if (computesInThreads(backend)) requireDeviceMemory(backend, spec);
   const compute = new TensorFlowCompute(backend, spec, taskOf({ name: 'regression' }));
   try {
     await runTrialStep(compute, spec);
@@ -120,12 +124,15 @@ class TensorFlowCompute implements Compute {
   readonly #trainable: readonly number[];
   readonly #chunkSize: number;
   readonly #host: HostGradient;
+  /** The most samples in one forward and backward pass. */
+  #microBatchSize: number;
 
-  constructor(backend: BackendName, spec: ModelSpec, task: Task) {
+  constructor(backend: BackendName, spec: ModelSpec, task: Task, microBatchSize = maxMicroBatchSize(backend, spec)) {
     this.backend = backend;
     this.layout = spec.layout;
     this.#spec = spec;
     this.#task = task;
+    this.#microBatchSize = microBatchSize;
     this.#host = new HostGradient(spec, task);
     this.#trainable = [...spec.layout.tensors.keys()].filter((place) => isTrainable(spec.layout.tensors[place]!));
     const widest = spec.nodes.reduce((most, { outputShape }) => Math.max(most, elementCount(outputShape)), 1);
@@ -136,7 +143,9 @@ class TensorFlowCompute implements Compute {
     this.#check(parameters, batch);
     this.#checkLength('gradient', into.length, this.layout.size);
     if (!hasDeviceMemory(this.backend)) {
-      return onBackend(this.backend, () => this.#host.take(parameters, batch, into));
+      return onBackend(this.backend, () =>
+        this.#host.take(parameters, microBatches(batch, this.#microBatchSize), into),
+      );
     }
     // Tensors that are not trainable have a zero gradient.
     if (this.#trainable.length < this.layout.tensors.length) into.fill(0);
@@ -151,17 +160,17 @@ class TensorFlowCompute implements Compute {
 
   readonly differentiate: Differentiate = (variables, batch) => {
     this.#checkTargets(batch);
-    const inputs = inputsOf(this.#spec, batch, 0, batch.count);
-    const targets = tensor1d(batch.targets);
-    const { seed = 0 } = batch;
-    const lossOf = () =>
-      withSoftTargets(this.#task, batch).lossOn(
-        core,
-        forwardPass(this.#spec, inputs, variables, { mode: 'train', seed: () => seed }),
-        targets,
-      ) as core.Scalar;
-    const { value, grads } = valueAndGrads(lossOf)(this.#trainable.map((place) => variables[place]!));
-    return [value, ...grads];
+    for (;;) {
+      const parts = microBatches(batch, this.#microBatchSize);
+      try {
+        return tidy(() => this.#accumulate(variables, parts));
+      } catch (error) {
+        // Other processes may use the device too.
+        const { count } = parts.at(-1)!;
+        if (count === 1 || !OUT_OF_MEMORY.test(String(error))) throw error;
+        this.#microBatchSize = Math.ceil(count / 2);
+      }
+    }
   };
 
   async loss(parameters: Float32Array, batch: Minibatch): Promise<number> {
@@ -254,6 +263,23 @@ class TensorFlowCompute implements Compute {
 
   dispose(): void {
     this.#host.dispose();
+  }
+
+  /** Accumulates the gradients of a batch's parts. See `Differentiate`. */
+  #accumulate(variables: readonly Tensor[], parts: readonly Minibatch[]): ReturnType<Differentiate> {
+    const accumulator = new GradientAccumulator(this.#trainable.map((place) => variables[place]!));
+    const samples = parts.reduce((sum, { count }) => sum + count, 0);
+    const losses = parts.map((part) => {
+      const lossOf = () => {
+        const inputs = inputsOf(this.#spec, part, 0, part.count);
+        const outputs = forwardPass(this.#spec, inputs, variables, { mode: 'train', seed: () => part.seed ?? 0 });
+        return withSoftTargets(this.#task, part).lossOn(core, outputs, tensor1d(part.targets));
+      };
+      const weight = part.count / samples;
+      const loss = accumulator.backward(lossOf, weight);
+      return weight === 1 ? loss : core.mul(loss, weight);
+    });
+    return [losses.reduce((sum, loss) => core.add(sum, loss)), ...accumulator.gradients];
   }
 
   /** Like `evaluate`, but it reads two values per target instead of all logits. */

@@ -2,22 +2,48 @@
 
 import type { KernelFunc, Tensor } from '@tensorflow/tfjs-core';
 import * as core from '@tensorflow/tfjs-core';
-import type { Execute } from './tensorflow-binding.ts';
-import { executorOf } from './tensorflow-binding.ts';
+import { type Execute, kernel } from './tensorflow-binding.ts';
 
 /** In eager mode, a variable of this name is a new one, which lives as long as its handle. */
 const ANONYMOUS_VARIABLE = 'cd2c89b7-88b7-44c8-ad83-06c2a9158347';
 
-function kernel<Inputs extends string, Settings = object>(
-  compute: (execute: Execute, inputs: Record<Inputs, Tensor>, settings: Settings) => Tensor | Tensor[],
-): KernelFunc {
-  return (args) =>
-    core.tidy(() => compute(executorOf(args), args.inputs as Record<Inputs, Tensor>, args.attrs as Settings));
+type Epsilon = { epsilon: number };
+type Gate = { linear: number; cubic: number };
+
+function rowMeans(execute: Execute, matrix: Tensor): Tensor {
+  return execute('Mean', [matrix, core.scalar(1, 'int32')], { keep_dims: true })[0]!;
 }
 
-type Epsilon = { epsilon: number };
-
 export const tensorFlowKernels: Readonly<Record<string, KernelFunc>> = {
+  Gate: kernel<'x', Gate>((_, { x }, { linear, cubic }) => {
+    const slope = cubic === 0 ? linear : core.add(core.mul(core.square(x), cubic), linear);
+    const gate = core.sigmoid(core.mul(x, slope));
+    return [core.mul(x, gate), gate];
+  }),
+  GateGradient: kernel<'x' | 'dy' | 'saved0', Gate>((execute, { x, dy, saved0: gate }, { linear, cubic }) => {
+    const slope = cubic === 0 ? linear : core.add(core.mul(core.square(x), 3 * cubic), linear);
+    return core.mul(dy, core.add(gate, execute('SigmoidGrad', [gate, core.mul(x, slope)])[0]!));
+  }),
+
+  NormaliseRows: kernel<'x' | 'gain' | 'bias', Epsilon>((execute, { x, gain, bias }, { epsilon }) => {
+    const centered = core.sub(x, rowMeans(execute, x));
+    const inverse = core.rsqrt(core.add(rowMeans(execute, core.square(centered)), epsilon));
+    const normal = core.mul(centered, inverse);
+    const scaled = gain ? core.mul(normal, gain) : core.clone(normal);
+    return [bias ? execute('BiasAdd', [scaled, bias])[0]! : scaled, normal, inverse];
+  }),
+  NormaliseRowsGradient: kernel<'gain' | 'bias' | 'dy' | 'saved0' | 'saved1'>(
+    (execute, { gain, bias, dy, saved0: normal, saved1: inverse }) => {
+      const dNormal = gain ? core.mul(dy, gain) : dy;
+      const along = core.mul(normal, rowMeans(execute, core.mul(dNormal, normal)));
+      return [
+        core.mul(core.sub(core.sub(dNormal, rowMeans(execute, dNormal)), along), inverse),
+        ...(gain ? execute('BiasAddGrad', [core.mul(dy, normal)]) : []),
+        ...(bias ? execute('BiasAddGrad', [dy]) : []),
+      ];
+    },
+  ),
+
   Rectify: kernel<'x'>((execute, { x }) => execute('Relu', [x])[0]!),
   RectifyGradient: kernel<'x' | 'dy'>((execute, { x, dy }) => execute('ReluGrad', [dy, x])[0]!),
 

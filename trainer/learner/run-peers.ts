@@ -27,7 +27,7 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { requireHostMemory } from '../machine/memory-needs.ts';
-import { setTensorFlowEnvironment, tensorflowFolder } from '../machine/tensorflow-home.ts';
+import { tensorflowFolder } from '../machine/tensorflow-home.ts';
 import type { Manifest } from '../manifest.ts';
 import { readRunFile } from './run-files.ts';
 import { readTrainableStart } from './start-values.ts';
@@ -76,7 +76,6 @@ export interface PeersOptions {
 export async function runPeers(options: PeersOptions): Promise<void> {
   requireHostMemory(options.manifest, options.shards.length);
   if (options.replicas !== null) await prepareFolder(options.replicas);
-  setTensorFlowEnvironment();
   const folders = { cacheFolder: dataCacheFolder(), tensorflowFolder: tensorflowFolder() };
   const { manifest, replicas: modelFolder } = options;
   const peers = options.shards.length;

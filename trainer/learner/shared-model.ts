@@ -8,7 +8,6 @@ import {
 } from '../../src/variable-layout.ts';
 import type { Compute, LayerInputs } from '../compute/compute.ts';
 import { DeviceModel } from '../compute/device/device-model.ts';
-import { DeviceLearner } from '../compute/device-learner.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
@@ -88,20 +87,7 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     return this.#compute.loss(this.#isAllTrainable ? parameters : this.#all, batch);
   }
 
-  /** Returns a learner that keeps its state on the compute device, or null if the backend or optimizer cannot do so. */
-  deviceLearner({ training }: Pick<Manifest, 'training'>): DeviceLearner | null {
-    const { backend, layout, differentiate } = this.#compute;
-    const { onDevice } = optimizerOf(training);
-    if (differentiate === undefined || onDevice === undefined) return null;
-    return new DeviceLearner({
-      compute: { backend, layout, differentiate },
-      parameters: this.#all,
-      layout: this.layout,
-      optimizer: onDevice(this.layout, training),
-    });
-  }
-
-  /** Like `deviceLearner`, for the default exchange. The backend and the optimizer must support it. */
+  /** Returns this model with its state on the device. The backend and the optimizer must support that. */
   deviceModel({ training }: Pick<Manifest, 'training'>, { state }: Optimizer): DeviceModel {
     const { backend, layout, differentiate } = this.#compute;
     return new DeviceModel({

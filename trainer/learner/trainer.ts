@@ -27,7 +27,6 @@ import { modelSpecOf } from '../models/model-spec.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
 import { DeviceModelSteps } from './device-model-steps.ts';
-import { DeviceSteps } from './device-steps.ts';
 import { Evaluator } from './evaluator.ts';
 import { Schedule } from './learning-rate.ts';
 import { LocalSteps } from './local-steps.ts';
@@ -53,7 +52,7 @@ export interface TrainerResources {
    * The result of `startValues`, if precomputed for many peers. Defaults to random weights from the manifest's seed.
    */
   readonly start?: Int32Array;
-  /** Whether to train on the compute device if possible. The default exchange also does on any backend that has one. */
+  /** Whether even a small model stays on the device of the `tensorflow` backend under the default exchange. */
   readonly isOnDevice?: boolean;
 }
 
@@ -112,7 +111,6 @@ class Trainer implements Learner {
   readonly lossProbe: LossProbe;
   readonly sharedRefreshes: number;
   readonly orthogonalizedMomentum: Float32Array | undefined;
-  readonly deviceResidual: DeviceSteps | undefined;
   readonly weightStore: DeviceModel | undefined;
   readonly #manifest: Manifest;
   readonly #model: SharedModel;
@@ -142,21 +140,11 @@ class Trainer implements Learner {
     const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
     const limit = new PolyakLimit(training, usesBatchStatistics(parts.compute.layout));
     const stepParts = { limit, model, replica, lookahead, compressor, optimizer, minibatches, local: parts.weights };
-    // With a pinned plan, pruning and the poisoning detector need the residual in host memory.
-    const { untrusted } = manifest.exchange;
-    const isOnDevice =
-      parts.isOnDevice &&
-      !compresses(budget) &&
-      !untrusted &&
-      !isPlanned(strategyOf(manifest.exchange), manifest.exchange);
-    const deviceLearner = isOnDevice ? model.deviceLearner(manifest) : null;
-
     this.info = describeTrainer(parts, manifest, shard, indices);
     this.labelSkew = skew;
     this.sharedRefreshes = compresses(budget) ? REFRESHES : 0;
     this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
     this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
-    this.deviceResidual = deviceLearner === null ? undefined : new DeviceSteps(stepParts, deviceLearner);
     this.weightStore = keepsWeightsOnDevice(parts, manifest, shard)
       ? model.deviceModel(manifest, optimizer)
       : undefined;
@@ -183,9 +171,7 @@ class Trainer implements Learner {
       manifest,
     );
     this.#evaluator = new Evaluator(model, samples, manifest.target);
-    this.#steps = this.weightStore
-      ? new DeviceModelSteps(stepParts, this.weightStore)
-      : (this.deviceResidual ?? new LocalSteps(stepParts));
+    this.#steps = this.weightStore ? new DeviceModelSteps(stepParts, this.weightStore) : new LocalSteps(stepParts);
   }
 
   get stepScaling(): StepScaling {
@@ -252,7 +238,6 @@ class Trainer implements Learner {
   }
 
   async #localAccuracy(): Promise<number | null> {
-    await this.deviceResidual?.syncToHost();
     if (this.weightStore === undefined) this.#steps.writeWeights(this.#scratch);
     else if (this.weightStore.hasWeights) await this.weightStore.readWeights(this.#scratch);
     return (await this.#model.evaluate(this.#scratch, this.#samples.whole)).accuracy ?? null;

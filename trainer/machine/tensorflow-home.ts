@@ -26,18 +26,24 @@ export function tensorflowFolder(): string {
   return own || join(data || join(homedir(), '.local', 'share'), 'murmuration', 'tensorflow');
 }
 
-/** Sets TensorFlow's environment variables, unless the user has set them. Call it before TensorFlow loads. */
-export function setTensorFlowEnvironment(): void {
+/**
+ * Prepares this process to load TensorFlow. Call it on the main thread. It sets the variables that the user has not set,
+ * and leaves one NVIDIA GPU visible, because the binding would upload to the last GPU and compute on the first.
+ *
+ * @returns A function that makes the other GPUs visible again, for processes that start after TensorFlow has loaded.
+ */
+export function setTensorFlowEnvironment(localRank = 0): () => void {
   const { XDG_RUNTIME_DIR: desktop, MESA_VK_DEVICE_SELECT: chosenGpu } = process.env;
   for (const [name, value] of Object.entries(nativeEnvironment)) process.env[name] ??= value;
   // Mesa's Vulkan driver queries the desktop for its GPU, and prints an error if there is no desktop session.
   if (!desktop && !chosenGpu) process.env['NODEVICE_SELECT'] ??= '1';
-}
-
-/** Restricts this process to the NVIDIA GPU for its local rank. Call it on the main thread, before TensorFlow loads. */
-export function assignGpu(localRank: number): void {
-  const gpu = gpuForRank(localRank, process.env['CUDA_VISIBLE_DEVICES'], listGpus);
+  const visible = process.env['CUDA_VISIBLE_DEVICES'];
+  const gpu = gpuForRank(localRank, visible, listGpus);
   if (gpu !== null) process.env['CUDA_VISIBLE_DEVICES'] = gpu;
+  return () => {
+    if (visible === undefined) delete process.env['CUDA_VISIBLE_DEVICES'];
+    else process.env['CUDA_VISIBLE_DEVICES'] = visible;
+  };
 }
 
 /**

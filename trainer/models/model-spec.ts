@@ -57,6 +57,8 @@ export interface ModelSpec {
   readonly layout: Layout;
   /** Multiply-adds in the forward pass of one sample. */
   readonly multiplyAdds: number;
+  /** An estimate of the peak memory that the activations of one sample take in a training step. */
+  readonly activationBytes: number;
 }
 
 /**
@@ -89,6 +91,7 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
   const names = new Map<unknown, number>();
   let parameters = 0;
   let multiplyAdds = 0;
+  const specs: LayerSpec[] = [];
   for (const given of rest) {
     const { className, config, inputs } = given;
     const layer = layers.get(className);
@@ -103,6 +106,7 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
     const shapes = inputs.map((input) => (input === -1 ? inputShape : nodes[input]!.outputShape));
     const spec: LayerSpec = checked(where, () => layer.specify(config, shapes[0]!, ...shapes.slice(1)), LAYER_HINT);
     checked(`${where}, output`, () => outputShapeSchema.parse(spec.outputShape), LAYER_HINT);
+    specs.push(spec);
     const first = variables.length;
     for (const variable of spec.variables) {
       variables.push({ ...variable, name: `${name}/${variable.name}` });
@@ -149,7 +153,20 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
     nodes,
     layout: layoutOf(variables),
     multiplyAdds,
+    activationBytes: activationBytesOf(specs),
   };
+}
+
+/** Adds up what all layers keep for the backward pass, and four temporaries of the layer that has the largest. */
+function activationBytesOf(specs: readonly LayerSpec[]): number {
+  let [saved, largest] = [0, 0];
+  for (const { config, outputShape, savedEntries, largestTemporary } of specs) {
+    const output = elementCount(outputShape);
+    const isLinear = (config['activation'] ?? 'linear') === 'linear';
+    saved += savedEntries ?? (isLinear ? output : 3 * output);
+    largest = Math.max(largest, largestTemporary ?? output);
+  }
+  return Float32Array.BYTES_PER_ELEMENT * (saved + 4 * largest);
 }
 
 function learnsUpTo({ needsInputGradient, variables: own }: ModelNode, variables: readonly VariableSpec[]): boolean {

@@ -21,8 +21,6 @@ export interface DeviceStepInput {
 export interface DeviceOptimizer {
   /** Returns the step to subtract from the weights, followed by the new state. */
   step(core: Core, input: DeviceStepInput): [step: Tensor, ...state: Tensor[]];
-  /** Whether to clear the momentum of entries sent in a sparse update. See `Optimizer.published`. */
-  readonly masksMomentum: boolean;
 }
 
 export type CreateDeviceOptimizer = (layout: Layout, settings: OptimizerSettings) => DeviceOptimizer;
@@ -32,7 +30,6 @@ export function deviceSgd(isNesterov: boolean): CreateDeviceOptimizer {
   return (layout, { momentum, weightDecay = 0 }) => {
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? weightDecay : 0));
     return {
-      masksMomentum: true,
       step({ add, mul, ...core }, { gradient, clip, weights, rate, state: [velocity] }) {
         const plain = mul(gradient, mul(clip, rate));
         const change = weightDecay === 0 ? plain : add(plain, mul(weights, mul(decaying(core), rate)));
@@ -51,7 +48,6 @@ export function deviceAdam(isMuon: boolean): CreateDeviceOptimizer {
     const squared = constantOf(layout, (slot) => (usesMuon(slot) ? 0 : 1));
     const decaying = constantOf(layout, ({ role }) => (decays(role) ? weightDecay : 0));
     return {
-      masksMomentum: false,
       step(core, { gradient, clip, weights, rate, state }) {
         const { add, concat, div, mul, pow, reshape, slice, sqrt, sub } = core;
         const [mean, squares, steps] = [state[0]!, state[1]!, add(state[2]!, 1)];

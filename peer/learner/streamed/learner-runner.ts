@@ -15,7 +15,7 @@ import type { ReplicaPhase, ReplicaSize } from '../../sync/replica-schedule.ts';
 import { LINEAR_PEERS } from '../../sync/rule/factors.ts';
 import type { SyncedTensor } from '../../sync/synced-tensor.ts';
 import { GradientCorrector } from '../../sync/variates/gradient-corrector.ts';
-import type { EvaluationScope, Learner, LocalRound } from '../learner.ts';
+import { type EvaluationScope, type Learner, type LocalRound, trainRound } from '../learner.ts';
 import type { ReplicaScores } from '../learner-host.ts';
 import { UNDESCRIBED_LEARNER, withDefaultScores } from '../learner-host.ts';
 import type { LearnerSetup } from '../learner-setup.ts';
@@ -142,15 +142,13 @@ export class LearnerRunner {
       this.#variates.setCorrection(correction);
       await this.#store.setCorrection?.(this.#variates.correction);
     }
-    await learner.deviceResidual?.syncToDevice();
-    const loss = await learner.train({
+    const loss = await trainRound(learner, {
       steps,
       swarmSamples,
       compressionProgress,
       phase,
       ...learningRateScalesOf(learner.stepScaling ?? 'linear', site),
     });
-    await learner.deviceResidual?.syncToHost();
     this.#drawn += steps * this.#batchSize;
     const { stepSize, upload } = await this.#read(synced);
     return { loss, stepSize: stepSize / Math.sqrt(steps), upload, tookMs: this.#clock.nowMs() - startMs };

@@ -15,12 +15,12 @@ import { relativeStep, sampleEntries } from '../../replica/guards/step-size.ts';
 import { UpdateGuard } from '../../replica/guards/update-guard.ts';
 import type { Publisher } from '../../replica/publishing/publisher.ts';
 import type { RoundTimes } from '../../replica/publishing/residual-age.ts';
-import { HostEntries } from '../../replica/publishing/residual-entries.ts';
+import { ResidualSelector } from '../../replica/publishing/residual-selector.ts';
 import type { Replica, ReplicaInit } from '../../replica/replica.ts';
 import { ReplicaCore } from '../../replica/replica-core.ts';
 import type { Adoption, ArrivedFrame, Drift, ReplicaInfo } from '../../replica/replica-host.ts';
 import { BestWeights } from '../best-weights.ts';
-import type { EvaluationScope, Learner } from '../learner.ts';
+import { type EvaluationScope, type Learner, trainRound } from '../learner.ts';
 import type { ReplicaScores, RoundInput, RoundOutput, SumState } from '../learner-host.ts';
 import { UNDESCRIBED_LEARNER, withDefaultScores } from '../learner-host.ts';
 import type { LearnerSetup } from '../learner-setup.ts';
@@ -85,11 +85,10 @@ export class RoundRunner {
     if (exchange.untrusted) core.detector = createPoisoningDetector(replica, this.#learner.lossProbe ?? null);
     const saved = checkpoint && openCheckpoint(checkpoint, layout.size);
     const random = peerRandom(seed, shard).fork('selection');
-    const hostEntries = new HostEntries(replica, random, exchange);
     this.#publisher = strategy.createPublisher({
       config,
       replica,
-      entries: this.#learner.deviceResidual?.entries(hostEntries, random) ?? hostEntries,
+      selector: new ResidualSelector(replica, random, exchange),
       // Updates that never reach another peer need no check.
       guard: strategy.isIsolated ? undefined : this.#guard,
       phase: shard,
@@ -108,8 +107,6 @@ export class RoundRunner {
     const { localSteps } = input.setting;
     const samples = localSteps * config.batchSize;
     const startMs = clock.nowMs();
-    // Updates from this peer's earlier processes change the residual.
-    if (input.arrived.some(({ origin }) => this.#replica.isFormer(origin))) await this.settle();
     const drifts = runAtOnce(this.#core.absorb(input.arrived));
     const { detector } = this.#core;
     await detector?.expel(input.expelled ?? [], input.members);
@@ -147,20 +144,13 @@ export class RoundRunner {
     return async () => ({ ...(await this.round({ ...input, arrived: [] }, beganMs)), drifts });
   }
 
-  /** Copies device state back to host memory. Call it before `absorb`, `adopt` and `checkpoint`. */
-  async settle(): Promise<void> {
-    await this.#learner.deviceResidual?.syncToHost();
-  }
-
   /** Adds updates to the shared sum without training. */
   absorb(arrived: readonly ArrivedFrame[]): readonly Drift[] {
-    this.#learner.deviceResidual?.assertSynced();
     return runAtOnce(this.#core.absorb(arrived));
   }
 
   /** Replaces the shared sum with another peer's snapshot, then replays the updates that the snapshot lacks. */
   adopt(adoption: Adoption): readonly Drift[] {
-    this.#learner.deviceResidual?.assertSynced();
     return runAtOnce(this.#core.adopt(adoption));
   }
 
@@ -169,7 +159,6 @@ export class RoundRunner {
   }
 
   checkpoint(head: CheckpointHead): Uint8Array {
-    this.#learner.deviceResidual?.assertSynced();
     // An unreadable checkpoint must never replace a good one.
     requireRange(this.#replica.sum.values);
     if (![this.#replica.residual, ...this.#learnerState].every(areFinite)) this.#discardSteps();
@@ -221,8 +210,7 @@ export class RoundRunner {
 
   /** Whether the guard has only the size of the steps to go by. */
   get #measuresSteps(): boolean {
-    const { lossProbe, deviceResidual } = this.#learner;
-    return lossProbe === undefined && deviceResidual === undefined && !this.#components.strategy.isIsolated;
+    return this.#learner.lossProbe === undefined && !this.#components.strategy.isIsolated;
   }
 
   /** Returns the mean size of the round's steps, from samples of the residual. */
@@ -232,7 +220,7 @@ export class RoundRunner {
     return (members * relativeStep(before, sampleEntries(residual), weights)) / Math.sqrt(setting.localSteps);
   }
 
-  #train(input: RoundInput): Promise<number> | number {
+  #train(input: RoundInput): Promise<number> {
     const { members, delayRounds, swarmSamples, compressionProgress, setting, site } = input;
     const { strategy, config } = this.#components;
     const { localSteps } = setting;
@@ -241,7 +229,7 @@ export class RoundRunner {
     const { weight, peers } = site !== undefined && strategy.isShared ? site : { weight: 1, peers: members };
     const learningRateScale = weight * contributionFactor(rule, peers, localSteps);
     this.#lookahead.beginRound({ members, localSteps, delayRounds, labelSkew });
-    return this.#learner.train({ steps: localSteps, learningRateScale, swarmSamples, compressionProgress });
+    return trainRound(this.#learner, { steps: localSteps, learningRateScale, swarmSamples, compressionProgress });
   }
 
   /**
@@ -261,10 +249,8 @@ export class RoundRunner {
       return published;
     } catch (error) {
       if (!isFailure(error) || error.failure.code !== 'TRAINING_DIVERGED') throw error;
-      await this.settle();
       this.#discardSteps();
       if (!this.#guard.rejected(error)) throw error;
-      await this.#learner.deviceResidual?.syncToDevice();
       return { ...(await this.#publish(input, samples, times)), discarded: error.failure.problem };
     }
   }
@@ -287,8 +273,7 @@ export class RoundRunner {
     const frame = isShared ? this.#core.publish(publication, header) : null;
     if (frame === null) this.#replica.publish(delta);
     await this.#learner.onPublished?.(delta, sparse);
-    // A learner that trains on a GPU updates the lookahead there.
-    if (this.#learner.deviceResidual === undefined) this.#lookahead.published(delta);
+    this.#lookahead.published(delta);
     return { frame, residualShare };
   }
 }

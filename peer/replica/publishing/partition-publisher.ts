@@ -7,7 +7,7 @@ import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { LeasedDelta } from '../delta-memory.ts';
 import { PartitionSchedule } from './partition-schedule.ts';
 import type { Publication, PublicationMoment, Publisher, PublisherComponents } from './publisher.ts';
-import { ResidualAge } from './residual-age.ts';
+import { mass, massWithout, ResidualAge } from './residual-age.ts';
 
 /**
  * Momentum masking helps up to this density. With a dense update it would reset all momentum. See peer/strategies/README.md.
@@ -54,7 +54,7 @@ export class PartitionPublisher implements Publisher {
   }
 
   async publication(moment: PublicationMoment): Promise<Publication> {
-    const { config, replica, entries, guard, measuresResidual = true } = this.#components;
+    const { config, replica, guard, measuresResidual = true } = this.#components;
     const { layout, maxUpdateNorm } = config;
     const { round, setting, mask } = moment;
     const { partitions, density, rate, isStreamed } = setting;
@@ -62,7 +62,7 @@ export class PartitionPublisher implements Publisher {
     const range = partitionRange(partition, partitions, layout.size);
     const whole = { partition, partitions, ...(await this.#coder({ range, density, rate, isStreamed, mask })) };
     const coded = clipUpdate(maxUpdateNorm, whole, { layout, unit: replica.unit });
-    const before = measuresResidual ? await entries.mass(range, mask) : 0;
+    const before = measuresResidual ? mass(replica.residual, range.low, range.high, mask) : 0;
     const { delta } = coded;
     requireFinite(before);
     await guard?.check(delta, partitions);
@@ -71,7 +71,7 @@ export class PartitionPublisher implements Publisher {
     // A sparse update uses one magnitude per tensor, so subtracting its L1 norm only approximates what remains.
     const after =
       delta.positions === null
-        ? await entries.massAfter(range, delta)
+        ? massWithout(replica.residual.subarray(delta.offset), delta.values, replica.unit)
         : Math.max(0, before - replica.unit * delta.values.reduce((sum, value) => sum + Math.abs(value), 0));
     this.#age.repartition(partitions);
     const residualMs = this.#age.publish(partition, before, after, moment);

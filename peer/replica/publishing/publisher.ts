@@ -4,7 +4,7 @@ import type { LeasedDelta } from '../delta-memory.ts';
 import type { UpdateGuard } from '../guards/update-guard.ts';
 import type { Replica } from '../replica.ts';
 import type { RoundTimes } from './residual-age.ts';
-import type { ResidualEntries } from './residual-entries.ts';
+import type { ResidualSelector } from './residual-selector.ts';
 
 /** The local steps, partitions and density of one round. */
 export interface ExchangeSetting {
@@ -33,7 +33,7 @@ export interface PublisherComponents {
   readonly config: SwarmConfig;
   readonly replica: Replica;
   /** Reads the residual, whether it is in host or GPU memory. */
-  readonly entries: ResidualEntries;
+  readonly selector: ResidualSelector;
   /** Checks each update before it is published. */
   readonly guard?: Pick<UpdateGuard, 'check'> | undefined;
   /** This peer's offset in the partition schedule. */

@@ -5,7 +5,7 @@ import type { PartEncoder } from './partition-publisher.ts';
 import type { PublisherComponents } from './publisher.ts';
 
 /** The codec of the default exchange: top-k signs at low rates, and every entry at high ones. */
-export function atPlannedRate({ config, replica, entries }: PublisherComponents): PartEncoder {
+export function atPlannedRate({ config, replica, selector }: PublisherComponents): PartEncoder {
   return async ({ range, rate = MAX_SPARSE_RATE, mask }) => {
     const context = sliceContextOf(config.layout, range, replica.unit);
     const residual = replica.residual.subarray(context.base);
@@ -14,9 +14,7 @@ export function atPlannedRate({ config, replica, entries }: PublisherComponents)
     const coded =
       usable === Number.POSITIVE_INFINITY
         ? { code: denseInt32Codec.id, ...denseInt32Codec.encode(residual, null, context) }
-        : await encodeAtRate(residual, usable, context, (part, wanted) =>
-            entries.topK(part, wanted, mask, context.base),
-          );
+        : encodeAtRate(residual, usable, context, (part, wanted) => selector.topK(part, wanted, mask, context.base));
     return { ...coded, delta: inModel(coded.delta, context) };
   };
 }

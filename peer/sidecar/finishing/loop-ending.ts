@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Network } from '../../../protocols/network.ts';
+import { inlinePool } from '../../../src/compute/job-pool.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
@@ -134,7 +135,8 @@ export class LoopEnding {
   async rescue(): Promise<boolean> {
     const { engine, replica, state } = this.#components;
     engine.rounds.stop();
-    return state !== null && (await replica.check()).fingerprintHolds && engine.checkpoints.saveNow();
+    // The error may be that the pool has lost a thread.
+    return state !== null && (await replica.check(inlinePool)).fingerprintHolds && engine.checkpoints.saveNow();
   }
 
   /** Announces the departure, writes the last checkpoint, and emits the final report. */

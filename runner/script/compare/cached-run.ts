@@ -2,8 +2,10 @@ import * as z from 'zod';
 import type { ScriptScenario } from '../../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
+import { gpuShare } from '../../../trainer/compute/gpu-assignment.ts';
 import { cacheKeyOf, RunCache } from '../../compare/run-cache.ts';
 import { createFreshFolder, RunFolder, safeName } from '../../local/run-folder.ts';
+import { visibleGpus } from '../copy-environments.ts';
 import { type ReportedScript, reportScript, runScript } from '../run-script.ts';
 import { NO_OUTPUT, type ScriptComponents } from '../script-run.ts';
 import { setupOf, stepMsOf } from '../simulation/simulate-script.ts';
@@ -41,7 +43,10 @@ export async function cachedScript(
   const inputs = new ScriptInputs(scenario.command, folder);
   const isReusable = inputs.fingerprint !== null;
   const keyOf = () =>
-    cacheKeyOf({ ...scenario, target: null, simulation: { ...simulation, timeoutSeconds: null } }, inputs.fingerprint);
+    cacheKeyOf(
+      { ...scenario, target: null, simulation: { ...simulation, timeoutSeconds: null }, gpus: gpusPerCopy(components) },
+      inputs.fingerprint,
+    );
   const found = isReusable ? await cache.find(keyOf()) : null;
   if (found !== null) {
     const copies = found.record.copies.map((copy) => ({ ...copy, exit: { code: 0, signal: null } }));
@@ -83,7 +88,7 @@ export async function cachedStepMs(
   if (scenario.simulation.step.ms !== 'measured') return scenario.simulation.step.ms;
   const cache = new RunCache(folder, z.object({ ms: z.number().gt(0) }), fresh);
   const inputs = new ScriptInputs(scenario.command, folder);
-  const keyOf = () => cacheKeyOf(scenario.command, inputs.fingerprint);
+  const keyOf = () => cacheKeyOf([scenario.command, gpusPerCopy(components)], inputs.fingerprint);
   const found = inputs.fingerprint === null ? null : await cache.find(keyOf());
   if (found !== null) return found.record.ms;
   const timing = await createFreshFolder(folder, 'timing');
@@ -92,4 +97,8 @@ export async function cachedStepMs(
   );
   await cache.save(keyOf(), timing, { ms });
   return ms;
+}
+
+function gpusPerCopy({ gpuParts = 1 }: ScriptComponents): number {
+  return gpuShare(visibleGpus(process.env), 0, gpuParts).length;
 }

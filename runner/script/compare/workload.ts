@@ -56,9 +56,10 @@ export function scriptWorkload(
   const steps = orDefault((options.steps ?? []).flatMap(parseSteps));
   const guess = text === undefined ? null : directionWarning(text);
   if (guess !== null) components.notify(`warning: ${guess}`);
-  const context = { components, folder: join(out, `compare-${safeName(runNameOf(scenario))}`), fresh };
+  const folder = join(out, `compare-${safeName(runNameOf(scenario))}`);
+  const context = { components: { ...components, gpuParts: peers.at(-1)! }, folder, fresh };
   return {
-    folder: context.folder,
+    folder,
     seeds,
     lengths,
     skipsHopeless: false,

@@ -50,7 +50,7 @@ export class ScriptSimulator {
   readonly #init: ScriptSimulatorInit;
   readonly #loops: VirtualLoops<EndedCopy>;
   readonly #clock: VirtualClock;
-  readonly #shareOf = machineShares(CORE_PARTS, process.env);
+  readonly #shareOf: (rank: number) => NodeJS.ProcessEnv;
   readonly #copies: SimulatedCopy[] = [];
   /** The first processes load their libraries in parallel, before their machines start. */
   readonly #preloaded = new Map<number, SimulatedCopy>();
@@ -64,6 +64,7 @@ export class ScriptSimulator {
     const { seed, links, step, evaluationMs, coding, faults } = setup;
     this.#components = components;
     this.#init = init;
+    this.#shareOf = machineShares(peers, process.env, { coreParts: CORE_PARTS, gpuParts: components.gpuParts });
     this.#loops = new VirtualLoops(
       {
         seed,

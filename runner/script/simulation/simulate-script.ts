@@ -36,7 +36,7 @@ export async function simulateScript(
 
 /** Returns the scenario's step time. If that is `measured`, one copy takes a few steps, and saves its output in `folder`. */
 export async function stepMsOf(
-  { notify, signal, output }: ScriptComponents,
+  { notify, signal, output, gpuParts }: ScriptComponents,
   scenario: ScriptScenario,
   folder: string,
 ): Promise<number> {
@@ -45,7 +45,7 @@ export async function stepMsOf(
   const enough = linkedAbort(signal);
   const outputFile = join(folder, 'output-timing.log');
   const simulator = new ScriptSimulator(
-    { notify, output, signal: enough.signal },
+    { notify, output, signal: enough.signal, gpuParts: gpuParts ?? scenario.peers },
     {
       ...scenario,
       peers: 1,

@@ -3,6 +3,7 @@ import type { RoundRunnerInit } from '../../../peer/learner/whole/round-runner.t
 import type { Clock } from '../../../src/support/clock.ts';
 import { isGpu } from '../../../trainer/compute/compute.ts';
 import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
+import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import type { VirtualTrainer } from '../../simulator/virtual-replica.ts';
 import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
@@ -39,10 +40,11 @@ export class RemoteTrainers implements VirtualTrainers {
     // Divide the CPUs, or the native kernels of every thread would use all of them.
     const argument: TrainersLoad = { manifest, kernelThreads: Math.floor(processors / threads) };
     const body = new URL('./trainers-thread.js', import.meta.url);
+    const showOtherGpus = setTensorFlowEnvironment();
     this.#hosts = Array.from({ length: threads }, () => ({ calls: new BlockingCalls(body), forgotten: [] }));
     await Promise.all(
       this.#hosts.map(({ calls }) => calls.eventualAnswerTo(calls.ask({ method: 'load', argument, dueMs: 0 }))),
-    );
+    ).finally(showOtherGpus);
     this.start = await readTrainableStart(manifest);
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { LookaheadBuffer } from '../../../peer/learner/lookahead-buffer.ts';
-import { HostEntries } from '../../../peer/replica/publishing/residual-entries.ts';
+import { ResidualSelector } from '../../../peer/replica/publishing/residual-selector.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { strategyOf } from '../../../peer/strategies.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -19,10 +19,10 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const { fixed } = strategyOf({ strategy });
   const manifest = testManifest({ exchange: { partitions, ...fixed, strategy } });
   const replica = new Replica(new Int32Array(layout.size), { unit: UNIT, origin: 'a/1', hashSeed: 3 });
-  const entries = new HostEntries(replica, seededRandom(1), manifest.exchange);
+  const selector = new ResidualSelector(replica, seededRandom(1), manifest.exchange);
   const config = { ...swarmConfigOf(manifest), layout };
   const { createPublisher, settings, lookahead: kind = manifest.exchange.lookahead } = strategyOf(manifest.exchange);
-  const publisher = createPublisher({ config, replica, entries, phase: 0, sinceMs: null });
+  const publisher = createPublisher({ config, replica, selector, phase: 0, sinceMs: null });
   const optimizer = optimizerOf(manifest.training).create(layout, manifest.training);
   const lookahead = new LookaheadBuffer(kind, replica);
   const setting = settings(config)(manifest.limits.samples);

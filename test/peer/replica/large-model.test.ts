@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { PartitionPublisher } from '../../../peer/replica/publishing/partition-publisher.ts';
-import { HostEntries } from '../../../peer/replica/publishing/residual-entries.ts';
+import { ResidualSelector } from '../../../peer/replica/publishing/residual-selector.ts';
 import { inStream } from '../../../peer/replica/publishing/stream-codec.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
 import { modelLayoutOf } from '../../../peer/sidecar/model-layout.ts';
@@ -38,8 +38,8 @@ const HEADER = { from: 0, to: 1, samples: 0, publishedAtMs: 0, residualMs: 0, fi
 
 async function published(rate: number, isStreamed: boolean) {
   residual[position] = 0.5;
-  const entries = new HostEntries(replica, seededRandom(1), config.exchange);
-  const parts = { config, replica, entries, phase: 0, sinceMs: null, measuresResidual: false };
+  const selector = new ResidualSelector(replica, seededRandom(1), config.exchange);
+  const parts = { config, replica, selector, phase: 0, sinceMs: null, measuresResidual: false };
   const setting = { localSteps: 1, partitions, density: 1, rate, isStreamed };
   const moment = { round: 0, partition: partitions - 1, setting, mask: null, beganMs: 0, nowMs: 0 };
   const publisher = new PartitionPublisher(parts, inStream(parts, inlinePool, null));

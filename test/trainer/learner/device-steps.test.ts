@@ -54,7 +54,6 @@ const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
 
 /** Returns the shared weights plus the residual. */
 async function latentOf(trainer: RoundRunner): Promise<Float32Array> {
-  await trainer.settle();
   const { values } = trainer.sumState();
   return savedStateOf(trainer).residual.map((value, i) => value + values[i]! * 2 ** -24);
 }

@@ -17,7 +17,9 @@ test('a model of 350 M parameters is accepted if it fits, and refused with the m
   expect(() => requireHostMemory(manifest, 2, 32e9)).toThrow(
     /need at least [\d.]+ GB of memory, but this machine has 32/,
   );
-  expect(() => requireDeviceMemory('wasm', 350e6)).toThrow(/need at least 2.80? GB/);
+  expect(() => requireDeviceMemory('wasm', { layout: { size: 350e6 }, activationBytes: 0 })).toThrow(
+    /need at least 2.80? GB/,
+  );
 });
 
 test('a pinned plan is refused for a model that exceeds a frame', async () => {

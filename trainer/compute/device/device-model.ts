@@ -10,7 +10,7 @@ import type { Minibatch } from '../../data/dataset.ts';
 import type { DeviceOptimizer } from '../../optimizers/device-optimizers.ts';
 import { constantOf } from '../../optimizers/device-optimizers.ts';
 import { onBackend } from '../backends.ts';
-import type { DeviceLearnerInit } from '../device-learner.ts';
+import type { Compute, Differentiate } from '../compute.ts';
 import { applyChanges } from './apply-changes.ts';
 import type { Bucket } from './buckets.ts';
 import { bucketsOf, DeviceVector, MAX_TRANSFER } from './buckets.ts';
@@ -18,7 +18,12 @@ import { bucketsOf, DeviceVector, MAX_TRANSFER } from './buckets.ts';
 /** The size of a step is measured on about this many weights. */
 const SAMPLES = 256;
 
-export interface DeviceModelInit extends Omit<DeviceLearnerInit, 'optimizer'> {
+export interface DeviceModelInit {
+  readonly compute: Pick<Compute, 'backend' | 'layout'> & { readonly differentiate: Differentiate };
+  /** All parameters of the model. Frozen tensors and statistics are read from here. */
+  readonly parameters: Float32Array;
+  /** The layout of the trainable tensors, which all vectors on the device have. */
+  readonly layout: Layout;
   readonly createOptimizer: (layout: Layout) => DeviceOptimizer;
   /** The length of each vector of `Optimizer.state`. */
   readonly stateLengths: readonly number[];

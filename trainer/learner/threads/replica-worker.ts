@@ -5,6 +5,7 @@ import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts'
 import type { LearnerInfo } from '../../../peer/replica/replica-host.ts';
 import { requireDeviceMemory } from '../../machine/memory-needs.ts';
 import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
+import { modelSpecOf } from '../../models/model-spec.ts';
 import { runDataOf } from '../run-data.ts';
 import { storeModel } from '../store-model.ts';
 import { trainerSetupOf } from '../trainer.ts';
@@ -22,7 +23,7 @@ import type { OriginKey } from '../../../src/sum/origin.ts';
 import { nodeDisk } from '../../../src/support/disk.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
-import { type BackendName, isGpu } from '../../compute/compute.ts';
+import type { BackendName } from '../../compute/compute.ts';
 import { useKernelThreads } from '../../compute/kernel-set.ts';
 import { createCompute } from '../../compute/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../../data/check-sample-shape.ts';
@@ -102,7 +103,7 @@ async function loadComponents(): Promise<TrainerComponents> {
     onFallback: (message) => backendFallbacks.push(message),
   });
   if (backend === null && backendFallbacks.length === 0) backendFallbacks.push(...unusedGpuWarnings(compute.backend));
-  requireDeviceMemory(compute.backend, compute.layout.size);
+  requireDeviceMemory(compute.backend, modelSpecOf(model.topology));
   const random = seededRandom(manifest.seed).fork('evaluation');
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, random);
   const start = startValues(manifest, compute.layout, saved && startParameters(saved, manifest));
@@ -113,7 +114,6 @@ async function loadComponents(): Promise<TrainerComponents> {
     clock: systemClock,
     start,
     ...(isShared && { reader: sharedReader(swarmConfigOf(manifest)) }),
-    isOnDevice: isGpu(compute.backend),
   };
 }
 
@@ -126,14 +126,6 @@ function withFallbacks<Info extends LearnerInfo>(info: Info): Info {
 /** Creates a call handler that looks up the addressed replica, which must have been started. */
 function forReplica<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
   return async ({ replica, argument }: ReplicaCall<T>) => answer(trainers.get(replica)!, argument);
-}
-
-/** Like `forReplica`, but first copies the training state from the device to host memory. */
-function forSettledReplica<T>(answer: (trainer: RoundRunner, argument: T) => unknown) {
-  return forReplica(async (trainer, argument: T) => {
-    await trainer.settle();
-    return answer(trainer, argument);
-  });
 }
 
 serve(parentPort!, {
@@ -168,7 +160,7 @@ serve(parentPort!, {
     const output = await trainer.round(input);
     return output.frame === null ? output : withTransfer(output, output.frame.bytes);
   }),
-  absorb: forSettledReplica((trainer, arrived: readonly ArrivedFrame[]) => trainer.absorb(arrived)),
+  absorb: forReplica((trainer, arrived: readonly ArrivedFrame[]) => trainer.absorb(arrived)),
   evaluate: forReplica((trainer, { scope, swarmSamples }: { scope: EvaluationScope; swarmSamples: number }) =>
     trainer.evaluate(scope, swarmSamples),
   ),
@@ -185,8 +177,8 @@ serve(parentPort!, {
     const snapshot = trainer.snapshot();
     return withTransfer(snapshot, snapshot.bytes);
   }),
-  adopt: forSettledReplica((trainer, adoption: Adoption) => trainer.adopt(adoption)),
-  checkpoint: forSettledReplica((trainer, head: CheckpointHead) => {
+  adopt: forReplica((trainer, adoption: Adoption) => trainer.adopt(adoption)),
+  checkpoint: forReplica((trainer, head: CheckpointHead) => {
     const checkpoint = trainer.checkpoint(head);
     return withTransfer(checkpoint, checkpoint);
   }),

@@ -78,12 +78,17 @@ interface Parts {
 }
 
 function product(core: LayerCall['core'], a: Tensor2D, { kernel: b, bias, adapted, activation, mode }: Parts): Tensor {
-  const given = { a, b, ...(bias && { bias }) };
   if (adapted === null && mode !== 'train' && FUSED.includes(activation)) {
-    return core.fused.matMul({ ...given, activation: activation as 'linear' });
+    return core.fused.matMul({ a, b, ...(bias && { bias }), activation: activation as 'linear' });
   }
-  // On TensorFlow, the fused product is seven more operators, and computes the gradient of a model's input too.
-  const withBias = (x: Tensor) => (bias ? fused(core, 'AddBias', { x, bias }, {})! : x);
-  const whole = hasFused(core, 'AddBias') ? withBias(core.matMul(a, b)) : core.fused.matMul(given);
+  const whole = affine(core, a, b, bias);
   return activate(adapted === null ? whole : core.add(whole, adapted), activation, core);
+}
+
+/** Returns `a @ b + bias`. */
+export function affine(core: LayerCall['core'], a: Tensor2D, b: Tensor2D, bias: Tensor | undefined): Tensor {
+  // On TensorFlow, the fused product is seven more operators, and computes the gradient of a model's input too.
+  if (!hasFused(core, 'AddBias')) return core.fused.matMul({ a, b, ...(bias && { bias }) });
+  const x = core.matMul(a, b);
+  return bias ? fused(core, 'AddBias', { x, bias }, {})! : x;
 }

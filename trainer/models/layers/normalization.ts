@@ -2,7 +2,7 @@ import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import type { VariableSpec } from '../../../src/variable-layout.ts';
 import { fused } from './fused.ts';
-import { dimensionSchema, invalidSetting, type Layer, type LayerCall, type LayerSpec } from './layer.ts';
+import { dimensionSchema, elementCount, invalidSetting, type Layer, type LayerCall, type LayerSpec } from './layer.ts';
 import { frozenIf, learningSettings } from './weights.ts';
 
 const MIN_CUDNN_EPSILON = 1e-5;
@@ -119,6 +119,7 @@ function specifyNorm(given: z.infer<ReturnType<typeof schema>>, inputShape: read
     config: { epsilon, center, scale, ...(trainable === false && { trainable }) },
     outputShape: inputShape,
     variables: frozenIf(trainable === false, variables),
+    savedEntries: 2 * elementCount(inputShape),
   };
 }
 

@@ -24,6 +24,8 @@ def seed_from_environment() -> None:
     if not os.environ.get("MURMUR_SEED"):
         return
     place = [os.environ.get(name, "") for name in ("MURMUR_SEED", "MURMUR_SHARD", "RANK")]
+    # Lightning sets no `RANK` for the processes that it starts.
+    place += [f"{name}={os.environ[name]}" for name in ("NODE_RANK", "LOCAL_RANK") if os.environ.get(name, "0") != "0"]
     seed = random.Random("/".join([*place, multiprocessing.current_process().name])).getrandbits(32)
     seeded = _seeded_by_script()
     # The state of Python's generator does not show whether it was seeded. Scripts usually seed all of theirs at once.

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import mmap
 import os
+import shutil
 import tempfile
 import uuid
 import weakref
@@ -13,6 +15,9 @@ from .errors import MurmurationError
 
 WORD_BYTES = 4
 SHARED_MEMORY_FOLDER = "/dev/shm"
+MAX_SHARE = 1 / 32
+"""The most that a file takes of the free space there. Data loaders need the rest, and Docker's default is 64 MB."""
+_MFD_CLOEXEC = 1
 
 
 class SharedMemory:
@@ -56,7 +61,8 @@ def _create_file(size: int) -> tuple[int, str]:
     with contextlib.suppress(AttributeError, OSError):
         return _reserved(*_open_anonymous(), size)
     with contextlib.suppress(OSError):
-        return _reserved(*_open_in(SHARED_MEMORY_FOLDER), size)
+        if size <= MAX_SHARE * shutil.disk_usage(SHARED_MEMORY_FOLDER).free:
+            return _reserved(*_open_in(SHARED_MEMORY_FOLDER), size)
     try:
         return _reserved(*_open_in(tempfile.gettempdir()), size)
     except OSError as error:
@@ -69,14 +75,19 @@ def _open_anonymous() -> tuple[int, str]:
     # A process that has changed its user hides its descriptors from its children.
     if os.stat(folder).st_uid != os.geteuid():
         raise PermissionError(folder)
-    descriptor = os.memfd_create("murmuration")
+    # The builds of conda-forge and uv have no `os.memfd_create`, because they target an older C library.
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(b"murmuration", _MFD_CLOEXEC)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), "memfd_create failed")
     return descriptor, f"{folder}/{descriptor}"
 
 
 def _open_in(folder: str) -> tuple[int, str]:
     path = os.path.join(folder, f"murmur-{uuid.uuid4()}")
     # Windows cannot delete a mapped file, unless it was opened to be deleted with its last handle.
-    return os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | getattr(os, "O_TEMPORARY", 0), 0o600), path
+    # It also flushes every change to the disk, unless the file is marked as short-lived.
+    temporary = getattr(os, "O_TEMPORARY", 0) | getattr(os, "O_SHORT_LIVED", 0)
+    return os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | temporary, 0o600), path
 
 
 def _reserved(descriptor: int, path: str, size: int) -> tuple[int, str]:
