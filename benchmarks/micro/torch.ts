@@ -28,19 +28,12 @@ export type StepOverTorch = Record<NetworkName, { native: number | null; portabl
 
 /** The ratios are null if PyTorch is not installed. `MURMUR_PYTHON` selects the interpreter. */
 export async function compareWithTorch(): Promise<{ rows: Row[]; ratios: StepOverTorch | null }> {
-  const python = process.env['MURMUR_PYTHON'] ?? 'python3';
-  if (spawnSync(python, ['-c', 'import torch']).status !== 0) return { rows: [], ratios: null };
-  const child = spawn(python, [fileURLToPath(new URL('./torch_steps.py', import.meta.url))], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
-  const answers = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const torch = startTorch();
+  if (torch === null) return { rows: [], ratios: null };
   const rows: Row[] = [];
   const ratios: Record<string, Record<string, number | null>> = {};
   for (const [name, { batch, turns, ...demands }] of Object.entries(networks)) {
-    const torchStep = async () => {
-      child.stdin.write(`${name} ${batch}\n`);
-      return Number((await answers.next()).value);
-    };
+    const torchStep = () => torch.step(`${name} ${batch}`);
     ratios[name] = {};
     for (const kind of ['native', 'portable'] as const) {
       const step = await zooStep(name, batch, kernels[kind]).catch((error: unknown) => {
@@ -56,13 +49,34 @@ export async function compareWithTorch(): Promise<{ rows: Row[]; ratios: StepOve
       rows.push({ figure: null, what, ratio, atMost: demands[kind], measured });
     }
   }
-  child.stdin.end();
+  torch.stop();
   return { rows, ratios: ratios as StepOverTorch };
+}
+
+/** Returns null if PyTorch is not installed. `step` sends a line to `torch_steps.py`, and returns its milliseconds. */
+export function startTorch(): { step(line: string): Promise<number>; stop(): void } | null {
+  const python = process.env['MURMUR_PYTHON'] ?? 'python3';
+  if (spawnSync(python, ['-c', 'import torch']).status !== 0) return null;
+  const child = spawn(python, [fileURLToPath(new URL('./torch_steps.py', import.meta.url))], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  const answers = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  return {
+    async step(line) {
+      child.stdin.write(`${line}\n`);
+      return Number((await answers.next()).value);
+    },
+    stop: () => void child.stdin.end(),
+  };
 }
 
 type Times = readonly [ours: number, theirs: number];
 
-async function inTurns(step: () => Promise<void>, torchStep: () => Promise<number>, turns: number): Promise<Times[]> {
+export async function inTurns(
+  step: () => Promise<unknown>,
+  torchStep: () => Promise<number>,
+  turns: number,
+): Promise<Times[]> {
   const startMs = performance.now();
   for (let taken = 0; taken < WARM_UP.steps || performance.now() - startMs < WARM_UP.ms; taken++) {
     await step();

@@ -1,6 +1,7 @@
 """Times training steps of zoo models in PyTorch, on one thread.
 
 For each input line with a model name and a batch size, takes one step and prints its CPU time in milliseconds.
+A step is the forward and backward passes. If the line ends with `whole`, it also clips the gradient and applies AdamW.
 """
 
 import sys
@@ -71,14 +72,18 @@ def build(name):
 
 known = {}
 for line in sys.stdin:
-    name, count = line.split()
+    name, count, *whole = line.split()
     if name not in known:
         network, shape, classes = build(name)
         isText = name == "gpt-char"
         inputs = torch.randint(classes, (int(count), *shape)) if isText else torch.rand(int(count), *shape)
-        known[name] = network, inputs, torch.randint(classes, (int(count) * (CONTEXT if isText else 1),))
-    network, inputs, targets = known[name]
+        targets = torch.randint(classes, (int(count) * (CONTEXT if isText else 1),))
+        known[name] = network, inputs, targets, torch.optim.AdamW(network.parameters(), fused=True)
+    network, inputs, targets, optimizer = known[name]
     start = time.process_time()
     network.zero_grad()
     F.cross_entropy(network(inputs), targets).backward()
+    if whole:
+        nn.utils.clip_grad_norm_(network.parameters(), 1.0)
+        optimizer.step()
     print(1000 * (time.process_time() - start), flush=True)

@@ -7,6 +7,7 @@ import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { writeFloats } from '../../src/compute/simd/elementwise.ts';
+import { addScaled } from '../../src/compute/vectors.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -88,12 +89,12 @@ export class TrialTraining {
     };
     const result = await this.runner.train({ ...this.#changes, ...round, shared: null, correction, synced });
     const { low, high } = partitionOf(this.#steps + PARTITIONS / 2);
-    const positions = new Uint32Array((high - low) / ENTRY_STRIDE).map((_, k) => low + ENTRY_STRIDE * k);
+    const positions = new Uint32Array((high - low) / ENTRY_STRIDE);
+    for (let k = 0; k < positions.length; k++) positions[k] = low + ENTRY_STRIDE * k;
     const added = [{ positions, values: new Float32Array(positions.length).fill(1e-3) }];
-    this.#changes = {
-      replaced: { offset: synced.low, values: result.upload!.values.map((value) => 0.99 * value) },
-      added,
-    };
+    const values = new Float32Array(result.upload!.values.length);
+    addScaled(values, result.upload!.values, 0.99);
+    this.#changes = { replaced: { offset: synced.low, values }, added };
     return result;
   }
 

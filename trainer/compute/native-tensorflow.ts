@@ -1,11 +1,8 @@
 import { createRequire } from 'node:module';
 import util from 'node:util';
-import { findBackend, registerKernel } from '@tensorflow/tfjs-core';
+import { findBackend } from '@tensorflow/tfjs-core';
 import { MurmurError } from '../../src/support/errors.ts';
 import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
-import type { NodeBackend } from './tensorflow-binding.ts';
-import { cacheConstants, freeNegativeIds, skipIdentities } from './tensorflow-binding.ts';
-import { tensorFlowKernels } from './tensorflow-fused.ts';
 import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
 /** The build that this process has loaded. Two copies of the library cannot coexist in one process. */
@@ -58,7 +55,6 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
     try {
       createRequire(import.meta.url)(path);
       installTensorFlowKernels();
-      useFusedOperators();
       return null;
     } catch (error) {
       const [cause] = String(error instanceof Error ? error.message : error).split('\n');
@@ -66,16 +62,6 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
     }
   }
   return problem;
-}
-
-function useFusedOperators(): void {
-  const backend = findBackend(NATIVE_ENGINE) as unknown as Partial<NodeBackend> | null;
-  if (backend?.binding === undefined) return;
-  cacheConstants(backend as NodeBackend);
-  freeNegativeIds(backend as NodeBackend);
-  skipIdentities(NATIVE_ENGINE);
-  for (const [kernelName, kernelFunc] of Object.entries(tensorFlowKernels))
-    registerKernel({ kernelName, backendName: NATIVE_ENGINE, kernelFunc });
 }
 
 function unavailable(backend: NativeBackend, problem: string, hint: string): MurmurError {

@@ -2,8 +2,8 @@ import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { sumOf } from '../../src/compute/simd/matrices.ts';
 import { maxMicroBatchSize, requireDeviceMemory } from '../machine/memory-needs.ts';
-import { GradientAccumulator } from './backpropagation.ts';
 import { hasDeviceMemory, isGpu } from './compute.ts';
+import { DeviceGradient } from './device-gradient.ts';
 import { microBatches } from './micro-batches.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
@@ -13,7 +13,6 @@ import { isMeasured, isTrainable, type Layout } from '../../src/variable-layout.
 import type { Minibatch } from '../data/dataset.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
-import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
 import { type ProbeRequest, selectBackend, type Trial } from './backend-selection.ts';
@@ -124,6 +123,7 @@ class TensorFlowCompute implements Compute {
   readonly #trainable: readonly number[];
   readonly #chunkSize: number;
   readonly #host: HostGradient;
+  readonly #device: DeviceGradient;
   /** The most samples in one forward and backward pass. */
   #microBatchSize: number;
 
@@ -134,6 +134,7 @@ class TensorFlowCompute implements Compute {
     this.#task = task;
     this.#microBatchSize = microBatchSize;
     this.#host = new HostGradient(spec, task);
+    this.#device = new DeviceGradient(spec, task);
     this.#trainable = [...spec.layout.tensors.keys()].filter((place) => isTrainable(spec.layout.tensors[place]!));
     const widest = spec.nodes.reduce((most, { outputShape }) => Math.max(most, elementCount(outputShape)), 1);
     this.#chunkSize = Math.max(1, Math.min(EVALUATION_BATCH_SIZE, Math.floor(MAX_CHUNK_ENTRIES / widest)));
@@ -163,7 +164,7 @@ class TensorFlowCompute implements Compute {
     for (;;) {
       const parts = microBatches(batch, this.#microBatchSize);
       try {
-        return tidy(() => this.#accumulate(variables, parts));
+        return tidy(() => this.#device.take(variables, parts));
       } catch (error) {
         // Other processes may use the device too.
         const { count } = parts.at(-1)!;
@@ -263,23 +264,7 @@ class TensorFlowCompute implements Compute {
 
   dispose(): void {
     this.#host.dispose();
-  }
-
-  /** Accumulates the gradients of a batch's parts. See `Differentiate`. */
-  #accumulate(variables: readonly Tensor[], parts: readonly Minibatch[]): ReturnType<Differentiate> {
-    const accumulator = new GradientAccumulator(this.#trainable.map((place) => variables[place]!));
-    const samples = parts.reduce((sum, { count }) => sum + count, 0);
-    const losses = parts.map((part) => {
-      const lossOf = () => {
-        const inputs = inputsOf(this.#spec, part, 0, part.count);
-        const outputs = forwardPass(this.#spec, inputs, variables, { mode: 'train', seed: () => part.seed ?? 0 });
-        return withSoftTargets(this.#task, part).lossOn(core, outputs, tensor1d(part.targets));
-      };
-      const weight = part.count / samples;
-      const loss = accumulator.backward(lossOf, weight);
-      return weight === 1 ? loss : core.mul(loss, weight);
-    });
-    return [losses.reduce((sum, loss) => core.add(sum, loss)), ...accumulator.gradients];
+    this.#device.dispose();
   }
 
   /** Like `evaluate`, but it reads two values per target instead of all logits. */

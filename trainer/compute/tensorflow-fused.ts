@@ -1,8 +1,8 @@
-/** Kernels that call TensorFlow's own fused operators. Each has a fallback of basic operations for the other backends. */
+/** The kernels of `fused` for TensorFlow. Each has a fallback of basic operations for the other backends. */
 
-import type { KernelFunc, Tensor } from '@tensorflow/tfjs-core';
-import * as core from '@tensorflow/tfjs-core';
-import { type Execute, kernel } from './tensorflow-binding.ts';
+import type { Tensor } from '@tensorflow/tfjs-core';
+import type { Handle } from './tensorflow-binding.ts';
+import { type Kernel, kernel, type Operators } from './tensorflow-operators.ts';
 
 /** In eager mode, a variable of this name is a new one, which lives as long as its handle. */
 const ANONYMOUS_VARIABLE = 'cd2c89b7-88b7-44c8-ad83-06c2a9158347';
@@ -10,99 +10,107 @@ const ANONYMOUS_VARIABLE = 'cd2c89b7-88b7-44c8-ad83-06c2a9158347';
 type Epsilon = { epsilon: number };
 type Gate = { linear: number; cubic: number };
 
-function rowMeans(execute: Execute, matrix: Tensor): Tensor {
-  return execute('Mean', [matrix, core.scalar(1, 'int32')], { keep_dims: true })[0]!;
+function asIntegers(tf: Operators, x: Tensor): Handle {
+  return tf.op('Cast', [x], { DstT: 'int32' });
 }
 
-export const tensorFlowKernels: Readonly<Record<string, KernelFunc>> = {
-  Gate: kernel<'x', Gate>((_, { x }, { linear, cubic }) => {
-    const slope = cubic === 0 ? linear : core.add(core.mul(core.square(x), cubic), linear);
-    const gate = core.sigmoid(core.mul(x, slope));
-    return [core.mul(x, gate), gate];
+function rowMeans(tf: Operators, matrix: Tensor | Handle): Handle {
+  return tf.op('Mean', [matrix, tf.integers(1)], { keep_dims: true });
+}
+
+/** Returns `linear * x + cubic * x^3`. */
+function polynomial(tf: Operators, x: Tensor, linear: number, cubic: number): Handle {
+  return tf.op('Mul', [
+    x,
+    cubic === 0 ? linear : tf.op('AddV2', [tf.op('Mul', [tf.op('Square', [x]), cubic]), linear]),
+  ]);
+}
+
+export const tensorFlowKernels: Readonly<Record<string, Kernel>> = {
+  Gate: kernel<'x', Gate>((tf, { x }, { linear, cubic }) => {
+    const gate = tf.hold(tf.op('Sigmoid', [polynomial(tf, x, linear, cubic)]));
+    return [tf.op('Mul', [x, gate]), gate];
   }),
-  GateGradient: kernel<'x' | 'dy' | 'saved0', Gate>((execute, { x, dy, saved0: gate }, { linear, cubic }) => {
-    const slope = cubic === 0 ? linear : core.add(core.mul(core.square(x), 3 * cubic), linear);
-    return core.mul(dy, core.add(gate, execute('SigmoidGrad', [gate, core.mul(x, slope)])[0]!));
+  GateGradient: kernel<'x' | 'dy' | 'saved0', Gate>((tf, { x, dy, saved0: gate }, { linear, cubic }) => {
+    return tf.op('Mul', [
+      dy,
+      tf.op('AddV2', [gate, tf.op('SigmoidGrad', [gate, polynomial(tf, x, linear, 3 * cubic)])]),
+    ]);
   }),
 
-  NormaliseRows: kernel<'x' | 'gain' | 'bias', Epsilon>((execute, { x, gain, bias }, { epsilon }) => {
-    const centered = core.sub(x, rowMeans(execute, x));
-    const inverse = core.rsqrt(core.add(rowMeans(execute, core.square(centered)), epsilon));
-    const normal = core.mul(centered, inverse);
-    const scaled = gain ? core.mul(normal, gain) : core.clone(normal);
-    return [bias ? execute('BiasAdd', [scaled, bias])[0]! : scaled, normal, inverse];
+  NormaliseRows: kernel<'x' | 'gain' | 'bias', Epsilon>((tf, { x, gain, bias }, { epsilon }) => {
+    const centered = tf.hold(tf.op('Sub', [x, rowMeans(tf, x)]));
+    const inverse = tf.hold(tf.op('Rsqrt', [tf.op('AddV2', [rowMeans(tf, tf.op('Square', [centered])), epsilon])]));
+    const normal = tf.hold(tf.op('Mul', [centered, inverse]));
+    const scaled = gain ? tf.op('Mul', [normal, gain]) : tf.op('Identity', [normal]);
+    return [bias ? tf.op('BiasAdd', [scaled, bias]) : scaled, normal, inverse];
   }),
   NormaliseRowsGradient: kernel<'gain' | 'bias' | 'dy' | 'saved0' | 'saved1'>(
-    (execute, { gain, bias, dy, saved0: normal, saved1: inverse }) => {
-      const dNormal = gain ? core.mul(dy, gain) : dy;
-      const along = core.mul(normal, rowMeans(execute, core.mul(dNormal, normal)));
-      return [
-        core.mul(core.sub(core.sub(dNormal, rowMeans(execute, dNormal)), along), inverse),
-        ...(gain ? execute('BiasAddGrad', [core.mul(dy, normal)]) : []),
-        ...(bias ? execute('BiasAddGrad', [dy]) : []),
-      ];
+    (tf, { gain, bias, dy, saved0: normal, saved1: inverse }) => {
+      const dGain = gain ? [tf.op('BiasAddGrad', [tf.op('Mul', [dy, normal])])] : [];
+      const dBias = bias ? [tf.op('BiasAddGrad', [dy])] : [];
+      const dNormal = gain ? tf.hold(tf.op('Mul', [dy, gain])) : dy;
+      const along = tf.op('Mul', [normal, rowMeans(tf, tf.op('Mul', [dNormal, normal]))]);
+      const across = tf.op('Sub', [tf.op('Sub', [dNormal, along]), rowMeans(tf, dNormal)]);
+      return [tf.op('Mul', [across, inverse]), ...dGain, ...dBias];
     },
   ),
 
-  Rectify: kernel<'x'>((execute, { x }) => execute('Relu', [x])[0]!),
-  RectifyGradient: kernel<'x' | 'dy'>((execute, { x, dy }) => execute('ReluGrad', [dy, x])[0]!),
+  Rectify: kernel<'x'>((tf, { x }) => tf.op('Relu', [x])),
+  RectifyGradient: kernel<'x' | 'dy'>((tf, { x, dy }) => tf.op('ReluGrad', [dy, x])),
 
-  AddBias: kernel<'x' | 'bias'>((execute, { x, bias }) => execute('BiasAdd', [x, bias])[0]!),
-  AddBiasGradient: kernel<'dy'>((execute, { dy }) => [core.clone(dy), execute('BiasAddGrad', [dy])[0]!]),
+  AddBias: kernel<'x' | 'bias'>((tf, { x, bias }) => tf.op('BiasAdd', [x, bias])),
+  AddBiasGradient: kernel<'dy'>((tf, { dy }) => [dy, tf.op('BiasAddGrad', [dy])]),
 
   // The stock kernel downloads its indices to check them.
-  Embed: kernel<'table' | 'tokens'>(
-    (execute, { table, tokens }) =>
-      execute('GatherV2', [table, core.cast(tokens, 'int32'), core.scalar(0, 'int32')])[0]!,
+  Embed: kernel<'table' | 'tokens'>((tf, { table, tokens }) =>
+    tf.op('GatherV2', [table, asIntegers(tf, tokens), tf.integers(0)]),
   ),
-  EmbedGradient: kernel<'table' | 'tokens' | 'dy'>((_, { table, tokens, dy }) => [
-    core.unsortedSegmentSum(dy, core.cast(tokens, 'int32') as core.Tensor1D, table.shape[0]!),
-    core.zerosLike(tokens),
+  EmbedGradient: kernel<'table' | 'tokens' | 'dy'>((tf, { table, tokens, dy }) => [
+    tf.op('UnsortedSegmentSum', [dy, asIntegers(tf, tokens), tf.integers(table.shape[0]!)]),
+    tf.op('ZerosLike', [tokens]),
   ]),
 
-  BatchNorm: kernel<'x' | 'gain' | 'bias', Epsilon>((execute, { x, gain, bias }, { epsilon }) => {
-    const none = core.fill([0], 0);
-    const [y, , , ...reserved] = execute('FusedBatchNormV3', [x, gain, bias, none, none], { epsilon }, 6);
+  BatchNorm: kernel<'x' | 'gain' | 'bias', Epsilon>((tf, { x, gain, bias }, { epsilon }) => {
+    const none = tf.op('Fill', [tf.integers([0]), 0]);
+    const [y, , , ...reserved] = tf.opWith(6, 'FusedBatchNormV3', [x, gain, bias, none, none], { epsilon });
     return [y!, ...reserved];
   }),
   BatchNormGradient: kernel<'x' | 'gain' | 'dy' | 'saved0' | 'saved1' | 'saved2', Epsilon>(
-    (execute, { x, gain, dy, saved0, saved1, saved2 }, { epsilon }) =>
-      execute('FusedBatchNormGradV3', [dy, x, gain, saved0, saved1, saved2], { epsilon }, 5).slice(0, 3),
+    (tf, { x, gain, dy, saved0, saved1, saved2 }, { epsilon }) =>
+      tf.opWith(5, 'FusedBatchNormGradV3', [dy, x, gain, saved0, saved1, saved2], { epsilon }).slice(0, 3),
   ),
 
   // On a GPU, this operator gives NaN for a target that is out of range.
-  CrossEntropy: kernel<'logits' | 'targets'>((execute, { logits, targets }) =>
-    execute('SparseSoftmaxCrossEntropyWithLogits', [logits, core.cast(targets, 'int32')], {}, 2),
+  CrossEntropy: kernel<'logits' | 'targets'>((tf, { logits, targets }) =>
+    tf.opWith(2, 'SparseSoftmaxCrossEntropyWithLogits', [logits, asIntegers(tf, targets)]),
   ),
-  CrossEntropyGradient: kernel<'targets' | 'dy' | 'saved0'>((_, { targets, dy, saved0 }) => [
-    core.mul(saved0, core.reshape(dy, [-1, 1])),
-    core.zerosLike(targets),
+  CrossEntropyGradient: kernel<'targets' | 'dy' | 'saved0'>((tf, { targets, dy, saved0 }) => [
+    tf.op('Mul', [saved0, tf.reshape(dy, [-1, 1])]),
+    tf.op('ZerosLike', [targets]),
   ]),
 
-  HalfSquaredNorm: kernel<'x'>((execute, { x }) => execute('L2Loss', [x])[0]!),
+  HalfSquaredNorm: kernel<'x'>((tf, { x }) => tf.op('L2Loss', [x])),
 
   // The binding leaves int32 tensors on the host, from where each operator would copy them. These arrive as floats' bits.
-  AddEntries: kernel<'x' | 'indices' | 'values'>((execute, { x, indices, values }) => {
-    const [rows] = execute('Bitcast', [core.reshape(indices, [-1, 1])], { type: 'int32' });
-    return execute('TensorScatterAdd', [x, rows!, values])[0]!;
+  AddEntries: kernel<'x' | 'indices' | 'values'>((tf, { x, indices, values }) => {
+    const rows = tf.op('Bitcast', [tf.reshape(indices, [-1, 1])], { type: 'int32' });
+    return tf.op('TensorScatterAdd', [x, rows, values]);
   }),
 
   /** Returns the step, and both new moments. See `adamUpdate`. */
   AdamUpdate: kernel<'decay' | 'mean' | 'squares' | 'gradient' | 'rate' | 'epsilon', Record<'beta1' | 'beta2', number>>(
-    (execute, { decay, mean, squares, gradient, rate, epsilon }, { beta1, beta2 }) => {
+    (tf, { decay, mean, squares, gradient, rate, epsilon }, { beta1, beta2 }) => {
       const variables = [decay, mean, squares].map((value) => {
-        const [handle] = execute('VarHandleOp', [], {
-          dtype: 'float32',
-          shape: value.shape,
-          shared_name: ANONYMOUS_VARIABLE,
-        });
-        execute('AssignVariableOp', [handle!, value], { dtype: 'float32' }, 0);
-        return handle!;
+        const variable = tf.hold(
+          tf.op('VarHandleOp', [], { dtype: 'float32', shape: value.shape, shared_name: ANONYMOUS_VARIABLE }),
+        );
+        tf.opWith(0, 'AssignVariableOp', [variable, value], { dtype: 'float32' });
+        return variable;
       });
       // The rate and epsilon include the bias correction.
-      const [zero, first, second] = [core.scalar(0), core.scalar(beta1), core.scalar(beta2)];
-      execute('ResourceApplyAdam', [...variables, zero, zero, core.neg(rate), first, second, epsilon, gradient], {}, 0);
-      return variables.map((handle) => execute('ReadVariableOp', [handle], { dtype: 'float32' })[0]!);
+      tf.opWith(0, 'ResourceApplyAdam', [...variables, 0, 0, tf.op('Neg', [rate]), beta1, beta2, epsilon, gradient]);
+      return variables.map((variable) => tf.op('ReadVariableOp', [variable], { dtype: 'float32' }));
     },
   ),
 };

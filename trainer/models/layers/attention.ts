@@ -62,7 +62,7 @@ export const attention: Layer = {
       outputShape: inputShape,
       variables: frozenIf(trainable === false, variables),
       multiplyAdds: places * width * (4 * width + 2 * places),
-      savedEntries: 5 * places * width,
+      savedEntries: 6 * places * width,
       largestTemporary: num_heads * places ** 2,
     };
   },

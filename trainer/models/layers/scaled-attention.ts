@@ -31,22 +31,25 @@ export function scaledAttention(core: Core, qkv: Tensor, settings: AttentionSett
       return core.softmax(settings.causal ? core.add(scores, causalMask(core, settings.places)) : scores);
     });
   const gradFunc = (dy: Tensor, saved: Tensor[]) => {
-    const [queries, keys, values] = saved as Three;
+    const [queries, keys, values, mixed] = saved as [...Three, Tensor];
     const [dMixed] = splitHeads(core, dy, 1, settings) as [Tensor];
+    // This equals the mean of a row's gradients under its probabilities (Dao et al., "FlashAttention", 2022, B.4).
+    const expected = sum(mul(dMixed, mixed), 2, true);
     const probabilities = probabilitiesOf(queries, keys);
     const dValues = matMul(probabilities, dMixed, true);
-    const weighted = tidy(() => mul(matMul(dMixed, values, false, true), probabilities));
-    const expected = mul(probabilities, sum(weighted, 2, true));
-    probabilities.dispose();
-    const dScores = sub(weighted, expected);
+    const dScores = mul(
+      tidy(() => sub(matMul(dMixed, values, false, true), expected)),
+      probabilities,
+    );
     return joinHeads(core, [mul(matMul(dScores, keys), scale), matMul(dScores, queries, true), dValues], settings);
   };
   return core.customGrad((...given) => {
     const [rows, save] = given as unknown as [Tensor, (kept: Tensor[]) => void];
     const [unscaled, keys, values] = splitHeads(core, rows, 3, settings) as Three;
     const queries = mul(unscaled, scale);
-    save([queries, keys, values]);
-    return { value: joinHeads(core, [matMul(probabilitiesOf(queries, keys), values)], settings), gradFunc };
+    const mixed = matMul(probabilitiesOf(queries, keys), values);
+    save([queries, keys, values, mixed]);
+    return { value: joinHeads(core, [mixed], settings), gradFunc };
   })(qkv);
 }
 
