@@ -1,7 +1,7 @@
 /** Arrays are packed into buffers of this size. A larger one has a buffer of its own. */
 const BUFFER_BYTES = 2 ** 22;
 /** At most this many buffers are kept for later batches. */
-const KEPT_BUFFERS = 16;
+const KEPT_BUFFERS = 4;
 const ALIGNMENT = 64;
 
 /**

@@ -11,9 +11,9 @@ import { failureOutcome, type Outcome, unwrapOutcome } from './thread-calls.ts';
 /** Other work waits for a whole batch, and threads idle at its end. This many jobs per thread keep both short. */
 const BATCH_JOBS = 8;
 /** A batch of `forEach` also ends once this many bytes of its inputs have been copied to shared memory. */
-const BATCH_STAGED_BYTES = 2 ** 25;
-/** The heap of a thread holds little but code. */
-const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 32 };
+const BATCH_STAGED_BYTES = 2 ** 23;
+/** The heap of a thread holds little but code. With a limit of 4 GB or more, V8 would also map its built-ins again. */
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 1024, codeRangeSizeMb: 32 };
 
 /** All threads read every batch from one channel. Jobs are numbered in order, and `next` is the first that none has taken. */
 interface JobQueue {

@@ -2,12 +2,11 @@ import type { Block, SnapshotContext } from '../../protocols/snapshot/block-snap
 import { BlockSnapshotReader, encodeBlockSnapshot } from '../../protocols/snapshot/block-snapshot.ts';
 import { invalidSnapshot } from '../../protocols/snapshot/byte-planes.ts';
 import type { DecodedUpdate } from '../../protocols/updates/update-reader.ts';
-import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import type { JobPool } from '../../src/compute/job-pool.ts';
 import { inlinePool } from '../../src/compute/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { chunksOf } from '../../src/sum/delta.ts';
-import type { Fingerprint } from '../../src/sum/fingerprint.ts';
-import { addFingerprints, formatFingerprint, LinearHash, zeroFingerprint } from '../../src/sum/fingerprint.ts';
+import { addFingerprints, formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
@@ -18,6 +17,7 @@ import { readFloats } from '../checkpoint/checkpoint.ts';
 import type { CheckpointContent } from '../checkpoint/checkpoint-format.ts';
 import { encodeCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { PoisoningDetector } from './guards/poisoning-detector.ts';
+import { hashJob } from './hash-job.ts';
 import type { Publication } from './publishing/publisher.ts';
 import type { PublicationHeader } from './publishing/update-frames.ts';
 import { applyFrame, frameOf } from './publishing/update-frames.ts';
@@ -27,11 +27,6 @@ import type { Adoption, ArrivedFrame, Drift, PublishedUpdate, SumCheck } from '.
 
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
-
-export const hashJob: Job<{ values: Int32Array; offset: number; hashSeed: number }, Fingerprint> = {
-  name: 'hash',
-  run: ({ values, offset, hashSeed }) => new LinearHash(hashSeed).ofDelta({ positions: null, offset, values }),
-};
 
 export interface ReplicaCoreComponents {
   /** Defaults to no threads. */

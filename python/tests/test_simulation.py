@@ -43,13 +43,14 @@ def test_an_unseeded_script_repeats_exactly_on_virtual_time(tmp_path):
 
 
 def test_the_seed_of_a_scenario_differs_by_shard_and_keeps_that_of_the_script():
-    def draw(shard, seeding=""):
+    def draw(shard, seeding="", **ranks):
         script = f"import random, numpy; {seeding} import murmuration; print(random.random(), numpy.random.rand())"
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src"), "MURMUR_SEED": "1", "MURMUR_SHARD": shard}
-        return subprocess.check_output([sys.executable, "-c", script], env=environment, timeout=TIMEOUT)
+        return subprocess.check_output([sys.executable, "-c", script], env=environment | ranks, timeout=TIMEOUT)
 
     own = "random.seed(0); numpy.random.seed(0);"
     assert draw("0") == draw("0", "numpy.random.rand();") != draw("1")
+    assert len({draw("0", LOCAL_RANK="0"), draw("0", LOCAL_RANK="1"), draw("0", NODE_RANK="1")}) == 3
     assert draw("0", own) == draw("1", own)
 
 

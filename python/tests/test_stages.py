@@ -74,7 +74,7 @@ def test_a_pool_works_without_the_addon_and_without_shared_memory(monkeypatch, t
     *program, script = node.command_of("sidecar.mjs")
     monkeypatch.setattr(node, "command_of", lambda _: [*program, "--no-addons", script])
     monkeypatch.setenv("MURMUR_THREADS", "2")
-    monkeypatch.delattr(os, "memfd_create", raising=False)
+    monkeypatch.setattr(shared_memory, "_open_anonymous", lambda: (os.open(tmp_path / "missing", os.O_RDWR), ""))
     monkeypatch.setattr(shared_memory, "SHARED_MEMORY_FOLDER", str(tmp_path / "missing"))
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     assert_learned(train_tables())

@@ -10,7 +10,7 @@ const BYTES_PER_PARAMETER = 12;
 /** Node and the network stack. */
 const BASE_BYTES = 140e6;
 /** The heap and the workspace of a thread of the pool. */
-const THREAD_BYTES = 25e6;
+const THREAD_BYTES = 30e6;
 /** More cores or peers are not needed if they would save less than this fraction of the time to a result. */
 const NEGLIGIBLE_GAIN = 0.05;
 /** A sidecar's milliseconds per parameter on one core of 2 GHz: a rough fit to the benchmarks `sidecar-speed` and `gpu`. */

@@ -10,8 +10,6 @@ const MARGIN = 3;
 const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
 
 const sampledBins = new Uint16Array(2 ** (31 - BIN_SHIFT));
-/** Fresh memory for each update would cost more in page faults than the scan itself. */
-const found = new FoundEntries();
 
 /** The entries of a range that top-k may select: those whose magnitude is in `firstBin` or a higher one. */
 export interface Candidates {
@@ -24,12 +22,12 @@ export interface Candidates {
   readonly values: Float32Array;
 }
 
-/** Reads ranges of the residual once. The next call overwrites the result. Throws TRAINING_DIVERGED. */
+/** Reads ranges of the residual once. Call it inside `withWorkspace`. Throws TRAINING_DIVERGED. */
 export function findCandidates(
   residual: Float32Array,
   wanted: readonly Pick<Candidates, 'range' | 'firstBin'>[],
 ): Candidates[] {
-  found.length = 0;
+  const found = new FoundEntries(wanted.reduce((sum, { range }) => sum + range.high - range.low, 0));
   return wanted.map(({ range, firstBin }) => {
     const start = found.length;
     const energy = scan(residual.subarray(range.low, range.high), edgeOf(firstBin), range.low, found);

@@ -1,4 +1,5 @@
 import { FoundEntries } from '../compute/simd/vectors.ts';
+import { withWorkspace } from '../compute/simd/workspace.ts';
 import { tensorIndexAt, tensorSlices } from '../sum/tensor-layout.ts';
 import { type Candidates, estimateFirstBin, findCandidates } from './candidates.ts';
 import { deadZoneCodec, encodeEntries } from './dead-zone.ts';
@@ -12,8 +13,6 @@ const FLOOR = 0.2;
 /** An entry of a small tensor, such as a bias, affects more outputs. A tensor's rate follows this power of its size. */
 const SIZE_EXPONENT = -1 / 3;
 
-const selection = new FoundEntries();
-
 /**
  * Encodes a range of the residual with `deadZoneCodec`, in `rate` bits per parameter. The bits that a frozen
  * or sparse tensor cannot use go to the others. It usually reads the residual only once. Throws TRAINING_DIVERGED.
@@ -26,12 +25,17 @@ export function encodeWithDeadZone(residual: Float32Array, rate: number, context
     firstBin: Math.max(binOf(unit), estimateFirstBin(residual, { low, high }, density)),
   }));
   for (;;) {
-    const candidates = findCandidates(residual, wanted);
-    const result = encodeCandidates(candidates, rate, context);
+    const result = withWorkspace(() => {
+      const candidates = findCandidates(residual, wanted);
+      const coded = encodeCandidates(candidates, rate, context);
+      if (!Array.isArray(coded)) return coded;
+      return candidates.map((each, index) => ({
+        range: each.range,
+        firstBin: coded.includes(index) ? floorBinOf(each, unit) : each.firstBin,
+      }));
+    });
     if (!Array.isArray(result)) return result;
-    wanted = candidates.map((each, index) =>
-      result.includes(index) ? { ...each, firstBin: floorBinOf(each, unit) } : each,
-    );
+    wanted = result;
   }
 }
 
@@ -56,7 +60,7 @@ function encodeCandidates(
   );
   if (short.length > 0) return short;
 
-  selection.length = 0;
+  const selection = new FoundEntries(candidates.reduce((sum, { positions }) => sum + positions.length, 0));
   for (const [index, { histogram }] of slices.entries()) histogram.select(allowed[index]!, selection);
   const { positions, values, length } = selection;
   return { code: deadZoneCodec.id, ...encodeEntries({ positions: positions.subarray(0, length), values }, context) };

@@ -9,6 +9,7 @@ import {
   writeGaps,
 } from '../compute/simd/dead-zone.ts';
 import type { Entries } from '../compute/simd/vectors.ts';
+import { withWorkspace } from '../compute/simd/workspace.ts';
 import { BitReader, BitWriter, invalidCode } from '../entropy-coding/bits.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, isMagnitude, isWithin, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
@@ -100,7 +101,7 @@ function write(entries: Levels, range: Range): Uint8Array {
     writer.delegate((partial, writeBytes) => writeGaps(list, format, partial, writeBytes));
   };
   writeList(entries, { ...range, hasSigns: true });
-  writeList(findHigher(entries.levels), { low: 0, high: count, hasSigns: false });
+  withWorkspace(() => writeList(findHigher(entries.levels), { low: 0, high: count, hasSigns: false }));
   return writer.finish();
 }
 

@@ -56,7 +56,7 @@ export function allocateFloats(pool: JobPool, length: number): Float32Array {
 
 /** Returns how many jobs keep a pool busy. It bounds the work that needs memory for each job. */
 export function widthOf({ threads }: JobPool): number {
-  return Math.max(1, 2 * threads);
+  return Math.max(1, threads);
 }
 
 /** Memory for jobs that is reused, and grows to the longest request. */

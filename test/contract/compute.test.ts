@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
 import { type BackendName, type Compute, isGpu } from '../../trainer/compute/compute.ts';
-import { GRADIENT_TOLERANCE, gradientError } from '../../trainer/compute/gradient-check.ts';
+import { gradientError } from '../../trainer/compute/gradient-check.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import type { Minibatch } from '../../trainer/data/dataset.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
@@ -61,7 +61,7 @@ async function ask(compute: Compute, parameters: Float32Array, batch: Minibatch)
 // Backend-specific behavior is tested in test/trainer/compute/tensorflow-compute.test.ts.
 describeOn(testedBackends, 'compute', (backend) => {
   it('computes the same gradient as the reference', async () => {
-    expect(await gradientError(backend)).toBeLessThan(GRADIENT_TOLERANCE);
+    expect(await gradientError(backend)).toBeLessThan(1e-5);
   });
 
   it('matches the reference while both run separate models', async () => {

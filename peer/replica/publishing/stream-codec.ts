@@ -27,8 +27,8 @@ export function inStream(components: PublisherComponents, pool: JobPool, memory:
     const isDense = rate >= MIN_DENSE_RATE;
     // Only the sign code can be scaled down to the norm limit of untrusted peers.
     if (config.maxUpdateNorm !== null || !(isDense ? Number.isFinite(rate) : isStreamed)) return whole(part);
-    // An entry of a sparse update takes two words, and at least two bits.
-    const lease = memory?.lease((isDense ? 1 : Math.ceil(rate)) * (range.high - range.low));
+    // An entry of a sparse update takes two words. One with more than half of the entries gets new memory instead.
+    const lease = memory?.lease(range.high - range.low);
     const context = { ...narrowed(sliceContextOf(config.layout, range, replica.unit)), into: lease?.words };
     const coded = await pool.call(encodeJob, {
       residual: replica.residual.subarray(context.base, range.high),

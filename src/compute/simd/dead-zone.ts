@@ -37,7 +37,6 @@ export interface ListFormat {
 }
 
 const list = new Int32Array(LIST_WORDS);
-const higher = new FoundEntries();
 
 /** Returns the smallest and the largest magnitude. The largest is NaN if any entry is. */
 export function magnitudeRange(entries: Float32Array): { least: number; most: number } {
@@ -75,14 +74,14 @@ export function fromLevels(levels: Int32Array, first: number, step: number): voi
   );
 }
 
-/** Returns the indices and the magnitudes of the levels above 1. The next call overwrites the result. */
+/** Returns the indices and the magnitudes of the levels above 1. Call it inside `withWorkspace`. */
 export function findHigher(levels: Int32Array): Levels {
-  higher.length = 0;
+  const higher = new FoundEntries(levels.length);
   forEachStrip(levels.length, (low, high) => {
     higher.length += run('findHigher', higher.reserve(high - low), [levels.subarray(low, high)], high - low, low);
   });
   const { positions, values, length } = higher;
-  return { positions: positions.subarray(0, length), levels: new Int32Array(values.buffer, 0, length) };
+  return { positions: positions.subarray(0, length), levels: new Int32Array(values.buffer, values.byteOffset, length) };
 }
 
 /**

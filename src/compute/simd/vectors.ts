@@ -54,11 +54,21 @@ export function nextWeights(
   });
 }
 
-/** Memory for the entries that `scan` finds. It grows, and a caller may reuse it by setting `length` to 0. */
+const WORKSPACE_ENTRIES = 2 ** 20;
+
+/** Memory for the entries that `scan` finds. It grows on the heap. */
 export class FoundEntries implements Entries {
-  positions = new Uint32Array(0);
-  values = new Float32Array(0);
+  positions: Uint32Array;
+  values: Float32Array;
   length = 0;
+
+  /** Call it inside `withWorkspace`, where it keeps up to a block of entries. Fresh memory would cost page faults. */
+  constructor(expected: number) {
+    const capacity = Math.min(expected, WORKSPACE_ENTRIES);
+    const { buffer, byteOffset } = allocate(capacity);
+    this.positions = new Uint32Array(buffer, byteOffset, capacity);
+    this.values = allocate(capacity);
+  }
 
   /** Returns room for this many more positions and values. Views of the earlier ones stay valid. */
   reserve(count: number): [Uint32Array, Float32Array] {

@@ -1,6 +1,7 @@
 /** Runs the kernels of kernels.c: natively where a prebuilt addon loads, and otherwise in WebAssembly. */
 
 import { createRequire } from 'node:module';
+import { isMainThread } from 'node:worker_threads';
 import { instantiate, PAGE_BYTES } from './webassembly.ts';
 
 /** Only the pages that are used take memory. */
@@ -32,7 +33,8 @@ export function withWorkspace<T>(compute: () => T): T {
 export function allocate(length: number): Float32Array {
   if (wasm === undefined) {
     wasm = instantiate(WORKSPACE_BYTES);
-    adviseHugePages(new Float32Array(wasm.memory));
+    // Huge pages would round up the sparse use in each thread of a pool.
+    if (isMainThread) adviseHugePages(new Float32Array(wasm.memory));
   }
   const values = new Float32Array(wasm.memory, usedBytes, length);
   usedBytes += CACHE_LINE_BYTES * (1 + Math.ceil(values.byteLength / CACHE_LINE_BYTES));

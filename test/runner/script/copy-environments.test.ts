@@ -24,5 +24,17 @@ test('copies share a fresh key, join shard 0, and take turns on the visible GPUs
     PYTHONUNBUFFERED: '1',
     OMP_NUM_THREADS: '7',
     CUDA_VISIBLE_DEVICES: '6',
+    XLA_PYTHON_CLIENT_PREALLOCATE: 'false',
+    TF_FORCE_GPU_ALLOW_GROWTH: 'true',
   });
+});
+
+test.each([
+  [{ peers: 2 }, ['0,1', '2,3']],
+  [{ peers: 1 }, ['0,1,2,3,4']],
+  [{ peers: 1, gpuParts: 2 }, ['0,1']],
+])('copies divide five GPUs, and may preallocate them: %j', (settings, expected) => {
+  const all = copyEnvironments({ ...swarm, ...settings }, { CUDA_VISIBLE_DEVICES: '0,1,2,3,4' });
+  expect(all.map((env) => env['CUDA_VISIBLE_DEVICES'])).toEqual(expected);
+  expect(all[0]).not.toHaveProperty('XLA_PYTHON_CLIENT_PREALLOCATE');
 });

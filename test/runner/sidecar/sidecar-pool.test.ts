@@ -1,7 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { BroadcastChannel } from 'node:worker_threads';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
 import { startThreadPool } from '../../../peer/machine/thread-pool.ts';
 import { usableCores } from '../../../peer/machine/usable-cores.ts';
@@ -17,7 +18,7 @@ test('the bits do not depend on the size of the pool', { tags: 'slow' }, async (
   const sidecarOf = (name: string, pool = inlinePool) => new ReplayedSidecar(name, 14e6, pool, 7e6);
   const arriving = [await sidecarOf('first').pass(0.3), await sidecarOf('second').pass(0.2)];
   const checks = [];
-  for (const threads of [0, 1, 3]) {
+  for (const threads of [0, 1, 8]) {
     const sidecar = sidecarOf('p', await startThreadPool(WORKER, threads));
     await sidecar.pass(0.2, arriving);
     await sidecar.pass(4.125);
@@ -58,6 +59,22 @@ test('a thread sees a view that begins beyond 4 GiB', async () => {
   const pool = await startThreadPool(WORKER, 1);
   const view = new Uint8Array(pool.allocate(2 ** 32 + 8), 2 ** 32, 8).fill(7);
   expect(await pool.call(digestJob, [view])).toBe(digestJob.run([view]));
+});
+
+test('no private array is broadcast, and each job still reads its own', async () => {
+  const pool = await startThreadPool(WORKER, 2);
+  const posted = vi.spyOn(BroadcastChannel.prototype, 'postMessage');
+  onTestFinished(() => posted.mockRestore());
+  const inputs = [5e6, ...Array(30).fill(1e6), 3, 0].map((length, k) => [
+    new Uint8Array(length + 1).fill(k).subarray(1),
+  ]);
+  const digests: string[] = [];
+  const steps = { prepare: (input: Uint8Array[]) => input, conclude: (digest: string) => void digests.push(digest) };
+  for (const slice of pool.forEach(inputs, digestJob, steps)) await slice;
+  expect(digests).toEqual(inputs.map((input) => digestJob.run(input)));
+  const memories = posted.mock.calls.flatMap(([batch]) => (batch as { inputs: { view: unknown[] }[][] }).inputs.flat());
+  expect(memories).toHaveLength(inputs.length);
+  for (const { view } of memories) expect(view[1]).toBeInstanceOf(SharedArrayBuffer);
 });
 
 test('the pool follows the cores and the size of the model', () => {

@@ -5,7 +5,6 @@ import { expect, it } from 'vitest';
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { chooseBackend } from '../../../trainer/compute/backends.ts';
-import { GRADIENT_TOLERANCE } from '../../../trainer/compute/gradient-check.ts';
 import { useKernelThreads } from '../../../trainer/compute/kernel-set.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
@@ -72,6 +71,6 @@ it.each(['lenet-300-100', 'lenet-5', 'resnet-8', 'gpt-char'])(
     const native = new Float32Array(new Uint8Array(gradients[0]!).buffer);
     const peak = portable.reduce((most, entry) => Math.max(most, Math.abs(entry)), 0);
     const apart = portable.reduce((most, entry, i) => Math.max(most, Math.abs(entry - native[i]!)), 0);
-    expect(apart / peak).toBeLessThan(GRADIENT_TOLERANCE);
+    expect(apart / peak).toBeLessThan(1e-5);
   },
 );

@@ -9,7 +9,7 @@ import { network } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
 import { describeOn, presentBackends, tensorflow } from '../../support/backends.ts';
-import { countTransfers } from '../../support/count-transfers.ts';
+import { countTransfers } from '../../support/watch-binding.ts';
 
 const pictures = network([6, 6, 2], ({ Conv2D, BatchNormalization, Flatten, Dense }, input) =>
   Dense(Flatten(BatchNormalization(Conv2D(input, { filters: 4, kernelSize: 3, activation: 'tanh' }))), { units: 5 }),

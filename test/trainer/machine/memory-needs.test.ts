@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { resolveScenario } from '../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../scenarios/manifest.ts';
 import quickstart from '../../../scenarios/scripts/quickstart.ts';
-import { requireDeviceMemory, requireHostMemory } from '../../../trainer/machine/memory-needs.ts';
+import { maxMicroBatchSize, requireDeviceMemory, requireHostMemory } from '../../../trainer/machine/memory-needs.ts';
+import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 
 const topology = transformer({ vocabulary: 50_257, context: 1024, width: 1024, heads: 16, blocks: 24 }).toJSON();
@@ -25,4 +26,13 @@ test('a model of 350 M parameters is accepted if it fits, and refused with the m
 test('a pinned plan is refused for a model that exceeds a frame', async () => {
   const manifest = await manifestWith({ strategy: 'partial' });
   expect(() => requireHostMemory(manifest, 1, 1e12)).toThrow(/pinned plans/);
+});
+
+test('activations count: a large batch is split, and a sample that cannot fit is refused', () => {
+  const withContext = (context: number) =>
+    modelSpecOf(transformer({ vocabulary: 256, context, width: 256, heads: 4, blocks: 4 }).toJSON());
+  expect(maxMicroBatchSize('wasm', withContext(64))).toBeGreaterThan(100);
+  expect(maxMicroBatchSize('wasm', withContext(1024))).toBeLessThan(10);
+  requireDeviceMemory('wasm', withContext(1024));
+  expect(() => requireDeviceMemory('wasm', withContext(10_000))).toThrow(/the activations of one sample need/);
 });

@@ -35,3 +35,12 @@ it('disables Vulkan device selection without a desktop, unless the user has chos
   setTensorFlowEnvironment();
   expect(process.env['NODEVICE_SELECT']).toBe('1');
 });
+
+it('leaves one GPU visible until TensorFlow has loaded', () => {
+  vi.stubEnv('CUDA_VISIBLE_DEVICES', '4,6');
+  const showOtherGpus = setTensorFlowEnvironment();
+  expect(process.env['CUDA_VISIBLE_DEVICES']).toBe('4');
+  showOtherGpus();
+  setTensorFlowEnvironment(3);
+  expect(process.env['CUDA_VISIBLE_DEVICES']).toBe('6');
+});

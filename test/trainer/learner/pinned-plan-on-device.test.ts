@@ -1,6 +1,6 @@
 /** @module-tag slow */
 
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
 import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
@@ -16,7 +16,7 @@ import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { type Network, network as networkOf } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { taskOf } from '../../../trainer/tasks/tasks.ts';
-import { describeOn, needing, tensorflow } from '../../support/backends.ts';
+import { describeOn, tensorflow } from '../../support/backends.ts';
 import { savedStateOf } from '../../support/checkpoints.ts';
 import { testManifest } from '../../support/manifest.ts';
 
@@ -30,7 +30,7 @@ const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPoolin
 const characters = transformer({ vocabulary: 65, context: 64, width: 128, heads: 4, blocks: 4 });
 const fewerCharacters = transformer({ vocabulary: 65, context: 16, width: 64, heads: 2, blocks: 1 });
 
-async function trainerOn(backend: BackendName, isOnDevice: boolean, network: Network, sections: Partial<Manifest>) {
+async function trainerOn(backend: BackendName, network: Network, sections: Partial<Manifest>) {
   const spec = modelSpecOf(network.toJSON());
   const manifest = testManifest({ ...sections, model: { name: 'noise', topology: { ...spec.topology } } });
   const dataset = noiseFor(spec);
@@ -39,7 +39,7 @@ async function trainerOn(backend: BackendName, isOnDevice: boolean, network: Net
   const samples = evaluationSamples(dataset, 10, seededRandom(1));
   const clock = new VirtualClock(1_790_000_000_000);
   const init = { manifest, shard: 0, origin: ORIGIN, checkpoint: null };
-  return createTrainerRunner({ compute, dataset, samples, clock, isOnDevice }, init);
+  return createTrainerRunner({ compute, dataset, samples, clock }, init);
 }
 
 const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
@@ -53,7 +53,7 @@ const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
   });
 
 /** Returns the shared weights plus the residual. */
-async function latentOf(trainer: RoundRunner): Promise<Float32Array> {
+function latentOf(trainer: RoundRunner): Float32Array {
   const { values } = trainer.sumState();
   return savedStateOf(trainer).residual.map((value, i) => value + values[i]! * 2 ** -24);
 }
@@ -72,63 +72,28 @@ const forTransformers = {
   learningRate: 0.01,
 };
 
-describeOn(['webgpu', tensorflow, 'cpu'], 'a trainer with its state', (backend) => {
+describeOn(['webgpu', tensorflow], 'a pinned plan', (backend) => {
   test.each([
     ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1e-5],
     ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
     ['a small one with Muon', fewerCharacters, forTransformers, 1e-2],
   ])('matches a trainer on cpu: %s', async (_name, model, training, tolerance) => {
     const sections = { training, exchange: { ...exchange, lookahead: 1 as const } };
-    const device = await trainerOn(backend, true, model, sections);
-    const oracle = await trainerOn('cpu', false, model, sections);
+    const device = await trainerOn(backend, model, sections);
+    const oracle = await trainerOn('cpu', model, sections);
     const start = oracle.sumState().values;
-    // The first round uploads the state and the second reuses it. A software adapter takes seconds per step.
+    // A software adapter takes seconds per step.
     const [rounds, localSteps] = model === pictures ? [2, 2] : [1, 1];
     for (let n = 0; n < rounds; n++) {
       const ours = await round(device, { localSteps });
       const theirs = await round(oracle, { localSteps });
       expect(ours.loss).toBeCloseTo(theirs.loss, 4);
       expect(ours.residualShare).toBeCloseTo(theirs.residualShare!, 2);
-      const expected = await latentOf(oracle);
+      const expected = latentOf(oracle);
       const way = farthest(expected, start, 2 ** -24);
-      const apart = farthest(await latentOf(device), expected);
+      const apart = farthest(latentOf(device), expected);
       // Native TensorFlow sums in a different order.
       expect(apart / way).toBeLessThan(backend.startsWith('tensorflow') ? 10 * tolerance : tolerance);
     }
   });
 });
-
-describe('webgpu', needing('webgpu'), () => {
-  test.each([
-    ['pictures', pictures, training, 'partial', 0.1],
-    ['characters', fewerCharacters, forTransformers, 'trellis', 0.0125],
-  ])('hands back at most twice a frame a round: %s', async (_name, model, training, strategy, density) => {
-    const sections = {
-      training,
-      exchange: { ...exchange, strategy, partitions: 1, density, control: 'fixed' as const },
-    };
-    const trainer = await trainerOn('webgpu', true, model, sections);
-    const read = countReads();
-    for (let n = 0; n < 2; n++) {
-      const before = read.bytes;
-      const { frame } = await round(trainer, { localSteps: 1, partitions: 1, density });
-      expect(read.bytes - before).toBeGreaterThan(0);
-      expect(read.bytes - before).toBeLessThanOrEqual(2 * frame!.bytes.length);
-    }
-  });
-});
-
-/** Counts the bytes of all buffers that are mapped for reading from now on. */
-function countReads(): { readonly bytes: number } {
-  const { GPUBuffer, GPUMapMode } = globalThis as unknown as {
-    GPUBuffer: { prototype: { size: number; mapAsync(mode: number, ...others: number[]): Promise<void> } };
-    GPUMapMode: { READ: number };
-  };
-  const counted = { bytes: 0 };
-  const { mapAsync } = GPUBuffer.prototype;
-  GPUBuffer.prototype.mapAsync = function (mode, ...others) {
-    if (mode === GPUMapMode.READ) counted.bytes += this.size;
-    return mapAsync.call(this, mode, ...others);
-  };
-  return counted;
-}
