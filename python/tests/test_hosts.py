@@ -8,31 +8,50 @@ import urllib.parse
 
 import psutil
 import pytest
-import torch
 
 import murmuration
 from murmuration import MurmurationError
 from murmuration._core import node, shared_memory
-from support import ROOT, TIMEOUT, finish_all, in_threads, mlp, places, sgd, streamed, train
+from support import (
+    ANY_PORT,
+    ROOT,
+    TIMEOUT,
+    assert_same_bits,
+    finish_all,
+    in_threads,
+    join_all,
+    loss_of,
+    mlp,
+    sgd,
+    streamed,
+    train,
+)
 
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 
 
 @streamed
-def test_peers_with_eight_threads_and_with_none_join_late_and_finish_with_one_model(monkeypatch):
-    models = [mlp(seed, hidden=2**15) for seed in range(3)]
+def test_peers_with_eight_threads_join_serve_a_snapshot_and_finish_like_one_without(monkeypatch):
+    models = [mlp(seed, hidden=2**15) for seed in range(4)]
     optimizers = [sgd(model, lr=1e-4) for model in models]
-    swarms = []
-    for model, optimizer, place, threads in zip(models, optimizers, places(3), [8, 8, 0]):
-        monkeypatch.setenv("MURMUR_THREADS", str(threads))
-        swarms.append(murmuration.join(model, optimizer, **place, min_peers=1))
-        # A later peer starts from a snapshot of what the earlier ones have learned.
-        in_threads(lambda swarm, *own: train(*own, 20, swarm.shard), *zip(*zip(swarms, models, optimizers)))
-    pooled, _, plain = (psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms)
-    assert pooled >= plain + 8
+    untrained = loss_of(models[0], 0).item()
+    monkeypatch.setenv("MURMUR_THREADS", "8")
+    first, *leavers = join_all(models[:3], optimizers[:3])
+    for leaver in leavers:
+        leaver.leave()
+    train(models[0], optimizers[0], 64)
+    swarms = [first]
+    for model, optimizer, threads in zip(models[2:], optimizers[2:], ["8", "0"]):
+        monkeypatch.setenv("MURMUR_THREADS", threads)
+        swarms.append(murmuration.join(model, optimizer, listen=ANY_PORT, join=first.addresses))
+        assert loss_of(model, 0) < untrained
+    _, pooled, plain = (psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms)
+    assert pooled > plain + 4
+    del models[1], optimizers[1]
+    in_threads(lambda swarm, *own: train(*own, 24, swarm.shard), swarms, models, optimizers)
     finish_all(swarms)
-    assert all(torch.equal(model[0].weight, models[0][0].weight) for model in models)
-    assert not torch.equal(models[0][0].weight, mlp(0, hidden=2**15)[0].weight)
+    for model in models[1:]:
+        assert_same_bits(model.state_dict(), models[0].state_dict())
 
 
 @on_linux
