@@ -14,6 +14,8 @@ export class LookaheadBuffer {
   /** The residual itself if the lookahead is a multiple of it, and otherwise a separate vector. */
   ahead: Float32Array;
   factor = 1;
+  /** The decay factor that was applied to `ahead` at the start of this round. */
+  kept = 1;
   readonly #form: LookaheadForm;
   readonly #replica: Replica;
   #label = '';
@@ -39,12 +41,14 @@ export class LookaheadBuffer {
     if (lookahead.recent === 0) {
       this.ahead = this.#replica.residual;
       this.factor = lookahead.residual;
+      this.kept = 1;
       this.#label = `${Number(this.factor.toFixed(2))} x residual`;
     } else {
       if (this.#isResidual) this.ahead = new Float32Array(this.#replica.size);
       this.factor = lookahead.recent;
       // With a delay of one round the recent steps are cleared, so training starts at the shared weights.
-      decay(this.ahead, 1 - 1 / conditions.delayRounds);
+      this.kept = 1 - 1 / conditions.delayRounds;
+      decay(this.ahead, this.kept);
       this.#label = `${this.factor} x recent`;
     }
   }

@@ -10,9 +10,11 @@ import { handOutJob } from '../../peer/sync/hand-out.ts';
 import { digestJob } from '../../peer/sync/region.ts';
 import { accumulateJob } from '../../peer/sync/rule/accumulate-job.ts';
 import { addJob } from '../../peer/sync/update-adder.ts';
+import { useSmallPages } from '../../src/compute/simd/workspace.ts';
 import '../../src/support/polyfill.ts';
 import { parentPort } from 'node:worker_threads';
 
+useSmallPages();
 serveJobs(parentPort!, [
   accumulateJob,
   handOutJob,

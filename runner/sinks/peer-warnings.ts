@@ -8,6 +8,7 @@ const PRINTED_CODES: readonly string[] = [
   'LAST_GOOD_MODEL',
   'COMPRESSION_UNFINISHED',
   'BATCH_NORM_NON_IID',
+  'BATCH_NORM_SPLIT',
 ];
 
 /** Prints peer warnings, at most once per code and peer. A message that several peers report is printed once. */

@@ -92,7 +92,7 @@ function deltaOf(signs: Float32Array, { step, seed }: { step: number; seed: numb
 }
 
 /** Pads `count` to a multiple of the Hadamard size, then to a multiple of `perBit`. */
-export function codedLength(count: number, perBit: number): number {
+function codedLength(count: number, perBit: number): number {
   return perBit * Math.ceil(paddedLength(count) / perBit);
 }
 

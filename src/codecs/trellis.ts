@@ -1,7 +1,7 @@
 import { mixedBits } from '../support/random.ts';
 
 /** Number of trellis states. Four times as many improve the sketch by 4% and take four times as long. */
-export const STATES = 64;
+const STATES = 64;
 const HALF = STATES / 2;
 /** Number of groups per Viterbi traceback. This keeps path scores below 2^29. */
 const SEGMENT = 512;
@@ -16,7 +16,7 @@ const BLOCK = 4;
 export const MAX_PER_BIT = 24;
 
 /** The sign pattern that each state emits for a 0 bit. A 1 bit emits the negated pattern. */
-export const patterns = Int32Array.from({ length: STATES }, (_, state) => mixedBits(0, state));
+const patterns = Int32Array.from({ length: STATES }, (_, state) => mixedBits(0, state));
 
 /**
  * Trellis-coded quantization (Marcellin and Fischer, 1990) at less than one bit per value. Uses the Viterbi algorithm

@@ -167,7 +167,8 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     fc.assert(
       fc.property(problems, ({ task, each, outputs, targets }) => {
         expect(task.checkTargets(targets, outputs.length)).toBeNull();
-        for (const target of stray(each)) {
+        // A classifier with one logit has two classes.
+        for (const target of stray(task.name === 'classification' ? Math.max(2, each) : each)) {
           const withStray = Float32Array.of(...targets, target);
           const misfit = task.checkTargets(withStray, withStray.length * each);
           expect(misfit?.problem.split(' ')).toContain(`${target}`);

@@ -9,10 +9,11 @@ const least: ScenarioDefinition = {
 };
 
 describe('a scenario', () => {
-  test('needs a name, a model, a target and a limit; the rest has defaults', () => {
+  test('needs a name, a model and a limit; the rest has defaults', () => {
     expect(resolveScenario(least)).toEqual({
       name: 'least',
       describe: '',
+      newHead: false,
       seed: 1,
       peers: 4,
       processes: null,
@@ -153,7 +154,7 @@ describe('a scenario', () => {
     ],
     ['a bad item of a list', { exchange: { warmup: [0.5, 2] } }, 'exchange.warmup.1', /above 0 and at most 1, got 2/],
     ['a bad name', { name: 'No Spaces' }, 'name', /lowercase letters, digits and dashes/],
-    ['a missing section', { target: undefined }, 'target.value', /a number .*, got nothing/],
+    ['a missing section', { limits: undefined }, 'limits.samples', /got nothing/],
     ['a missing value', { limits: {} }, 'limits.samples', /got nothing/],
     ['no model', { model: 5 }, 'model', /a model name such as/],
   ])('with %s names the field', (_, fault, field, message) => {

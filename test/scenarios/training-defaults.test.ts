@@ -35,7 +35,7 @@ describe('where a scenario does not say how to train', () => {
 
   test('what is no section, or names what nobody knows, is still refused', () => {
     for (const training of [7, null, 'adamw']) expect(() => trainingOf(training)).toThrow(/^training: /);
-    expect(() => trainingOf({ optimizer: 'adam' })).toThrow(/^training.optimizer: .*"adamw"/);
+    expect(() => trainingOf({ optimizer: 'rmsprop' })).toThrow(/^training.optimizer: .*"adamw"/);
     expect(() => trainingOf({ optimizer: 5 })).toThrow(/^training.optimizer: /);
   });
 });

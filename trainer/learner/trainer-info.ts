@@ -3,7 +3,9 @@ import { usesBatchStatistics } from '../../src/variable-layout.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { excessSkew } from '../data/sampling/split-shards.ts';
+import { maxMicroBatchSize } from '../machine/memory-needs.ts';
 import type { Manifest } from '../manifest.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
 import { countsBySize } from './peer-shard.ts';
 
 /** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
@@ -35,6 +37,7 @@ export function describeTrainer(
     warnings: [
       ...messages.map((message) => ({ code: 'DATA_VALUES', message })),
       ...(isMisled ? [BATCH_NORM_WARNING] : []),
+      ...splitWarnings(compute, manifest),
     ],
   };
 }
@@ -49,4 +52,11 @@ function isSkewed(
   const all = data.shards !== 'own' ? labels : data.testPath === undefined ? null : test.labels;
   const own = Int32Array.from(indices, (index) => labels[index]!);
   return excessSkew(own, all, outputShape.at(-1)!) > MAX_BATCH_NORM_SKEW;
+}
+
+function splitWarnings({ backend, layout }: Compute, { model, training }: Manifest) {
+  const fits = usesBatchStatistics(layout) ? maxMicroBatchSize(backend, modelSpecOf(model.topology)) : null;
+  if (fits === null || training.batchSize <= fits) return [];
+  const message = `batches are split to fit into memory, so batch norm sees at most ${fits} samples at a time`;
+  return [{ code: 'BATCH_NORM_SPLIT', message }];
 }

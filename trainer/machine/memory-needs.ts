@@ -17,12 +17,14 @@ const HOST_BYTES = 72;
 const DEVICE_BYTES = 16;
 /** The share of a host's memory that one peer's activations may take, since several peers may run there. */
 const HOST_SHARE = 1 / 4;
-/** WebGPU does not report a GPU's memory. A fifth of any GPU is left to the driver and to fragmentation. */
-const UNKNOWN_GPU = { available: 2 ** 32, parameterBytes: DEVICE_BYTES, activationCopies: 1, share: 0.8 };
+/** The rest of a GPU's memory is left to the driver and to fragmentation. */
+const GPU_SHARE = 0.8;
+/** WebGPU does not report the size of a GPU's memory. */
+const ASSUMED_GPU_BYTES = 2 ** 32;
+/** The backward pass of attention has up to four matrices of scores. */
+const SCORE_BYTES = 16;
 /** A pinned plan or a baseline may send the whole model in one frame. */
 const MAX_PINNED_PARAMETERS = 2 ** 25;
-
-type ModelSize = Pick<ModelSpec, 'activationBytes'> & { readonly layout: { readonly size: number } };
 
 interface Memory {
   readonly available: number;
@@ -30,10 +32,12 @@ interface Memory {
   readonly hint: string;
 }
 
-/** The memory in which a backend computes. */
-interface Device extends Memory {
+/** What a model takes of the memory in which a backend computes. */
+interface Needs {
+  /** Null if its size is unknown. */
+  readonly memory: Memory | null;
   readonly parameterBytes: number;
-  readonly activationCopies: number;
+  readonly sampleBytes: number;
   /** The share of the memory beside the parameters that activations may take. */
   readonly share: number;
 }
@@ -52,42 +56,37 @@ export function requireHostMemory({ model, exchange }: Manifest, peers: number, 
 }
 
 /** Throws CONFIG_INVALID if a backend cannot hold the model with the activations of one sample. */
-export function requireDeviceMemory(backend: BackendName, model: ModelSize): void {
-  const device = deviceOf(backend);
-  if (device === null) return;
-  const { size } = model.layout;
-  const bytes = size * device.parameterBytes + model.activationBytes * device.activationCopies;
-  requireRoom(`${formatCount(size)} parameters and the activations of one sample`, bytes, device);
+export function requireDeviceMemory(backend: BackendName, model: ModelSpec): void {
+  const { memory, parameterBytes, sampleBytes } = needsOn(backend, model);
+  const what = `${formatCount(model.layout.size)} parameters and the activations of one sample`;
+  if (memory !== null) requireRoom(what, parameterBytes + sampleBytes, memory);
 }
 
 /** Returns how many samples fit into one forward and backward pass. It does not depend on what is free at the moment. */
-export function maxMicroBatchSize(backend: BackendName, { layout, activationBytes }: ModelSize): number {
-  const { available, parameterBytes, activationCopies, share } = deviceOf(backend) ?? UNKNOWN_GPU;
-  const room = share * (available - layout.size * parameterBytes);
-  return Math.max(1, Math.floor(room / (activationCopies * activationBytes)));
+export function maxMicroBatchSize(backend: BackendName, model: ModelSpec): number {
+  const { memory, parameterBytes, sampleBytes, share } = needsOn(backend, model);
+  const room = share * ((memory?.available ?? ASSUMED_GPU_BYTES) - parameterBytes);
+  return Math.max(1, Math.floor(room / sampleBytes));
 }
 
-/** Returns null if the size of the memory is unknown. */
-function deviceOf(backend: BackendName): Device | null {
+function needsOn(backend: BackendName, { layout, activationBytes, attentionScores }: ModelSpec): Needs {
   if (backend === 'native' || backend === 'wasm') {
     const hint = 'run murmur setup tensorflow, and use that backend';
-    // The heap holds the weights and the gradient, and a recorded step keeps the gradient of each activation.
-    return {
-      available: 2 ** 31,
-      parameterBytes: 8,
-      activationCopies: 2,
-      share: 1,
-      place: `the ${backend} backend`,
-      hint,
-    };
+    const memory = { available: 2 ** 31, place: `the ${backend} backend`, hint };
+    // The heap holds the gradient of each weight and activation too. Attention takes one head of one sample at a time.
+    return { memory, parameterBytes: 8 * layout.size, sampleBytes: 2 * activationBytes, share: 1 };
   }
+  const trainable = trainableLayout(layout).size;
+  const parameterBytes = DEVICE_BYTES * trainable + Float32Array.BYTES_PER_ELEMENT * (layout.size - trainable);
+  const sampleBytes = (backend === 'cpu' ? 2 : 1) * activationBytes + SCORE_BYTES * attentionScores;
   const hint = 'use a smaller model';
   if (!isGpu(backend)) {
-    const needs = { parameterBytes: HOST_BYTES + DEVICE_BYTES, activationCopies: backend === 'cpu' ? 2 : 1 };
-    return { ...needs, available: hostMemory(), share: HOST_SHARE, place: 'this machine', hint };
+    const memory = { available: hostMemory(), place: 'this machine', hint };
+    return { memory, parameterBytes: parameterBytes + HOST_BYTES * trainable, sampleBytes, share: HOST_SHARE };
   }
   const [gpu] = backend === 'tensorflow-gpu' ? nvidiaGpus().sort((a, b) => b.memoryBytes - a.memoryBytes) : [];
-  return gpu?.memoryBytes ? { ...UNKNOWN_GPU, available: gpu.memoryBytes, place: gpu.name, hint } : null;
+  const memory = gpu?.memoryBytes ? { available: gpu.memoryBytes, place: gpu.name, hint } : null;
+  return { memory, parameterBytes, sampleBytes, share: GPU_SHARE };
 }
 
 function requireRoom(what: string, bytes: number, { available, place, hint }: Memory): void {

@@ -57,8 +57,10 @@ export interface ModelSpec {
   readonly layout: Layout;
   /** Multiply-adds in the forward pass of one sample. */
   readonly multiplyAdds: number;
-  /** An estimate of the peak memory that the activations of one sample take in a training step. */
+  /** An estimate of the peak memory that the activations of one sample take in a training step, without attention scores. */
   readonly activationBytes: number;
+  /** The most attention scores that a layer computes for one sample. */
+  readonly attentionScores: number;
 }
 
 /**
@@ -154,17 +156,18 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
     layout: layoutOf(variables),
     multiplyAdds,
     activationBytes: activationBytesOf(specs),
+    attentionScores: specs.reduce((most, { attentionScores = 0 }) => Math.max(most, attentionScores), 0),
   };
 }
 
-/** Adds up what all layers keep for the backward pass, and four temporaries of the layer that has the largest. */
+/** Adds up what all layers keep for the backward pass, and four temporaries of the size of the largest output. */
 function activationBytesOf(specs: readonly LayerSpec[]): number {
   let [saved, largest] = [0, 0];
-  for (const { config, outputShape, savedEntries, largestTemporary } of specs) {
+  for (const { config, outputShape, savedEntries } of specs) {
     const output = elementCount(outputShape);
     const isLinear = (config['activation'] ?? 'linear') === 'linear';
     saved += savedEntries ?? (isLinear ? output : 3 * output);
-    largest = Math.max(largest, largestTemporary ?? output);
+    largest = Math.max(largest, output);
   }
   return Float32Array.BYTES_PER_ELEMENT * (saved + 4 * largest);
 }

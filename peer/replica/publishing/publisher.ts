@@ -32,7 +32,6 @@ export interface Publisher {
 export interface PublisherComponents {
   readonly config: SwarmConfig;
   readonly replica: Replica;
-  /** Reads the residual, whether it is in host or GPU memory. */
   readonly selector: ResidualSelector;
   /** Checks each update before it is published. */
   readonly guard?: Pick<UpdateGuard, 'check'> | undefined;

@@ -1,7 +1,6 @@
 /** Runs the kernels of kernels.c: natively where a prebuilt addon loads, and otherwise in WebAssembly. */
 
 import { createRequire } from 'node:module';
-import { isMainThread } from 'node:worker_threads';
 import { instantiate, PAGE_BYTES } from './webassembly.ts';
 
 /** Only the pages that are used take memory. */
@@ -18,6 +17,12 @@ let wasm: ReturnType<typeof instantiate> | undefined;
 let addon: Addon | null | undefined;
 let loadProblem = 'they are built only for Linux on x64';
 let usedBytes = PAGE_BYTES;
+let usesHugePages = true;
+
+/** Keeps huge pages from rounding up the workspace, which each thread of a pool has. Call it before the first use. */
+export function useSmallPages(): void {
+  usesHugePages = false;
+}
 
 /** Runs a computation, and then frees what it has allocated in the workspace. */
 export function withWorkspace<T>(compute: () => T): T {
@@ -33,8 +38,7 @@ export function withWorkspace<T>(compute: () => T): T {
 export function allocate(length: number): Float32Array {
   if (wasm === undefined) {
     wasm = instantiate(WORKSPACE_BYTES);
-    // Huge pages would round up the sparse use in each thread of a pool.
-    if (isMainThread) adviseHugePages(new Float32Array(wasm.memory));
+    if (usesHugePages) adviseHugePages(new Float32Array(wasm.memory));
   }
   const values = new Float32Array(wasm.memory, usedBytes, length);
   usedBytes += CACHE_LINE_BYTES * (1 + Math.ceil(values.byteLength / CACHE_LINE_BYTES));

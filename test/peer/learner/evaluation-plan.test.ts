@@ -171,9 +171,10 @@ describe('the whole test set', () => {
     const plan = planOf();
     const missed = await scoring(0, TARGET - 0.01).score('final');
     const scores = scoring(1, 1);
-    while (!scores.asked.includes(false)) {
+    for (let misses = 1; !scores.asked.includes(false); misses++) {
+      expect(misses).toBeLessThan(20);
       plan.recordFinalScores(missed, 300);
-      expect(scores.asked.length).toBeLessThan(20);
+      plan.recordMiss();
       await plan.evaluate(300, scores.score);
       if (scores.asked.length === 2) scores.asked.length = 0;
     }

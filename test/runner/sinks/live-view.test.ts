@@ -25,7 +25,7 @@ describe('live progress', () => {
     expect(lines).toHaveLength(1 + 4 + 1);
     expect(lines[1]!.split(/\s{2,}/)).toEqual([
       '',
-      '1',
+      '0',
       '500',
       '806',
       '0.100',

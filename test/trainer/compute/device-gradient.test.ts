@@ -84,7 +84,8 @@ describe('on TensorFlow', needing(tensorflow), () => {
     }
     const twelve = peaks[0]! + 11 * (peaks[1]! - peaks[0]!);
     expect(twelve).toBeLessThan(2e9);
-    expect(modelSpecOf(blocksOf(12)).activationBytes / twelve).toBeCloseTo(1, 0.5);
+    const { activationBytes, attentionScores } = modelSpecOf(blocksOf(12));
+    expect(Math.abs((activationBytes + 16 * attentionScores) / twelve - 1)).toBeLessThan(0.15);
   });
 
   test('a step of gpt-char creates at most 700 tensors, and frees them even if their IDs have overflowed', async () => {

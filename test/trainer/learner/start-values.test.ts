@@ -110,7 +110,7 @@ describe('a start file is rejected', () => {
     const { failure } = await failureOf(readStart(await manifestWith(start, run)), 'CONFIG_INVALID');
     expect(failure).toMatchObject({
       field: 'start',
-      problem: expect.stringMatching(/lacks the batch norm layers.*folded/),
+      problem: expect.stringMatching(/in the start file but BatchNormalization in the run's model/),
     });
     const same = await readStart(await manifestWith(start, { model: start.model }));
     expect(same).toEqual(parametersOf(start));

@@ -63,7 +63,7 @@ export const attention: Layer = {
       variables: frozenIf(trainable === false, variables),
       multiplyAdds: places * width * (4 * width + 2 * places),
       savedEntries: 6 * places * width,
-      largestTemporary: num_heads * places ** 2,
+      attentionScores: num_heads * places ** 2,
     };
   },
 

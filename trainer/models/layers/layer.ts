@@ -36,8 +36,8 @@ export interface LayerSpec {
   readonly multiplyAdds?: number;
   /** The entries per sample that the layer keeps for the backward pass. Defaults to its output, before and after an activation. */
   readonly savedEntries?: number;
-  /** The entries per sample of the largest tensor that it computes. Defaults to its output. */
-  readonly largestTemporary?: number;
+  /** The number of attention scores of one sample. Defaults to 0. */
+  readonly attentionScores?: number;
 }
 
 /** The context of a layer's forward pass. */

@@ -48,8 +48,10 @@ export function scaledAttention(core: Core, qkv: Tensor, settings: AttentionSett
     const [unscaled, keys, values] = splitHeads(core, rows, 3, settings) as Three;
     const queries = mul(unscaled, scale);
     const mixed = matMul(probabilitiesOf(queries, keys), values);
+    const value = joinHeads(core, [mixed], settings);
+    // Nothing would free the saved tensors if an operation failed after this.
     save([queries, keys, values, mixed]);
-    return { value: joinHeads(core, [mixed], settings), gradFunc };
+    return { value, gradFunc };
   })(qkv);
 }
 

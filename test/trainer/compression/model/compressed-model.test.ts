@@ -58,7 +58,9 @@ describe('a compressed model', () => {
     expect(sizes[0]).toBeLessThanOrEqual(700);
     expect(sizes[1]).toBeGreaterThan(1080);
     expect(sizes[1]).toBeLessThanOrEqual(1200);
-    expect(sizes[2]).toBeGreaterThan(1800);
+    const unpruned = new CompressedModel(layout, { density: 1, levels: 8 });
+    unpruned.refresh(shared, 1);
+    expect(sizes[2]).toBeGreaterThan(0.95 * tensorBytes(unpruned.tensors(shared), layout));
     expect(sizes[2]).toBeLessThanOrEqual(2400);
   });
 
