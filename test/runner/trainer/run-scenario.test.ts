@@ -170,7 +170,7 @@ describe('a run of stand-in peers', () => {
 
   test('with a control runs it alone on as many samples', async () => {
     const { control, folder } = await run('happy', { control: 'none', peers: 1, exchange: { untrusted: true } });
-    expect(control).toMatchObject({ strategy: 'none', converged: false, vectorsEqual: null, fingerprintsEqual: null });
+    expect(control).toMatchObject({ strategy: 'none', converged: null, vectorsEqual: null, fingerprintsEqual: null });
     const manifest = JSON.parse(await readFile(join(folder, 'control', 'manifest.json'), 'utf8'));
     expect(manifest).toMatchObject({ limits: { samples: 3000 }, exchange: { strategy: 'none', localSteps: 4 } });
   });

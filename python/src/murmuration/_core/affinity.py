@@ -31,7 +31,7 @@ def on_all_cores() -> Iterator[None]:
 
 
 def _openmp_cores() -> set[int]:
-    """Returns the cores of all OpenMP places. A runtime has derived them from the job's affinity before it bound a thread."""
+    """Returns the cores of all OpenMP places, which a runtime derives from the affinity that the job began with."""
     cores: set[int] = set()
     for path in set(_OPENMP_LIBRARY.findall(Path("/proc/self/maps").read_text(errors="surrogateescape"))):
         with contextlib.suppress(AttributeError, OSError):
