@@ -42,7 +42,7 @@ const MAX_DENSITY_CHANGE = 1.5;
 const TRIMMED_FROM = 0.9;
 const MIN_SIZE_MARGIN = 0.01;
 const TRIMMING_STEP = 0.02;
-/** Hysteresis keeps some weights below the threshold. A model that is scored or saved may exceed its density by this factor. */
+/** Hysteresis keeps some weights below the threshold. Once it is pruned, a model may exceed its density by this factor. */
 const MAX_DENSITY_EXCESS = 1.02;
 /** If the cutoff does not suffice, the density falls by at least this factor, at most this many times. */
 const TRIMMING = { factor: 0.97, tries: 24 };
@@ -160,15 +160,14 @@ export class CompressedModel implements ModelCompressor {
     this.#progress = progress;
     if (progress >= PRUNE_TO && this.#refreshedAt % MEASURED_EVERY === 0) this.#reachSize(shared);
     if (this.#prunes) this.#prune(shared, densityAt(progress, this.#density));
+    this.#limitDensity(shared);
     if (progress >= QUANTIZE_FROM) this.#codebooks?.refresh(shared, this.#kept);
     this.#trim(shared, MIN_SIZE_MARGIN);
   }
 
   trim(shared: Float32Array): void {
     this.#trim(shared, 0);
-    if (this.#budget.bytes !== undefined || !this.#prunes || this.#progress < PRUNE_TO) return;
-    const kept = this.#prunable.reduce((sum, slot) => sum + this.#kept[this.#layout.tensors.indexOf(slot)]!.length, 0);
-    if (kept > MAX_DENSITY_EXCESS * this.#density * entriesOf(this.#prunable)) this.#prune(shared, this.#density, 1);
+    this.#limitDensity(shared);
   }
 
   isFinished(shared: Float32Array): boolean {
@@ -245,6 +244,13 @@ export class CompressedModel implements ModelCompressor {
     if (bytes === undefined || !this.#isPruned) return;
     const change = ((1 - SIZE_MARGIN) * bytes) / this.#sizeOf(this.tensors(shared));
     this.#density = Math.min(1, this.#density * Math.max(1 / MAX_DENSITY_CHANGE, Math.min(MAX_DENSITY_CHANGE, change)));
+  }
+
+  /** Prunes what hysteresis has kept beyond the density, while the model can still recover from that. */
+  #limitDensity(shared: Float32Array): void {
+    if (this.#budget.bytes !== undefined || !this.#prunes || this.#progress < PRUNE_TO) return;
+    const kept = this.#prunable.reduce((sum, slot) => sum + this.#kept[this.#layout.tensors.indexOf(slot)]!.length, 0);
+    if (kept > MAX_DENSITY_EXCESS * this.#density * entriesOf(this.#prunable)) this.#prune(shared, this.#density, 1);
   }
 
   /** Prunes until the file fits. Hysteresis would otherwise make the mask lag behind a reduced density. */
