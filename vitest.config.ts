@@ -30,8 +30,8 @@ const isolated = [
   'test/runner/trainer/run-scenario.test.ts',
   'test/simulation/planted-bugs/*.test.ts',
   'test/src/compute/vectors.test.ts',
-  'test/trainer/compute/{backend*,kernel-set,native-*,tensorflow-*,wasm-kernels,webgpu/*}.test.ts',
-  'test/trainer/learner/device-*.test.ts',
+  'test/trainer/compute/{backend*,device-*,kernel-set,native-*,tensorflow-*,wasm-kernels,webgpu/*}.test.ts',
+  'test/trainer/learner/*device*.test.ts',
 ];
 
 const { TEST_JOURNAL, TEST_ALLOW_SKIPS } = process.env;
