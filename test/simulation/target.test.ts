@@ -45,15 +45,18 @@ test('a swarm that reports reaching its target never saves a model below it', as
   expect(missed).toBeLessThan(SEEDS / 10);
 });
 
-test('if each peer saves its own model, the median model meets the target', async () => {
+test('if each peer saves its own model, every model meets the target', async () => {
   const compression = { enabled: true, density: [0.3, 0.5, 0.8, 1], levels: null };
+  let converged = 0;
   for (let seed = 1; seed <= SEEDS / 3; seed++) {
     const outcome = await swarm(seed, { compression });
     const { reports } = outcome;
     const holding = reports.filter(({ accuracy }) => accuracy! >= TARGET).length;
-    expect([seed, reached(outcome)]).toEqual([seed, holding > reports.length / 2 ? reports.length : 0]);
+    expect([seed, reached(outcome)]).toEqual([seed, holding === reports.length ? reports.length : 0]);
     for (const { vector } of reports) expect(vector).toEqual(reports[0]!.vector);
+    if (reached(outcome) > 0) converged++;
   }
+  expect(converged).toBeGreaterThan(0);
 });
 
 test('peers that exchange nothing evaluate their own models, and wait for the median to reach the target', async () => {

@@ -209,6 +209,8 @@ class Trainer implements Learner {
     if (scope === 'final') await this.#export.shrink(this.#samples);
     const isDense = scope !== 'final' && this.#manifest.target.value !== null && this.#compressor.isPending;
     const isCompressed = isDense ? false : this.#export.finish(scope === 'final');
+    // Finishing may have pruned more weights.
+    this.#clearPruned(this.#compressor.trainableMask());
     this.#export.restore(this.#scratch, isDense);
     const { scores, whole } = await this.#evaluator[scope](this.#scratch);
     const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
@@ -246,7 +248,10 @@ class Trainer implements Learner {
   /** Recomputes pruning masks and codebooks when they are due. */
   async #updateMasks(swarmSamples: number): Promise<void> {
     this.#progress = Math.max(this.#progress, this.#schedule.progress(swarmSamples));
-    const mask = await this.#export.updateMasks(this.#progress);
+    this.#clearPruned(await this.#export.updateMasks(this.#progress));
+  }
+
+  #clearPruned(mask: Uint8Array | null): void {
     if (mask !== null) this.#optimizer.clearPruned(mask);
   }
 }
