@@ -47,7 +47,7 @@ export interface PeerOptions {
 
 /** How the peers of one `startPeer` call ended. */
 export interface PeerResult {
-  /** Whether all of them saw the swarm reach its target. */
+  /** Whether all of them saw the swarm reach its target. False if it has none. */
   readonly converged: boolean;
   /** Each peer's final report, with its scores and the path of its model file. */
   readonly reports: readonly PeerReport[];

@@ -6,7 +6,7 @@ import type { RunOptions, ScenarioSource } from './run-options.ts';
 
 /**
  * Trains a scenario on this machine and returns the summary that `murmur run --json` prints, with `peers[i].file` as
- * an absolute path. Missing the target is not an error: check `summary.converged`.
+ * an absolute path. Missing the target is not an error: check `summary.converged`, which is null without a target.
  *
  * @throws MurmurError if the scenario or its data are invalid, training fails, or the results cannot be written
  * @throws AbortError if `signal` is aborted

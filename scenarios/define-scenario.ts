@@ -83,6 +83,15 @@ export function resolveScenario(definition: unknown): Scenario {
     const problem = 'needs a model to start from';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'newHead', problem, hint: 'set start, or remove it' });
   }
+  if (scenario.target.replicaBytes !== null && scenario.target.value === null) {
+    const advice = 'set target.value, or use compression.goal';
+    throw new MurmurError({
+      code: 'CONFIG_INVALID',
+      field: 'target.replicaBytes',
+      problem: 'needs a score',
+      hint: advice,
+    });
+  }
   return scenario;
 }
 

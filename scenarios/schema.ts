@@ -258,7 +258,7 @@ export const scenarioSchema = z.strictObject({
       }),
       replicaBytes: target.shape.replicaBytes
         .default(null)
-        .meta({ doc: 'The target also requires a model file of at most this size.' }),
+        .meta({ doc: 'The target also requires a model file of at most this size. It needs `target.value`.' }),
     })
     .prefault({}),
   limits: z.strictObject({

@@ -104,7 +104,7 @@ export class EvaluationPlan {
     if (!whole.whole) return [{ ...subset, tookMs: subset.tookMs + whole.tookMs }];
     this.#wholeOverSubset = meritOf(whole) - meritOf(subset) + LATER_DEVIATIONS * this.#deviation;
     if (meritOf(whole) >= this.#stopThreshold) {
-      if (this.#config.compresses) this.#compression.earlyStart ??= swarmSamples;
+      if (this.#config.compresses && !whole.isCompressed) this.#compression.earlyStart ??= swarmSamples;
       if (this.#holds(whole)) this.confirmedAtSamples = swarmSamples;
     }
     return [subset, whole];
@@ -165,14 +165,20 @@ export class EvaluationPlan {
       else if (member.live) without++;
     }
     const own = this.#counts(this.confirmedAtSamples, swarmSamples, intervals) ? 1 : 0;
-    return this.#suffices(own + confirming, 1 - own + without);
+    // A slow peer's confirmation may be stale by the time it arrives. It only must not be missing, since the final vote follows.
+    const isUnconfirmed = ({ live, status }: Member) => live && (status?.confirmedAtSamples ?? null) === null;
+    const isVetoed = this.#isUnanimous && (this.confirmedAtSamples === null || some(members.all(), isUnconfirmed));
+    return !isVetoed && own + confirming > 1 - own + without;
   }
 
   /** An untrusted peer gets no veto. */
-  #suffices(yes: number, no: number): boolean {
+  get #isUnanimous(): boolean {
     const { compresses, maxUpdateNorm } = this.#config;
-    const isUnanimous = maxUpdateNorm === null && (compresses || this.#compression.earlyStart !== null);
-    return isUnanimous ? no === 0 : yes > no;
+    return maxUpdateNorm === null && (compresses || this.#compression.earlyStart !== null);
+  }
+
+  #suffices(yes: number, no: number): boolean {
+    return this.#isUnanimous ? no === 0 : yes > no;
   }
 
   #holds(scores: ReplicaScores): boolean {

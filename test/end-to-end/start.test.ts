@@ -32,7 +32,11 @@ test.each(['real', 'simulated'])(
     const first = events.map((line) => JSON.parse(line) as PeerEvent).find(({ type }) => type === 'evaluation');
     expect(first).toMatchObject({ accuracy: expect.toSatisfy((accuracy: number) => accuracy > 0.65) });
     const { start } = JSON.parse(await readFile(join(folder, 'manifest.json'), 'utf8'));
-    expect(start).toEqual({ path: 'start.mur', sha256: expect.stringMatching(/^[0-9a-f]{64}$/) });
+    expect(start).toEqual({
+      path: 'start.mur',
+      sha256: expect.stringMatching(/^[0-9a-f]{64}$/),
+      keepsPreprocessing: true,
+    });
 
     // Another machine gets the manifest without its start file, and then with a modified one.
     await mkdir(workplace.path('elsewhere'));
@@ -56,7 +60,7 @@ test.each(['real', 'simulated'])(
 test('a start file for a different model is rejected before any peer starts', async () => {
   const ended = await workplace.run('run', 'quickstart', '--set', 'start=trained.mur');
   const message =
-    "dense_1 has units 24 in the start file but 100 in the run's model; use the same model in both, or set start to null";
+    "dense_1 has units 24 in the start file but 100 in the run's model; use the same model in both, or set newHead=true to keep the rest of the model and train a new output layer";
   expect(ended.stderr).toBe(`murmur: start: ${message}\n`);
   expect([ended.status, ended.stdout]).toEqual([2, '']);
 });

@@ -154,6 +154,7 @@ describe('a scenario', () => {
     ],
     ['a bad item of a list', { exchange: { warmup: [0.5, 2] } }, 'exchange.warmup.1', /above 0 and at most 1, got 2/],
     ['a bad name', { name: 'No Spaces' }, 'name', /lowercase letters, digits and dashes/],
+    ['a size without a score', { target: { replicaBytes: 9000 } }, 'target.replicaBytes', /needs a score/],
     ['a missing section', { limits: undefined }, 'limits.samples', /got nothing/],
     ['a missing value', { limits: {} }, 'limits.samples', /got nothing/],
     ['no model', { model: 5 }, 'model', /a model name such as/],

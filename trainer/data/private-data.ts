@@ -49,7 +49,8 @@ export async function openPrivateData(
   const shared = await openListed({ ...data, ...counts }, common);
   const { preparation } = shared;
   const field = saved === null || saved.hasNewHead ? 'data.testPath' : 'start';
-  const reference = preparation && ({ ...shared, preparation, field, dataset: shared } as const);
+  const reference =
+    preparation && ({ ...shared, preparation, field, dataset: shared, hasSavedInputs: saved !== null } as const);
   const sites = await openSites({ ...data, test: 1 }, { holdsOut: false, reference });
   const other = sites.find(({ sampleShape }) => shared.sampleShape.join() !== sampleShape.join());
   if (other !== undefined) {

@@ -14,6 +14,8 @@ export interface Reference extends Pick<Dataset, 'task' | 'sampleShape'> {
   readonly dataset?: Dataset;
   /** Whether only the inputs have to follow it. */
   readonly hasNewHead?: boolean;
+  /** Set for a shared test set that follows a saved model's inputs, although that gets a new head. */
+  readonly hasSavedInputs?: boolean;
   /** Set if the model is only scored. Characters that it lacks are then skipped, as in inference. */
   readonly isEvaluated?: boolean;
   /** Set for a model file that stores no preprocessing, and so has only numbers for its classes. */

@@ -355,3 +355,14 @@ test('peers train past the target by the margin, but the saved model only has to
   expect(plan.confirmedAtSamples).toBe(2000);
   expect(plan.recordFinalScores(await scoring(0.91, 0.91).score('final'), 2000)).toBe(true);
 });
+
+test('compressed replicas wait for a peer that has never confirmed, but not for a slow one', async () => {
+  const evaluation = { everySamples: 1000, samples: STAND_IN };
+  const plan = planFor(testManifest({ evaluation, compression: { enabled: true }, target: { value: TARGET } }));
+  await plan.evaluate(5000, scoring(1, 1).score);
+  confirm('a', 5000);
+  confirm('b', null);
+  expect(plan.converged(members, 5000)).toBe(false);
+  confirm('b', 2000);
+  expect(plan.converged(members, 5000)).toBe(true);
+});

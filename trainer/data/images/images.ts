@@ -141,7 +141,7 @@ function chooseShape(
 type ImageSides = readonly [number, number, number];
 
 function savedShape(reference: Reference | null): ImageSides | null {
-  const input = reference?.field === 'start' ? reference.preparation.input : null;
+  const input = reference?.field === 'start' || reference?.hasSavedInputs ? reference.preparation.input : null;
   return input?.kind === 'pictures' ? input.shape : null;
 }
 

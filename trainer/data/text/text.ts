@@ -66,7 +66,7 @@ export const text: DataSource = {
 };
 
 async function openText(fields: DataFields, { place, disk, reference }: SourceContext): Promise<Dataset> {
-  const input = reference?.field === 'start' ? reference.preparation.input : null;
+  const input = reference?.field === 'start' || reference?.hasSavedInputs ? reference.preparation.input : null;
   const saved = input?.kind === 'text' ? input.tokens : null;
   const { tokens: requested = 'characters', context = saved ? reference!.sampleShape[0]! : DEFAULT_CONTEXT } = fields;
   if (fields.shards === 'own' && requested === 'characters' && saved === null) {
