@@ -43,7 +43,7 @@ def test_peers_with_eight_threads_join_serve_a_snapshot_and_finish_like_one_with
     swarms = [first]
     for model, optimizer, threads in zip(models[2:], optimizers[2:], ["8", "0"]):
         monkeypatch.setenv("MURMUR_THREADS", threads)
-        swarms.append(murmuration.join(model, optimizer, listen=ANY_PORT, join=first.addresses))
+        swarms += join_all([model], [optimizer], [{"listen": ANY_PORT, "join": first.addresses}])
         assert loss_of(model, 0) < untrained
     _, pooled, plain = (psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms)
     assert pooled > plain + 4
