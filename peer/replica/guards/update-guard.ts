@@ -101,21 +101,23 @@ export class UpdateGuard {
    *
    * @param size The largest step of the round. See `relativeStep`.
    * @param harmless The size up to which any step is accepted.
+   * @param assumedPeak Stands for the recent steps until one has been accepted.
    */
-  checkStep(size: number, harmless = LARGE_FRACTION): void {
+  checkStep(size: number, harmless = LARGE_FRACTION, assumedPeak = size): void {
     if (size === 0) return;
-    const peak = this.#peakStep ?? size;
+    const peak = this.#peakStep ?? assumedPeak;
     const limited = size / 2 ** this.#doublings;
     const isMomentum = size < this.#lastSpike && size > STEP_PEAK_GROWTH * peak;
-    if (isMomentum || (this.isSpike(limited) && limited > harmless)) {
+    if (isMomentum || limited > Math.max(STEP_SPIKE_FACTOR * peak, harmless)) {
       const error = diverged(`a step was ${formatCount(rounded(size / peak))} times as large as the recent ones`);
       this.#lastSpike = size;
       if (isMomentum) throw new MildRejection(error.failure);
       this.#doublings++;
       throw error;
     }
-    const grown = this.#doublings > 0 ? size : Math.min(size, STEP_PEAK_GROWTH * peak);
-    this.#peakStep = Math.max(grown, STEP_PEAK_DECAY * peak);
+    const recent = this.#peakStep ?? size;
+    const grown = this.#doublings > 0 ? size : Math.min(size, STEP_PEAK_GROWTH * recent);
+    this.#peakStep = Math.max(grown, STEP_PEAK_DECAY * recent);
   }
 
   /** Throws TRAINING_DIVERGED if the update must not be published. */

@@ -26,6 +26,8 @@ const NEARBY = { share: 0.1, steps: 32 };
 const GROWTH_FACTOR = 1.5;
 /** Tensors that start at zero count as having this root mean square. */
 const MIN_WEIGHT_SCALE = 0.05;
+/** If the first partition shows no step, steps are assumed to be at most this fraction of the weights until one is seen. */
+const ASSUMED_STEP_SHARE = 0.1;
 
 /** Keeps the steps of an own loop from ruining the swarm's model. */
 export class StepMonitor {
@@ -43,6 +45,8 @@ export class StepMonitor {
   #isRejectionPartial = false;
   /** Whether the previous sync was discarded. A spike is then its momentum, and no edit. */
   #followsRejection = false;
+  /** Whether any sync has covered only a part of the model. */
+  #hasStreamed = false;
   /** The factor by which the steps of the current sync are scaled down. */
   #scale = 1;
   #isScaling = false;
@@ -61,7 +65,7 @@ export class StepMonitor {
     this.#guards = { measured: new UpdateGuard(replica, null), unmeasured: new UpdateGuard(replica, null) };
   }
 
-  /** Whether the client does not measure its steps, and no upload has shown one yet. Any step would then be accepted. */
+  /** Whether the client does not measure its steps, and no upload has shown one yet. */
   get lacksBaseline(): boolean {
     return this.#measured === null && !this.#guards.unmeasured.hasSeenStep;
   }
@@ -93,6 +97,7 @@ export class StepMonitor {
   endSync(isWholeModel: boolean): { isDiscarded: boolean; problem?: string } {
     const rejection = this.#rejection;
     const isCounted = this.#isRejectionPartial;
+    this.#hasStreamed ||= !isWholeModel;
     this.#isRejectionPartial = rejection !== null && !isWholeModel;
     if (rejection === null) {
       this.#guard.accepted();
@@ -169,13 +174,14 @@ export class StepMonitor {
     const key = `${offset}+${after.length}`;
     const calm = (this.#guard.isSpike(change) ? this.#calmNorms.get(key) : undefined) ?? rmsBefore;
     this.#calmNorms.set(key, calm);
-    const hasGrown = rmsAfter > GROWTH_FACTOR * Math.max(calm, MIN_WEIGHT_SCALE);
-    this.#check(change, hasGrown || this.#followsRejection ? 0 : Number.POSITIVE_INFINITY);
+    const scale = Math.max(calm, MIN_WEIGHT_SCALE);
+    const harmless = rmsAfter > GROWTH_FACTOR * scale || this.#followsRejection ? 0 : Number.POSITIVE_INFINITY;
+    this.#check(change, harmless, this.#hasStreamed ? ASSUMED_STEP_SHARE * scale : change);
   }
 
-  #check(size: number, harmless?: number): void {
+  #check(size: number, harmless?: number, assumedPeak?: number): void {
     try {
-      this.#guard.checkStep(size, harmless);
+      this.#guard.checkStep(size, harmless, assumedPeak);
     } catch (error) {
       if (!isFailure(error, 'TRAINING_DIVERGED')) throw error;
       this.#rejection = error;

@@ -68,19 +68,25 @@ scenario('a bad step is discarded even if only a few entries of the model train'
   expect(Math.abs(loops[0]!.weights[1]! - 1)).toBeLessThan(0.5);
 });
 
-scenario('a bad step in the first pass over a frozen model is discarded', async (world) => {
-  const init = { size: 2 ** 12, headSize: 64, initial: 0, measuresSteps: false, streaming: 'always' } as const;
-  const loops = await world.joinAll(2, () => init);
-  const pull = ({ weights }: SimulatedLoop, rate: number) =>
-    weights.set(
-      weights.subarray(-64).map((value) => value + rate * (1 - value)),
-      weights.length - 64,
-    );
-  await Promise.all(loops.map((loop) => loop.train(3, () => pull(loop, 0.02))));
-  await loops[0]!.train(1, () => pull(loops[0]!, 100));
-  await Promise.all(loops.map((loop) => loop.train(20, () => pull(loop, 0.02)).then(() => loop.finish())));
-  expect(Math.abs(loops[1]!.weights.at(-1)! - 1)).toBeLessThan(1);
-});
+// The first sync covers only frozen weights, so after one step the guard has no baseline.
+for (const goodSteps of [1, 3]) {
+  scenario(
+    `a bad step after ${goodSteps} good ones in the first pass over a frozen model is discarded`,
+    async (world) => {
+      const init = { size: 2 ** 12, headSize: 64, initial: 0, measuresSteps: false, streaming: 'always' } as const;
+      const loops = await world.joinAll(2, () => init);
+      const pull = ({ weights }: SimulatedLoop, rate: number) =>
+        weights.set(
+          weights.subarray(-64).map((value) => value + rate * (1 - value)),
+          weights.length - 64,
+        );
+      await Promise.all(loops.map((loop) => loop.train(goodSteps, () => pull(loop, 0.02))));
+      await loops[0]!.train(1, () => pull(loops[0]!, 100));
+      await Promise.all(loops.map((loop) => loop.train(20, () => pull(loop, 0.02)).then(() => loop.finish())));
+      expect(Math.abs(loops[1]!.weights.at(-1)! - 1)).toBeLessThan(1);
+    },
+  );
+}
 
 scenario('a loop that begins to measure its steps loses none of them', async (world) => {
   const loops = await world.joinAll(2, () => ({ initial: 0, measuresSteps: false }));
