@@ -17,7 +17,7 @@ import { openScenarioData, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { buildModel, modelFile, resolveModel, withLogits } from './model.ts';
 import { withNewHead } from './new-head.ts';
-import { savedModelOf } from './saved-model.ts';
+import { type SavedModel, savedModelOf } from './saved-model.ts';
 import { findStartFile, unusableStart } from './start-file.ts';
 
 /**
@@ -76,16 +76,25 @@ async function containerIn(start: string, workingFolder: string, run: Omit<Initi
   const { path, head } = await findStartFile(start, workingFolder);
   const wanted = modelSpecOf(topology);
   if (isCheckpoint(head)) {
-    const isKnown = (await savedModelOf({ start, model: '' }, workingFolder)) !== null;
-    const remark =
-      "cannot give its preprocessing, because its run's data cannot be found; start from a .mur file to keep that";
-    return { ...(await readCheckpointAsStart(path, { ...run, start: null })), remarks: isKnown ? [] : [remark] };
+    const remarks = checkpointRemarks(await savedModelOf({ start, model: '' }, workingFolder));
+    return { ...(await readCheckpointAsStart(path, { ...run, start: null })), remarks };
   }
   const format = modelFormatOf(start, head, wanted.layout);
   if (format === 'mur') return openContainer(path);
   if (typeof format !== 'string') throw unusableStart(`${start} ${format.problem}`, format.hint);
   const model = await (format === 'safetensors' ? readSafetensors(nodeDisk, path, wanted) : readJson(path));
   return { ...containerOf(name, model), remarks: model.remarks };
+}
+
+/** A checkpoint stores no preprocessing, and nothing that would reveal a change of its run's data. */
+function checkpointRemarks(saved: SavedModel | null): string[] {
+  if (saved === null)
+    return [
+      "cannot give its preprocessing, because its run's data cannot be found; start from a .mur file to keep that",
+    ];
+  return saved.usage === undefined
+    ? []
+    : ["takes its preprocessing from its run's data; if that data has changed, start from a .mur file instead"];
 }
 
 async function readJson(path: string): Promise<ImportedModel> {

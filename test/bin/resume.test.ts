@@ -1,5 +1,5 @@
 /** @module-tag slow */
-import { cp } from 'node:fs/promises';
+import { cp, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -49,6 +49,34 @@ test('a checkpoint or its state folder starts a run from the saved weights', asy
     expect(await plan('small.mjs', `start=${start}`, 'seed=9')).toMatchObject({ status: 0 });
     expect(await weightsIn(workplace.path('start.mur'))).toEqual(saved);
   }
+});
+
+test("a checkpoint of a table takes its preprocessing from its run's data, and says so", async () => {
+  const table = (columns: string, row: (at: number) => string) =>
+    [columns, ...Array.from({ length: 200 }, (_, at) => row(at))].join('\n');
+  const label = (at: number) => (at < 100 ? 'low' : 'high');
+  await workplace.write(
+    'first.csv',
+    table('a,b,label', (at) => `${at / 7},${(at % 13) / 3},${label(at)}`),
+  );
+  await workplace.write(
+    'second.csv',
+    table('b,a,label', (at) => `${(at % 11) / 3},${500 + at / 7},${label(at)}`),
+  );
+  await workplace.write(
+    'table.mjs',
+    "export default { name: 'table', model: 'linear-mlp-64', data: { kind: 'table' } };",
+  );
+  await plan('table.mjs', 'data.path=first.csv');
+  await train('table');
+  const { usage } = await openContainer(workplace.path('table-models/0.mur'));
+  expect(usage).toBeDefined();
+
+  const continued = () => plan('table.mjs', 'data.path=second.csv', 'start=table');
+  expect((await continued()).stderr).toContain("takes its preprocessing from its run's data");
+  expect((await openContainer(workplace.path('start.mur'))).usage).toEqual(usage);
+  await rm(workplace.path('first.csv'));
+  expect((await continued()).stderr).toContain("its run's data cannot be found");
 });
 
 test('a checkpoint of version 2 can start a run, and accepts higher limits once it is upgraded', async () => {
