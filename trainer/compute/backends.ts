@@ -53,6 +53,11 @@ export async function chooseBackend(
   for (const name of forced === null ? backendNames : [forced]) {
     try {
       await startOnce(name, () => loaders[name](tensorflowFolder, forced !== null));
+      if (name === 'webgpu') {
+        // Muon needs a backend whose results it can read synchronously.
+        await startOnce('wasm', loadWasm);
+        await onBackend(name, () => {});
+      }
       return name;
     } catch (error) {
       if (forced !== null && isFailure(error)) throw error;

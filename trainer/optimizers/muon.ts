@@ -78,12 +78,24 @@ function orthogonalizeColumns(whole: Float32Array, first: number, columns: numbe
   }
   // Do not return the array from `tidy`, which would search each of its elements for tensors.
   let direction = matrix;
-  core.tidy(() => {
+  withSynchronousReads(core, () => {
     direction = orthogonalize(core, core.tensor2d(matrix, [rows, columns])).dataSync<'float32'>();
   });
   if (isWhole) whole.set(direction);
   for (let row = 0; row < rows && !isWhole; row++) {
     whole.set(direction.subarray(row * columns, (row + 1) * columns), row * width + first);
+  }
+}
+
+/** Runs `work` in a `tidy` scope. WebGPU returns results only asynchronously, so `wasm` takes its place. */
+function withSynchronousReads(core: Core, work: () => void): void {
+  const isWebGpu = core.getBackend() === 'webgpu';
+  // `setBackend` takes effect synchronously for a backend that has already started.
+  if (isWebGpu) void core.setBackend('wasm');
+  try {
+    core.tidy(work);
+  } finally {
+    if (isWebGpu) void core.setBackend('webgpu');
   }
 }
 
