@@ -1,5 +1,5 @@
 /** @module-tag slow */
-import { cp, rm } from 'node:fs/promises';
+import { cp, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -74,7 +74,8 @@ test("a checkpoint of a table takes its preprocessing from its run's data, and s
 
   const continued = () => plan('table.mjs', 'data.path=second.csv', 'start=table');
   expect((await continued()).stderr).toContain("takes its preprocessing from its run's data");
-  expect((await openContainer(workplace.path('start.mur'))).usage).toEqual(usage);
+  const { start } = JSON.parse(await readFile(workplace.path('manifest.json'), 'utf8'));
+  expect((await openContainer(workplace.path(start.path))).usage).toEqual(usage);
   await rm(workplace.path('first.csv'));
   expect((await continued()).stderr).toContain("its run's data cannot be found");
 });
