@@ -1,6 +1,7 @@
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { compressionOf } from '../api/scenario-runs.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 /** Written by the release's own commands, from a scenario that uses the former field names. */
@@ -8,13 +9,29 @@ const sample = (name: string) => fileURLToPath(new URL(`../released/9e3e83f/${na
 const workplace = new Workplace();
 const json = async (path: string) => JSON.parse(await readFile(path, 'utf8'));
 
-test('with the former default strategy, the scenario gives the same manifest and the same model file', async () => {
+/** The losses of both peers from a quarter of the run to the end of gradual pruning. */
+async function lossesWhilePruning(log: string) {
+  const lines = (await readFile(log, 'utf8')).trim().split('\n');
+  return lines
+    .map((line) => JSON.parse(line))
+    .filter(({ type, swarmSamples }) => type === 'evaluation' && swarmSamples >= 750 && swarmSamples < 1800)
+    .map(({ index, swarmSamples, loss }) => [index, swarmSamples, loss]);
+}
+
+test('with the former default strategy, the scenario gives the same manifest and the same training', async () => {
   const flags = ['--set', 'exchange.strategy=partial', '--mode', 'simulated', '--out', 'again', '--json'];
   const { stdout } = await workplace.run('run', sample('tiny.mjs'), ...flags);
   const [folder] = await readdir(workplace.path('again'));
   const written = (name: string) => workplace.path(`again/${folder}/${name}`);
   expect(await json(written('manifest.json'))).toEqual(await json(sample('manifest.json')));
-  expect(await readFile(written(JSON.parse(stdout).peers[0].file))).toEqual(await readFile(sample('0.mur')));
+  const losses = await lossesWhilePruning(written('events.jsonl'));
+  expect(losses.length).toBeGreaterThan(10);
+  expect(losses).toEqual(await lossesWhilePruning(sample('events.jsonl')));
+  // After gradual pruning, the release let the mask drift to a density of 0.55, where the scenario asks for 0.5.
+  const saved = await compressionOf(written(JSON.parse(stdout).peers[0].file));
+  expect(saved.levels).toBe((await compressionOf(sample('0.mur'))).levels);
+  expect(saved.density).toBeGreaterThan(0.49);
+  expect(saved.density).toBeLessThanOrEqual(0.51);
 });
 
 test('the event log is reported under the digest that it records', async () => {
