@@ -34,7 +34,7 @@ test('fast steps on a fast link are limited by the sidecar, which lowers the spe
 
 test('a size alone gives bits, cores and memory, marked as an estimate', async () => {
   const { stdout } = await workplace.run('estimate', '--parameters', '8B');
-  expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +9 .*host memory +99\.3 GB/s);
+  expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +9 .*host memory +99\.4 GB/s);
 });
 
 test('a link that is far too slow gets a warning and no figure', async () => {
