@@ -165,7 +165,7 @@ export class EvaluationPlan {
       else if (member.live) without++;
     }
     const own = this.#counts(this.confirmedAtSamples, swarmSamples, intervals) ? 1 : 0;
-    // A slow peer's confirmation may be stale by the time it arrives. It only must not be missing, since the final vote follows.
+    // A slow peer's confirmation may be stale on arrival. Any confirmation lifts its veto, because the final vote follows.
     const isUnconfirmed = ({ live, status }: Member) => live && (status?.confirmedAtSamples ?? null) === null;
     const isVetoed = this.#isUnanimous && (this.confirmedAtSamples === null || some(members.all(), isUnconfirmed));
     return !isVetoed && own + confirming > 1 - own + without;

@@ -56,6 +56,7 @@ export async function chooseBackend(
       if (name === 'webgpu') {
         // Muon needs a backend whose results it can read synchronously.
         await startOnce('wasm', loadWasm);
+        // Starting `wasm` has made it the current backend.
         await onBackend(name, () => {});
       }
       return name;

@@ -14,7 +14,7 @@ export interface Reference extends Pick<Dataset, 'task' | 'sampleShape'> {
   readonly dataset?: Dataset;
   /** Whether only the inputs have to follow it. */
   readonly hasNewHead?: boolean;
-  /** Set for a shared test set that follows a saved model's inputs, although that gets a new head. */
+  /** Set for a shared test set whose inputs are preprocessed like those of the `start` model. */
   readonly hasSavedInputs?: boolean;
   /** Set if the model is only scored. Characters that it lacks are then skipped, as in inference. */
   readonly isEvaluated?: boolean;
