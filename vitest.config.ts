@@ -47,6 +47,13 @@ const TIMEOUT_MS = 600_000;
  */
 const V8_FLAGS = ['--max-semi-space-size=64', '--initial-old-space-size=1024', '--single-threaded-gc'];
 
+const SETUP_FILES = [
+  'test/run/measure-file.ts',
+  'src/support/polyfill.ts',
+  'test/support/property-seed.ts',
+  'test/support/typed-array-equality.ts',
+];
+
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
 function project({ exclude = [], ...options }: Options): TestProjectInlineConfiguration {
@@ -55,7 +62,7 @@ function project({ exclude = [], ...options }: Options): TestProjectInlineConfig
     test: {
       exclude: [...skipped, ...exclude],
       tags: TAGS.map((name) => ({ name, description: `Needs ${NEEDS[name]}.` })),
-      setupFiles: ['src/support/polyfill.ts', 'test/support/property-seed.ts', 'test/support/typed-array-equality.ts'],
+      setupFiles: SETUP_FILES,
       isolate: false,
       testTimeout: TIMEOUT_MS,
       hookTimeout: TIMEOUT_MS,

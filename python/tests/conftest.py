@@ -1,4 +1,3 @@
-import collections
 import concurrent.futures
 import inspect
 import os
@@ -103,13 +102,3 @@ def pytest_collection_modifyitems(items):
 
 def pytest_collection_finish():
     processes.set_forkserver_preload(PRELOADED + [name for name in PRELOADED_IF_USED if name in sys.modules])
-
-
-def pytest_terminal_summary(terminalreporter):
-    """Prints the time of each test file, slowest first."""
-    seconds = collections.Counter()
-    for reports in terminalreporter.stats.values():
-        for report in (each for each in reports if isinstance(each, pytest.TestReport)):
-            seconds[report.location[0]] += report.duration
-    for file, total in seconds.most_common():
-        terminalreporter.write_line(f"{total:7.1f} s  python/{file}")

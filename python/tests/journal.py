@@ -1,9 +1,21 @@
-"""A pytest plugin for `npm test -- --resume`. test/run/journal.ts defines the file."""
+"""A pytest plugin that records outcomes and CPU times for `npm test`. test/run/journal.ts defines the file."""
 
 import collections
+import contextlib
 import json
 
+import psutil
 import pytest
+
+
+def cpu_seconds_of_process_tree():
+    """Returns the CPU time of this process and its descendants, whether they still run or have exited."""
+    total = 0.0
+    for process in [psutil.Process(), *psutil.Process().children(recursive=True)]:
+        with contextlib.suppress(psutil.Error):
+            times = process.cpu_times()
+            total += times.user + times.system + times.children_user + times.children_system
+    return total
 
 
 class Journal:
@@ -20,6 +32,17 @@ class Journal:
         config.hook.pytest_deselected(items=[item for item in items if f"python/{item.nodeid}" in passed])
         items[:] = [item for item in items if f"python/{item.nodeid}" not in passed]
 
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self):
+        self._cpu_seconds_before = cpu_seconds_of_process_tree()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(self, call):
+        report = yield
+        if call.when == "teardown":
+            report.cpu_seconds = cpu_seconds_of_process_tree() - self._cpu_seconds_before
+        return report
+
     def pytest_runtest_logreport(self, report):
         self._reports[report.nodeid].append(report)
 
@@ -32,6 +55,7 @@ class Journal:
             "passed": int(all(each.passed for each in reports)),
             "skipped": int(any(each.skipped for each in reports)),
             "failures": [str(getattr(each.longrepr, "reprcrash", each.longrepr)) for each in reports if each.failed],
+            "cpuSeconds": sum(getattr(each, "cpu_seconds", 0) for each in reports),
         }
         with self._path.open("a") as file:
             file.write(json.dumps(outcome) + "\n")

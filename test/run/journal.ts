@@ -8,6 +8,8 @@ export interface Outcome {
   readonly skipped: number;
   /** One line for each failure. */
   readonly failures: readonly string[];
+  /** Includes the time of child processes. */
+  readonly cpuSeconds?: number;
 }
 
 /**

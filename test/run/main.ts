@@ -1,4 +1,5 @@
 /** `npm test`: builds once, and then runs the linters and the tests side by side. CONTRIBUTING.md describes the suites. */
+import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Argument, Option, program } from 'commander';
 import { backendInstallation, TENSORFLOW_ENV, WEBGPU_ENV } from './backends.ts';
@@ -6,7 +7,7 @@ import { type Lane, npmScript, succeeds } from './commands.ts';
 import { Journal, namesIn } from './journal.ts';
 import { needsPython, PYTHON, PYTHON_LINTERS, pytest, pythonInstallation, RELEASE } from './python.ts';
 import { filterOf, GROUPS, SUITES, type Suite, suitesNamed } from './suites.ts';
-import { summaryOf } from './summary.ts';
+import { cpuTimesOf, summaryOf } from './summary.ts';
 
 interface Flags {
   readonly resume: boolean;
@@ -16,6 +17,8 @@ interface Flags {
   readonly longShard?: string;
   readonly leaveOut?: string;
 }
+
+const PRINTED_CPU_TIMES = 20;
 
 const flags = program
   .name('npm test --')
@@ -100,6 +103,11 @@ if (await run([npmScript('build')], pythonInstallation(suites))) {
 }
 
 const outcomes = journal.outcomes();
+const cpuTimes = cpuTimesOf(outcomes);
+const cpuTimesFile = journal.path.replace(/\.jsonl$/, '-cpu.txt');
+writeFileSync(cpuTimesFile, `${cpuTimes.join('\n')}\n`);
+console.log(`\nCPU time per test file, with its child processes. The whole list is in ${cpuTimesFile}.`);
+console.log(cpuTimes.slice(0, PRINTED_CPU_TIMES).join('\n'));
 console.log(`\n${summaryOf(outcomes, suites)}`);
 if (outcomes.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
 else journal.clear();

@@ -33,12 +33,14 @@ export class JournalReporter implements Reporter {
         .filter(({ tags }) => !known.includes(suiteOf(tags)))
         .map(({ fullName }) => `test/run/suites.ts cannot find the tag of "${fullName}" in the source`),
     ];
-    for (const suite of this.#selectedIn(file)) {
+    const suites = this.#selectedIn(file);
+    const cpuSeconds = (module.meta().cpuSeconds ?? 0) / suites.length;
+    for (const suite of suites) {
       const own = tests.filter(({ tags }) => suiteOf(tags) === suite);
       const count = (state: string) => own.filter((test) => test.result().state === state).length;
       const failures = [...problems, ...own.flatMap((test) => this.#failureOf(test) ?? [])];
       const name = nameOf(file, suite);
-      this.#journal.add({ name, passed: count('passed'), skipped: count('skipped'), failures });
+      this.#journal.add({ name, passed: count('passed'), skipped: count('skipped'), failures, cpuSeconds });
       if (failures.length === 0) this.#recorded.push(name);
     }
   }

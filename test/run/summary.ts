@@ -3,6 +3,18 @@ import { NEEDS, SUITES, type Suite } from './suites.ts';
 
 const MAX_LINE_LENGTH = 400;
 
+/** Returns a line with the CPU time of each test file, the most expensive first. */
+export function cpuTimesOf(outcomes: readonly Outcome[]): string[] {
+  const seconds = new Map<string, number>();
+  for (const { name, cpuSeconds } of outcomes) {
+    const [file = name] = name.split(/::| \(/);
+    if (cpuSeconds !== undefined) seconds.set(file, (seconds.get(file) ?? 0) + cpuSeconds);
+  }
+  return [...seconds]
+    .sort(([, a], [, b]) => b - a)
+    .map(([file, total]) => `${total.toFixed(1).padStart(7)} s  ${file}`);
+}
+
 /** Returns the closing lines of a run: its failures, its totals, and the suites that it left out. */
 export function summaryOf(outcomes: readonly Outcome[], suites: readonly Suite[]): string {
   const failures = outcomes.flatMap(({ name, failures }) =>
