@@ -31,8 +31,10 @@ export const WEBRTC_LIBRARIES: readonly Component[] = (
   ] as const
 ).map(([name, license, authors]) => ({ name, license, authors, source: `https://github.com/${name}` }));
 
-export function bundledPackages({ inputs }: Metafile): Component[] {
-  const folders = Object.keys(inputs).flatMap((path) => /^[^:]*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+export function bundledPackages(...builds: readonly Metafile[]): Component[] {
+  const folders = builds
+    .flatMap(({ inputs }) => Object.keys(inputs))
+    .flatMap((path) => /^[^:]*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
   return [...new Set(folders)].sort().map(packageIn);
 }
 

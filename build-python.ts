@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { build, type Plugin } from 'esbuild';
+import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { bundledPackages, NOTICES_FILE, noticesOf, packageIn, WEBRTC_LIBRARIES } from './build-notices.ts';
 
 export const PACKAGE = 'python/src/murmuration';
@@ -33,34 +33,62 @@ export function buildConstants(): Record<string, string> {
   return { MURMUR_SOURCE_DIGEST: JSON.stringify(hash.digest('hex').slice(0, 12)) };
 }
 
-/** Bundles each process of the Python package with all its dependencies into one file. */
+const BUNDLE_OPTIONS = {
+  outdir: PACKAGE,
+  bundle: true,
+  platform: 'node',
+  target: 'node20',
+  external: ['msgpackr-extract', 'canvas', 'esbuild', 'tsx'],
+  legalComments: 'eof',
+  minifyWhitespace: true,
+  minifySyntax: true,
+  logLevel: 'warning',
+  metafile: true,
+} satisfies BuildOptions;
+
+/** The bulk of the sidecar is a CommonJS module of its own, because only those go through the code cache. */
+const SERVE_CLIENT = 'serve-client';
+const separateServer: Plugin = {
+  name: 'the sidecar requires its server',
+  setup(builder) {
+    builder.onLoad({ filter: /serve-client\.ts$/ }, () => ({ contents: `require('./${SERVE_CLIENT}.cjs');` }));
+    builder.onResolve({ filter: /serve-client\.cjs$/ }, ({ path }) => ({ path, external: true }));
+  },
+};
+
+/** Bundles each process of the Python package with all its dependencies. */
 export async function bundleForPython(): Promise<void> {
-  const { metafile } = await build({
-    entryPoints: {
-      sidecar: 'runner/sidecar/sidecar-process.ts',
-      'pool-worker': 'runner/sidecar/pool-worker.ts',
-      'model-file': 'runner/sidecar/model-file-process.ts',
-      agent: 'runner/ssh/agent/main.ts',
-      murmur: 'bin/murmur-for-python.ts',
-    },
-    outdir: PACKAGE,
-    outExtension: { '.js': '.mjs' },
-    bundle: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    external: ['msgpackr-extract', 'canvas', 'esbuild', 'tsx'],
-    plugins: [optionalAddon],
-    define: buildConstants(),
-    banner: {
-      js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);",
-    },
-    legalComments: 'eof',
-    minifyWhitespace: true,
-    minifySyntax: true,
-    logLevel: 'warning',
-    metafile: true,
-  });
+  const builds = await Promise.all([
+    build({
+      ...BUNDLE_OPTIONS,
+      entryPoints: {
+        sidecar: 'runner/sidecar/sidecar-process.ts',
+        'pool-worker': 'runner/sidecar/pool-worker.ts',
+        'model-file': 'runner/sidecar/model-file-process.ts',
+        agent: 'runner/ssh/agent/main.ts',
+        murmur: 'bin/murmur-for-python.ts',
+      },
+      format: 'esm',
+      outExtension: { '.js': '.mjs' },
+      plugins: [optionalAddon, separateServer],
+      define: buildConstants(),
+      banner: {
+        js: "import { createRequire as requireAt } from 'node:module';const require = requireAt(import.meta.url);",
+      },
+    }),
+    build({
+      ...BUNDLE_OPTIONS,
+      entryPoints: [`runner/sidecar/${SERVE_CLIENT}.ts`],
+      format: 'cjs',
+      outExtension: { '.js': '.cjs' },
+      plugins: [optionalAddon],
+      supported: { 'dynamic-import': false },
+      define: { ...buildConstants(), 'import.meta.url': 'entryUrl' },
+      banner: {
+        js: `"use strict";const entryUrl = require('node:url').pathToFileURL(__dirname + '/sidecar.mjs').href;`,
+      },
+    }),
+  ]);
   for (const addon of SIMD_ADDONS) {
     // Overwriting the file in place would crash a sidecar that has loaded it.
     rmSync(join(PACKAGE, basename(addon)), { force: true });
@@ -68,7 +96,11 @@ export async function bundleForPython(): Promise<void> {
   }
   copyAddon();
   const copied = ['node-datachannel', 'detect-libc'].map((name) => join('node_modules', name)).filter(existsSync);
-  const components = [...bundledPackages(metafile), ...copied.map(packageIn), ...WEBRTC_LIBRARIES];
+  const components = [
+    ...bundledPackages(...builds.map(({ metafile }) => metafile)),
+    ...copied.map(packageIn),
+    ...WEBRTC_LIBRARIES,
+  ];
   writeFileSync(join(PACKAGE, NOTICES_FILE), noticesOf(components));
 }
 

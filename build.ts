@@ -36,7 +36,7 @@ const entries = [
   'test/campaign/main.ts',
   'test/soak/main.ts',
   'test/soak/soak-loop.ts',
-  ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'trainers-thread'].map(
+  ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'start-thread'].map(
     (name) => `runner/trainer/simulator/${name}.ts`,
   ),
   ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),

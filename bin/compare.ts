@@ -9,7 +9,7 @@ import { besideScenario } from '../scenarios/script-scenario.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
 import { parsePeers } from './flags.ts';
-import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
+import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { takesOverrides } from './scenario-flags.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
@@ -44,7 +44,7 @@ async function compareScenarios(
   options: TrainerCompareOptions,
   json: boolean,
 ): Promise<number> {
-  if (options.mode === 'simulated' && !hasExplicitHeapSize()) return runInLargeHeap();
+  if (options.mode === 'simulated' && needsLargeHeap()) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
   try {
     const progress = json ? process.stderr : process.stdout;

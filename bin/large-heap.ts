@@ -11,9 +11,13 @@ const HEAP_FLAG = '--max-old-space-size';
 /** Most objects in a simulation are short-lived, so a large young generation makes garbage collection cheaper. */
 const NURSERY_FLAG = '--max-semi-space-size=256';
 
-/** Whether the heap size was set explicitly for this process. */
-export function hasExplicitHeapSize(): boolean {
-  return [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].some((flags) => flags.includes(HEAP_FLAG));
+/** Up to this many peers fit into the default heap, and collect little garbage. */
+const MAX_PEERS_IN_DEFAULT_HEAP = 16;
+
+/** Whether a simulation needs another process, because it may be large and the heap size was not set explicitly. */
+export function needsLargeHeap(peers = Number.POSITIVE_INFINITY): boolean {
+  const hasSize = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].some((flags) => flags.includes(HEAP_FLAG));
+  return peers > MAX_PEERS_IN_DEFAULT_HEAP && !hasSize;
 }
 
 /**

@@ -2,7 +2,7 @@
 import '../src/support/polyfill.ts';
 import { once } from 'node:events';
 import { CommanderError } from 'commander';
-import { enableCodeCache } from '../peer/machine/compile-cache.ts';
+import { enableCodeCache } from '../peer/machine/code-cache.ts';
 import { ARGUMENTS_TO_COME } from '../runner/local/prepared-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { guardOutput } from '../src/support/printable.ts';
@@ -16,10 +16,10 @@ guardOutput(process.stderr);
 // Report unexpected errors in one line too.
 process.on('uncaughtException', (error) => process.exit(printError(error)));
 exitOnBrokenOutput();
-enableCodeCache();
 
 try {
   const given = process.argv.slice(2);
+  enableCodeCache(given[0] === ARGUMENTS_TO_COME ? 'peer' : (/^[a-z-]{1,20}$/.exec(given[0] ?? '')?.[0] ?? 'murmur'));
   const args = given[0] === ARGUMENTS_TO_COME ? await argumentsToCome() : given;
   await (await programFor(args, commands, examples)).parseAsync(args, { from: 'user' });
 } catch (error) {

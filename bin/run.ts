@@ -13,7 +13,7 @@ import { formatQuantity } from '../src/support/format.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { parseProcesses } from './flags.ts';
-import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
+import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
@@ -66,7 +66,10 @@ async function runWith(
   flags: RunFlags,
 ): Promise<number> {
   const scenario = await scenarioOf(source, flags);
-  if (scenario.mode === 'simulated' && !hasExplicitHeapSize()) return runInLargeHeap();
+  if (scenario.mode === 'simulated') {
+    peerCommand.takePrepared?.()?.kill();
+    if (needsLargeHeap(scenario.peers)) return runInLargeHeap();
+  }
   const signals = stopOnSignalsOrParentExit();
   // Imported lazily to keep `murmur --help` fast.
   const { runScenario } = await import('../runner/trainer/run-scenario.ts');

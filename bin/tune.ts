@@ -9,7 +9,7 @@ import { formatBytes, formatScore, formatSeconds } from '../src/support/format.t
 import { systemClock } from '../src/support/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { parseTrials } from './flags.ts';
-import { hasExplicitHeapSize, runInLargeHeap } from './large-heap.ts';
+import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
@@ -31,7 +31,7 @@ export const tuneCommand = takesScenario(
 
 async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   const scenario = await scenarioOf(named, { ...flags, mode: 'simulated' });
-  if (!hasExplicitHeapSize()) return runInLargeHeap();
+  if (needsLargeHeap(scenario.peers)) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
   const { tuneExchange } = await import('../runner/trainer/compare/tune-exchange.ts');
   const { trainingSecondsOf } = await import('../runner/trainer/compare/compared-run.ts');

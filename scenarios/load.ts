@@ -1,5 +1,5 @@
 import { readdir, stat } from 'node:fs/promises';
-import { register } from 'node:module';
+import * as nodeModule from 'node:module';
 import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
@@ -12,6 +12,12 @@ import { withPathsBesideScript } from './script-paths.ts';
 const ownExtension = extname(import.meta.url);
 const scriptsFolder = new URL('./scripts/', import.meta.url);
 const scriptExtensions = ['.ts', '.mts', '.js', '.mjs'];
+const SCRIPT_URL = /^file:.*(\.ts|\?scenario)$/;
+const OWN_ENTRY = {
+  url: new URL(`../api/index${ownExtension}`, import.meta.url).href,
+  format: 'module',
+  shortCircuit: true,
+};
 
 /** The names of the built-in scenarios. */
 export async function builtInNames(): Promise<string[]> {
@@ -43,8 +49,10 @@ export async function loadScenario(nameOrFile: string): Promise<ScenarioDefiniti
 
 async function importUserScript(given: string, file: string): Promise<ScenarioDefinition> {
   // Loader hooks run in reverse order of registration, and tsx relies on ours to mark scripts as ES modules.
-  resolveOwnName();
-  if (file.endsWith('ts')) await readTypeScript();
+  const isTypeScript = file.endsWith('ts');
+  // Hooks that run in this thread save starting another one, which tsx needs anyway.
+  if (isTypeScript || !resolveOwnNameInThread()) resolveOwnName();
+  if (isTypeScript) await readTypeScript();
   try {
     return await importScenario(new URL('?scenario', pathToFileURL(file)));
   } catch (error) {
@@ -63,6 +71,7 @@ async function importScenario(url: URL): Promise<ScenarioDefinition> {
 
 let readsTypeScript = false;
 let resolvesOwnName = false;
+let hasThreadHooks = false;
 
 async function readTypeScript(): Promise<void> {
   if (readsTypeScript) return;
@@ -77,13 +86,30 @@ async function readTypeScript(): Promise<void> {
 function resolveOwnName(): void {
   if (resolvesOwnName) return;
   resolvesOwnName = true;
-  const entry = new URL(`../api/index${ownExtension}`, import.meta.url).href;
   const hook = `export async function resolve(specifier, context, next) {
-    if (specifier === 'murmuration') return { url: ${JSON.stringify(entry)}, format: 'module', shortCircuit: true };
+    if (specifier === 'murmuration') return ${JSON.stringify(OWN_ENTRY)};
     const found = await next(specifier, context);
-    return /^file:.*(\\.ts|\\?scenario)$/.test(found.url) ? { ...found, format: 'module' } : found;
+    return ${SCRIPT_URL}.test(found.url) ? { ...found, format: 'module' } : found;
   }`;
-  register(`data:text/javascript,${encodeURIComponent(hook)}`);
+  nodeModule.register(`data:text/javascript,${encodeURIComponent(hook)}`);
+}
+
+type Resolve = (specifier: string, context: unknown, next?: Resolve) => { readonly url: string };
+
+/** Like `resolveOwnName`. Returns false before Node 22.15, which lacks such hooks. */
+function resolveOwnNameInThread(): boolean {
+  const { registerHooks } = nodeModule as { registerHooks?: (hooks: { resolve: Resolve }) => unknown };
+  if (registerHooks === undefined) return false;
+  if (hasThreadHooks) return true;
+  hasThreadHooks = true;
+  registerHooks({
+    resolve(specifier, context, next) {
+      if (specifier === 'murmuration') return OWN_ENTRY;
+      const found = next!(specifier, context);
+      return SCRIPT_URL.test(found.url) ? { ...found, format: 'module' } : found;
+    },
+  });
+  return true;
 }
 
 function notFound(given: string, names: readonly string[]): MurmurError {

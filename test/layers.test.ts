@@ -34,6 +34,7 @@ const entries = (path: string) =>
     'bin/murmur.ts',
     'bin/murmur-for-python.ts',
     'runner/sidecar/pool-worker.ts',
+    'runner/sidecar/serve-client.ts',
     'runner/ssh/agent/main.ts',
     'runner/sidecar/model-file-process.ts',
     'api/index.ts',

@@ -30,8 +30,6 @@ os.environ["KERAS_BACKEND"] = "jax"
 os.environ["XLA_FLAGS"] = "--xla_force_host_platform_device_count=2"
 # The models are so small that optimizing their steps would take longer than running them.
 os.environ["JAX_DISABLE_MOST_OPTIMIZATIONS"] = "1"
-# The tests start hundreds of peer processes, each of which would compile the same bundle.
-os.environ["NODE_COMPILE_CACHE"] = str(Path(__file__).parents[2] / "node_modules/.cache/compiled")
 torch.set_num_threads(1)
 
 # The tests must not join the run of a launcher that started them.

@@ -39,7 +39,8 @@ def add_noise(model, optimizer, steps):
 
 def test_a_relay_keeps_its_budget(tmp_path, monkeypatch):
     # A copy of the sidecar finds no WebRTC addon, and nothing listens at the announced addresses, as behind a NAT.
-    shutil.copy(node.SCRIPTS / "sidecar.mjs", tmp_path)
+    for name in ("sidecar.mjs", "serve-client.cjs"):
+        shutil.copy(node.SCRIPTS / name, tmp_path)
     monkeypatch.setattr(node, "SCRIPTS", tmp_path)
     host = f"127.0.0.1:{free_port()}"
     hidden = {"listen": ANY_PORT, "announce": f"127.0.0.1:{free_port()}", "join": host, "relay": host}

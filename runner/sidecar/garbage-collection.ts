@@ -9,13 +9,12 @@ const SMALL_MODEL_PARAMETERS = 2 ** 20;
 const LARGE_MODEL_PARAMETERS = 2 ** 26;
 
 /**
- * Tunes V8 for a small heap that refers to large, short-lived buffers. V8 counts those toward a full collection, but not
- * toward one of the young generation, which frees them at a fiftieth of the cost. Returns a function to call whenever
- * updates have become garbage.
+ * Sets V8's flags for loading the sidecar, when the heap should grow quickly. The code cache is saved and loaded under
+ * these flags, because V8 rejects code that was saved under others.
  */
-export function tuneGarbageCollection(): () => void {
+export function useStartupFlags(): void {
   for (const flag of [
-    '--semi-space-growth-factor=1',
+    '--semi-space-growth-factor=2',
     '--heap-growing-percent=100',
     '--no-concurrent-array-buffer-sweeping',
     '--no-parallel-scavenge',
@@ -23,6 +22,16 @@ export function tuneGarbageCollection(): () => void {
     '--expose-gc',
   ])
     setFlagsFromString(flag);
+}
+
+/**
+ * Tunes V8 for a small heap that refers to large, short-lived buffers. V8 counts those toward a full collection, but not
+ * toward one of the young generation, which frees them at a fiftieth of the cost. Returns a function to call whenever
+ * updates have become garbage.
+ */
+export function tuneGarbageCollection(): () => void {
+  useStartupFlags();
+  setFlagsFromString('--semi-space-growth-factor=1');
   const collect: (options: { type: 'minor' }) => void = runInNewContext('gc');
   let lowest = Number.POSITIVE_INFINITY;
   return () => {

@@ -2,116 +2,19 @@
  * The child process that serves a user's own training loop. It answers one request per line of standard input, and
  * leaves the swarm when that stream closes, which it also does if the parent dies. See README.md.
  */
-import { failureLine, logLine } from './output-lines.ts';
-import { proxyToSimulator, SIMULATOR_VARIABLE } from './simulator-proxy.ts';
 import '../../src/support/polyfill.ts';
-import { createInterface } from 'node:readline';
-import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { isFailure } from '../../src/support/errors.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
-import { allowHeadroom, tuneGarbageCollection } from './garbage-collection.ts';
-import { LoopLog } from './loop-log.ts';
-import { departureSchema, HEARTBEAT, HEARTBEAT_MS, parseRequest } from './messages.ts';
-import { openSidecar } from './open-sidecar.ts';
-import { rescueFrom } from './rescue.ts';
-import { Session, slotValuesFor } from './session.ts';
-import { TransferBuffer } from './transfer-buffer.ts';
-
-/** Time for the other side of a failed handshake to ask for this peer's description, so that both can name the difference. */
-const LINGER_MS = 500;
-
-const collectGarbage = tuneGarbageCollection();
-let session: Session | null = null;
-let served = Promise.resolve();
-let isExiting = false;
-let hasCrashed = false;
-/** The time at which the pending request arrived, or null if there is none. */
-let pendingSinceMs: number | null = null;
-
-const log = new LoopLog(systemClock, (level, line) => process.stderr.write(logLine(level, line)));
-
-function sendHeartbeat(): void {
-  if (pendingSinceMs === null || systemClock.nowMs() - pendingSinceMs < HEARTBEAT_MS) return;
-  process.stdout.write(`${JSON.stringify(HEARTBEAT)}\n`);
-}
-
-function yieldToIo(): Promise<void> {
-  // Most updates are garbage as soon as they have been applied.
-  collectGarbage();
-  return new Promise(setImmediate);
-}
-
-async function respond(message: unknown): Promise<object> {
-  const request = parseRequest(message);
-  if (request.op !== 'open') return session!.handle(request);
-  if (request.inGroup) setInterval(sendHeartbeat, HEARTBEAT_MS);
-  const model = modelLayoutOf(request.tensors);
-  allowHeadroom(model.trainable.size);
-  const opened = await openSidecar(request, model, log, yieldToIo);
-  session = new Session(model, opened, log, TransferBuffer.create(slotValuesFor(model), opened.sidecar.weights.pool));
-  return session.opening;
-}
-
-async function exit(status: number, reason: string): Promise<void> {
-  if (isExiting) return;
-  isExiting = true;
-  // The client has the first error already, and a failure while leaving would only hide it.
-  await session?.close(reason).catch(() => {});
-  process.exit(status);
-}
-
-/** Saves what it can after an error that nothing expected, and exits. The client raises the error at its next request. */
-async function crash(error: unknown): Promise<void> {
-  if (hasCrashed) return;
-  hasCrashed = true;
-  const wasExiting = isExiting;
-  isExiting = true;
-  const failure = await rescueFrom(error, session, systemClock);
-  // The loop may not send another request for a long time, or ever.
-  if (pendingSinceMs === null || wasExiting) log.warn(failure.message);
-  process.stdout.write(failureLine(failure));
-  process.stdout.write('', () => process.exit(1));
-}
-
-async function serve(message: unknown): Promise<void> {
-  if (isExiting) return;
-  pendingSinceMs = systemClock.nowMs();
-  try {
-    const response = await respond(message);
-    if (hasCrashed) return;
-    process.stdout.write(`${JSON.stringify(response)}\n`);
-    pendingSinceMs = null;
-    // The updates that the loop has just collected are garbage now.
-    if ('pieces' in response) collectGarbage();
-  } catch (error) {
-    if (!isFailure(error)) return crash(error);
-    const isMismatch =
-      ['TENSORS_DIFFER', 'MANIFEST_MISMATCH'].includes(error.code) ||
-      (error.code === 'CONFIG_INVALID' && session !== null);
-    if (isMismatch) await new Promise((resolve) => setTimeout(resolve, LINGER_MS));
-    process.stdout.write(failureLine(error));
-    await exit(1, `of the error ${error.code}`);
-  }
-}
-
-function receive(line: string): void {
-  const message = JSON.parse(line);
-  if (message?.op === 'leave') void exit(0, departureSchema.parse(message).reason);
-  else served = served.then(() => serve(message));
-}
+import { enableCodeCache } from '../../peer/machine/code-cache.ts';
+import { useStartupFlags } from './garbage-collection.ts';
+import { proxyToSimulator, SIMULATOR_VARIABLE } from './simulator-proxy.ts';
 
 // Terminals and Slurm signal all processes of a job. The loop may want to handle the signal and finish first.
-for (const signal of ['SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
-process.on('SIGTERM', () => session?.interrupt());
+for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM', 'SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => {});
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
-
-// Node passes unhandled rejections to this handler too.
-process.on('uncaughtException', (error) => void crash(error));
 
 const simulator = process.env[SIMULATOR_VARIABLE];
 if (simulator) proxyToSimulator(simulator);
 else {
-  createInterface({ input: process.stdin })
-    .on('line', receive)
-    .on('close', () => void exit(0, 'the training script has exited or was killed'));
+  useStartupFlags();
+  enableCodeCache('sidecar');
+  await import('./serve-client.ts');
 }

@@ -29,12 +29,15 @@ export function formatPercent(share: number | null): string {
 
 /** Scores of this magnitude or more are printed in exponential notation. */
 const EXPONENTIAL_FROM = 1e9;
+/** Creating a format takes far longer than using it. */
+let threeDigits: Intl.NumberFormat | undefined;
 
 /** Formats an accuracy as a percentage ("97.80 %"), and a loss or error with three significant digits ("1.88"). */
 export function formatScore(score: number | null, metric: MetricName): string {
   if (metric === 'accuracy' || score === null) return formatPercent(score);
   if (Math.abs(score) >= EXPONENTIAL_FROM) return score.toExponential(2);
-  return score.toLocaleString('en-US', { minimumSignificantDigits: 3, maximumSignificantDigits: 3 });
+  threeDigits ??= new Intl.NumberFormat('en-US', { minimumSignificantDigits: 3, maximumSignificantDigits: 3 });
+  return threeDigits.format(score);
 }
 
 /** Formats a duration, such as "0.42 s", "12.3 s", "3 min 5 s" or "2 h 10 min". */

@@ -67,7 +67,7 @@ describe('a run that is training', () => {
   });
 });
 
-test('a simulated run gets a larger heap, and reports being killed by the system', async () => {
+test('a large simulation gets a larger heap, and reports being killed by the system', async () => {
   const script = `
     import { getHeapStatistics } from 'node:v8';
     console.error('heap', getHeapStatistics().heap_size_limit);
@@ -75,7 +75,7 @@ test('a simulated run gets a larger heap, and reports being killed by the system
     export { default } from './small.mjs';
   `;
   await workplace.write('killed.mjs', script);
-  const { status, stderr } = await workplace.run('run', 'killed.mjs', '--mode', 'simulated');
+  const { status, stderr } = await workplace.run('run', 'killed.mjs', '--mode', 'simulated', '--peers', '17');
   expect(status).toBe(1);
   expect(stderr).toMatch(/\nmurmur: the simulation was killed by SIGKILL; .*--peers\n$/);
   const [usual, large] = [...stderr.matchAll(/^heap (\d+)$/gm)].map(([, bytes]) => Number(bytes));

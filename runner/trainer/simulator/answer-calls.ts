@@ -10,7 +10,7 @@ import {
 } from './call-channel.ts';
 
 /** The handler of each method, by name. */
-type Answers = Readonly<Record<string, (argument: never) => unknown>>;
+export type Answers = Readonly<Record<string, (argument: never) => unknown>>;
 
 /**
  * The main loop of a thread that serves `BlockingCalls`. It handles one call at a time, earliest deadline first, and

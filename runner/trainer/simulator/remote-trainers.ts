@@ -5,6 +5,7 @@ import { isGpu } from '../../../trainer/compute/compute.ts';
 import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import type { VirtualTrainer } from '../../simulator/virtual-replica.ts';
 import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
 import { BlockingCalls } from './blocking-calls.ts';
@@ -13,6 +14,13 @@ import type { TrainerCall, TrainersLoad } from './trainers-thread.ts';
 
 /** The number of threads is limited because each holds its own copy of the data set. */
 const MAX_THREADS = 8;
+/** With fewer multiply-adds per step, a thread costs more to start and to call than it saves. */
+const MULTIPLY_ADDS_PER_THREAD = 2 ** 22;
+
+function usefulThreads({ model, peers, training }: Manifest): number {
+  const multiplyAdds = peers * training.batchSize * modelSpecOf(model.topology).multiplyAdds;
+  return Math.min(peers, MAX_THREADS, Math.ceil((multiplyAdds + 1) / MULTIPLY_ADDS_PER_THREAD));
+}
 
 /** A worker thread, and the IDs of its trainers that can be freed because their peers crashed. */
 interface Host {
@@ -36,10 +44,10 @@ export class RemoteTrainers implements VirtualTrainers {
   async load(manifest: Manifest): Promise<void> {
     const isOnGpu = manifest.backend !== null && isGpu(manifest.backend);
     const processors = availableParallelism();
-    const threads = isOnGpu ? 1 : Math.min(processors, manifest.peers, MAX_THREADS);
+    const threads = isOnGpu ? 1 : Math.min(processors, usefulThreads(manifest));
     // Divide the CPUs, or the native kernels of every thread would use all of them.
     const argument: TrainersLoad = { manifest, kernelThreads: Math.floor(processors / threads) };
-    const body = new URL('./trainers-thread.js', import.meta.url);
+    const body = new URL('./start-thread.js', import.meta.url);
     const showOtherGpus = setTensorFlowEnvironment();
     this.#hosts = Array.from({ length: threads }, () => ({ calls: new BlockingCalls(body), forgotten: [] }));
     await Promise.all(
@@ -75,6 +83,12 @@ export class RemoteTrainers implements VirtualTrainers {
     const trainer = new RemoteTrainer({ calls: host.calls, clock }, number, start);
     this.#held.register(trainer, [host, number]);
     return trainer;
+  }
+
+  /** Call this after a run, when a thread has compiled all that the next run will need. */
+  async saveCodeCache(): Promise<void> {
+    const { calls } = this.#hosts[0]!;
+    await calls.eventualAnswerTo(calls.ask({ method: 'saveCodeCache', argument: undefined, dueMs: 0 }));
   }
 
   /** Terminates the threads. Must always be called, because they keep the process alive. */

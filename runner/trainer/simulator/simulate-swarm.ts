@@ -96,6 +96,7 @@ async function simulate(
         ? { trace: (peer, what) => folder.trace(traceLine(time.nowMs() - startMs, peer, what)) }
         : {}),
     });
+    await trainers.saveCodeCache();
     for (const [k, values] of replicas.entries()) {
       await folder.tryWrite(`replicas/${survivors[k]}.int32`, new Uint8Array(values.buffer));
     }

@@ -12,6 +12,7 @@ import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type { RoundInput } from '../../../peer/learner/learner-host.ts';
 import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import { dataCacheFolder } from '../../../peer/machine/cache-folder.ts';
+import { saveCodeCache } from '../../../peer/machine/code-cache.ts';
 import { withTransfer } from '../../../peer/machine/thread-calls.ts';
 import type { Adoption } from '../../../peer/replica/replica-host.ts';
 import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
@@ -30,7 +31,7 @@ import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import { createTrainerRunner, type TrainerComponents, type TrainerInit } from '../../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import { answerCalls } from './answer-calls.ts';
+import { type Answers, answerCalls } from './answer-calls.ts';
 import type { CallChannel } from './call-channel.ts';
 import { measureStepMs } from './measure-step.ts';
 import { FrameUnpacker, type PackedFrames } from './packed-frames.ts';
@@ -132,7 +133,7 @@ function of<T>(answer: (trainer: RoundRunner, argument: T, unpacker: FrameUnpack
   };
 }
 
-await answerCalls(workerData as CallChannel, {
+const answers: Answers = {
   load,
   measure: () => measureStepMs({ ...siteOf(0), clock: systemClock }, manifest.training.batchSize),
   createLearner: ({ trainer, argument }: TrainerCall<Pick<TrainerStart, 'shard' | 'forgotten'>>) => {
@@ -141,6 +142,7 @@ await answerCalls(workerData as CallChannel, {
     learners.set(trainer, new LearnerRunner(trainerSetupOf(site, manifest), site.clock, argument.shard));
   },
   learner: ({ trainer, argument }: TrainerCall<LearnerCall>) => answerCall(learners.get(trainer)!, argument),
+  saveCodeCache,
   start: ({ trainer: number, atMs, argument }: TrainerCall<TrainerStart>) => {
     for (const former of argument.forgotten) hosted.delete(former);
     nowMs = atMs;
@@ -165,4 +167,8 @@ await answerCalls(workerData as CallChannel, {
   snapshot: of((trainer) => trainer.snapshot()),
   adopt: of((trainer, adoption: Adoption) => trainer.adopt(adoption)),
   checkpoint: of((trainer, head: CheckpointHead) => trainer.checkpoint(head)),
-});
+};
+
+export function serveTrainers(): Promise<never> {
+  return answerCalls(workerData as CallChannel, answers);
+}

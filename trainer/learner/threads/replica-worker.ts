@@ -16,6 +16,7 @@ import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
 import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type { RoundInput, SavedModel } from '../../../peer/learner/learner-host.ts';
 import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
+import { saveCodeCache } from '../../../peer/machine/code-cache.ts';
 import { serve, withTransfer } from '../../../peer/machine/thread-calls.ts';
 import type { Adoption, ArrivedFrame, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
@@ -148,6 +149,7 @@ serve(parentPort!, {
   learner: async ({ replica, argument: { shard, ...call } }: ReplicaCall<LearnerCall & { readonly shard: number }>) => {
     if (call.method !== 'start') {
       const result = await answerCall(learners.get(replica)!, call);
+      if (call.method === 'save') saveCodeCache();
       return withTransfer(result, ...transferablesOf(call.method, result));
     }
     components ??= loadComponents();
@@ -170,6 +172,7 @@ serve(parentPort!, {
   }),
   saveModel: async ({ replica }: ReplicaCall<undefined>): Promise<SavedModel> => {
     const bytes = await trainers.get(replica)!.saveModel();
+    saveCodeCache();
     return storeModel(init.modelFolder, shards.get(replica)!, bytes);
   },
   rollBack: forReplica((trainer) => trainer.rollBack()),

@@ -1,5 +1,4 @@
-import { enableCodeCache } from '../../../peer/machine/compile-cache.ts';
+import { enableCodeCache } from '../../../peer/machine/code-cache.ts';
 
-// Enable the compile cache before importing any large module.
-enableCodeCache();
+enableCodeCache('replica-thread');
 await import('./replica-worker.ts');

@@ -1,0 +1,5 @@
+import { enableCodeCache } from '../../../peer/machine/code-cache.ts';
+
+enableCodeCache('simulator-thread');
+const { serveTrainers } = await import('./trainers-thread.ts');
+await serveTrainers();
