@@ -68,6 +68,8 @@ function project({ exclude = [], ...options }: Options): TestProjectInlineConfig
       hookTimeout: TIMEOUT_MS,
       maxWorkers: availableParallelism(),
       execArgv: V8_FLAGS,
+      // `npm test` starts vitest several times, and each would transform the same sources again.
+      experimental: { fsModuleCache: true },
       ...options,
     },
   };

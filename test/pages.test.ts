@@ -84,7 +84,7 @@ const table = [
   ...Array.from({ length: 40 }, (_, i) => `${11 + (i % 7)}.5,${i % 3}.25,${i % 2}`),
 ].join('\n');
 
-test('every scenario script on a page resolves to a manifest', async () => {
+test('every scenario script on a page resolves to a manifest', { tags: 'slow' }, async () => {
   const scripts = pages
     .flatMap((page) => [...read(page).matchAll(/^```ts\n(import .*?)^```/gms)].map(([, text]) => text!))
     .filter((script) => script.includes('export default'));

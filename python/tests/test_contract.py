@@ -12,16 +12,14 @@ from support import PINNED_PLAN, assert_agree, events_in, in_process, places
 STEPS, BAD_STEP = 64, 24
 # A fast peer may have taken all the steps of the first run, and must have some left in the second.
 RESUMED_STEPS = 160
-# A detector's run takes a minute on two idle cores.
-RUN_TIMEOUT = 600
 
 
 def run_peer(send, client, runs):
     module, _, backend = client.partition("-")
     os.environ["KERAS_BACKEND"] = backend
     loops = importlib.import_module(f"clients.with_{module}")
-    # The detector is large enough to be streamed by default. The last run of every client has the default plan.
-    os.environ[PINNED_PLAN] = "" if module == "ultralytics" else "1"
+    # The last run of every client has the default plan.
+    os.environ[PINNED_PLAN] = "1"
     for options, plan in runs[:-1]:
         send(loops.train(options, plan))
     del os.environ[PINNED_PLAN]
@@ -62,7 +60,7 @@ def runs(request, tmp_path_factory):
         in_process(run_peer, second, runs_of(1, all_places, folder)) as (_, receive_second),
     ):
         names = "shared", "resumed", "compressed", "reloaded"
-        results = {name: (receive_first(RUN_TIMEOUT), receive_second()) for name in names}
+        results = {name: (receive_first(), receive_second()) for name in names}
     return {**results, "folder": folder, "is_detector": first == "ultralytics"}
 
 

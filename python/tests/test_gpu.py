@@ -25,7 +25,7 @@ from murmuration._torch import group as _group
 from murmuration._torch import stage_buffer
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
-from support import ROOT, faults_in, in_process, places
+from support import PINNED_PLAN, ROOT, faults_in, in_process, places
 
 # Each has a kernel for CUDA and MPS in native_functions.yaml of PyTorch 2.1, or is composed of such.
 PORTABLE_OPERATORS = {
@@ -59,9 +59,11 @@ class Pull(torch.optim.Optimizer):
 
 
 def train(gpu, options, devices, folder):
+    os.environ[PINNED_PLAN] = "1"
+    _doctor.Model.SHAPES = ((400, 400), (64, 64, 3, 3), (128, 128))
     model = _doctor.Model(devices[0])
     model.half_matrix = torch.nn.Parameter(model.half_matrix.data.cpu().to(devices[-1]))
-    model.matrix.grad = torch.ones(2500, 2500).to(devices[0])
+    model.matrix.grad = torch.ones(model.matrix.shape).to(devices[0])
     optimizer = Pull(model, options.get("shard", 0))
 
     def take_steps(count):

@@ -187,7 +187,7 @@ def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
     cores = "import os from 'os'; import m from 'module'; os.availableParallelism = () => %d; m.syncBuiltinESMExports()"
     commands = [[*program, "--import", f"data:text/javascript,{cores % count}", script] for count in (8, 1)]
     monkeypatch.setattr(node, "command_of", lambda _: commands.pop())
-    models = [nn.ParameterList([torch.ones(2**13, 2**13)]) for _ in range(2)]
+    models = [nn.ParameterList([torch.ones(2**12, 2**12)]) for _ in range(2)]
     swarms = join_all(models, [None, None])
     threads = [psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms]
 
@@ -196,7 +196,7 @@ def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
         while swarm.steps < STEPS or min(each._syncs.streamed_entries for each in swarms) < 2 * model[0].numel():
             # The rows move toward 2. Rows that only shrink would count as weight decay, which is averaged.
             model[0].data[swarm.shard :: 64].mul_(0.9).add_(0.2)
-            time.sleep(0.2)
+            time.sleep(0.1)
             swarm.step()
 
     in_threads(train, models, swarms)

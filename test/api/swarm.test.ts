@@ -72,7 +72,10 @@ test.each(['partial', 'all-reduce'])(
 test('with no exchange setting, a custom learner trains with the adaptive strategy', async () => {
   const { exchange: _, ...untuned } = definition;
   const types = new Set<string>();
-  const [first, second] = await simulate(untuned, { onEvent: ({ type }) => types.add(type) });
+  const [first, second] = await simulate(
+    { ...untuned, limits: { samples: 600 } },
+    { onEvent: ({ type }) => types.add(type) },
+  );
   expect(types).toContain('tuned');
   expect(plain(first!.tensors)).toEqual(optimum);
   expect(second!.tensors).toEqual(first!.tensors);

@@ -16,5 +16,6 @@ test.each(OTHER_VERSIONS)('two peers train on Node %i, and the same build of Ten
   const settings = '--set target.value=0.5 --set limits.samples=40000 --set control=null';
   const output = await shell(`${murmur} run quickstart --peers 2 --backend wasm ${settings}`, place);
   expect(output).toMatch(/^shared weights +equal on all peers$/m);
-  expect(await shell(`${murmur} setup tensorflow --check`, place)).toMatch(/^tensorflow works.*\n$/);
+  const env = { MURMUR_TENSORFLOW: process.env['TEST_TENSORFLOW'] ?? process.env['MURMUR_TENSORFLOW'] };
+  expect(await shell(`${murmur} setup tensorflow --check`, { ...place, env })).toMatch(/^tensorflow works.*\n$/);
 });

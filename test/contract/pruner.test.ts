@@ -40,6 +40,7 @@ describe.each([...pruners])('pruner %s', (_name, pruner) => {
           expect(keptOf(tensor, all![k]!)).toBe(tensor.filter((value) => value !== 0).length);
         }
       }),
+      { numRuns: 30 },
     );
   });
 

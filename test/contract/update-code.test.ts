@@ -58,10 +58,8 @@ function expectSound({ positions, offset, values }: Delta, { range }: CodecConte
     expect(values.length).toBe(range.high - range.low);
   } else {
     expect(values.length).toBe(positions.length);
-    for (let i = 0; i < positions.length; i++) {
-      expect(positions[i]! >= range.low && positions[i]! < range.high).toBe(true);
-      if (i > 0) expect(positions[i]! > positions[i - 1]!).toBe(true);
-    }
+    expect(positions.every((position) => position >= range.low && position < range.high)).toBe(true);
+    expect(positions.every((position, i) => i === 0 || position > positions[i - 1]!)).toBe(true);
   }
   expect(values.every((value) => Math.abs(value) <= MAX_MAGNITUDE)).toBe(true);
 }
@@ -87,11 +85,11 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
         fc.property(cases, ({ residual, positions, context }) => {
           const { delta } = code.encode(residual, positions, context);
           const touched = new Set(positions ?? residual.keys());
-          delta.values.forEach((value, k) => {
+          const wrong = delta.values.filter((value, k) => {
             const position = delta.positions === null ? delta.offset + k : delta.positions[k]!;
-            if (value !== 0) expect(touched.has(position)).toBe(true);
-            if (value !== 0) expect(Math.sign(value)).toBe(residual[position]! < 0 ? -1 : 1);
+            return value !== 0 && (!touched.has(position) || Math.sign(value) !== (residual[position]! < 0 ? -1 : 1));
           });
+          expect(wrong).toHaveLength(0);
         }),
       );
     });

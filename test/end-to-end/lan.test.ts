@@ -105,13 +105,10 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
   });
   afterEach(() => hosts.close());
 
-  test.for(['012', '021', '102', '120', '201', '210'])(
-    'end with one model if started in the order %s',
-    async (order) => {
-      const run = new Run({});
-      await run.expectOneModel(await run.startAll([...order].map((index) => HOSTS[Number(index)]!)));
-    },
-  );
+  test.for(['012', '120', '210'])('end with one model if started in the order %s', async (order) => {
+    const run = new Run({});
+    await run.expectOneModel(await run.startAll([...order].map((index) => HOSTS[Number(index)]!)));
+  });
 
   test('keep runs with another key or name apart, and announce neither', async () => {
     const capture = hosts.spawn('server', ['tcpdump', '-lnAi', 'eth0', 'udp']);

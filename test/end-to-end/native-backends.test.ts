@@ -35,7 +35,7 @@ test('peers train on TensorFlow and finish with identical weights', needing(tens
   expect(summary).toMatchObject({ backend: tensorflow, converged: true, fingerprintsEqual: true });
 });
 
-test('peers select the best available backend', async () => {
+test('peers select the best available backend', needing(tensorflow), async () => {
   const ended = await workplace.run('run', 'small.mjs', '--json', '--set', 'control=null');
   expect(ended.status, ended.stderr).toBe(0);
   expect(JSON.parse(ended.stdout)).toMatchObject({ backend: bestBackend, converged: true });

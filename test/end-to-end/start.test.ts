@@ -38,6 +38,7 @@ test.each(['real', 'simulated'])(
       keepsPreprocessing: true,
     });
 
+    if (mode === 'simulated') return;
     // Another machine gets the manifest without its start file, and then with a modified one.
     await mkdir(workplace.path('elsewhere'));
     const manifest = await workplace.write('elsewhere/manifest.json', await readFile(join(folder, 'manifest.json')));

@@ -8,9 +8,14 @@ const SWIFTSHADER = '/usr/lib/chromium/vk_swiftshader_icd.json';
 
 const folderOf = (backend: string) => process.env['MURMUR_TENSORFLOW'] || resolve('.cache', backend);
 
+/** A peer probes each installed backend in a process of its own, so only the backend's suite gets to see it. */
+export const NO_BACKEND_ENV = {
+  MURMUR_TENSORFLOW: resolve('.cache/no-backend'),
+  TEST_TENSORFLOW: folderOf('tensorflow'),
+};
+
 export const TENSORFLOW_ENV = { MURMUR_TENSORFLOW: folderOf('tensorflow') };
 
-/** WebGPU has its own folder, because every peer of the other suites would probe it. */
 export const WEBGPU_ENV = {
   MURMUR_TENSORFLOW: folderOf('webgpu'),
   VK_ICD_FILENAMES: process.env['VK_ICD_FILENAMES'] ?? (existsSync(SWIFTSHADER) ? SWIFTSHADER : undefined),

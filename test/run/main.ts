@@ -2,7 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Argument, Option, program } from 'commander';
-import { backendInstallation, TENSORFLOW_ENV, WEBGPU_ENV } from './backends.ts';
+import { backendInstallation, NO_BACKEND_ENV, TENSORFLOW_ENV, WEBGPU_ENV } from './backends.ts';
+import { buildIfNeeded } from './build.ts';
 import { type Lane, npmScript, succeeds } from './commands.ts';
 import { Journal, namesIn } from './journal.ts';
 import { needsPython, PYTHON, PYTHON_LINTERS, pytest, pythonInstallation, RELEASE } from './python.ts';
@@ -41,7 +42,7 @@ else journal.clear();
 for (const name of flags.leaveOut ? namesIn(flags.leaveOut) : [])
   journal.add({ name, passed: 0, skipped: 1, failures: [] });
 
-Object.assign(process.env, TENSORFLOW_ENV, {
+Object.assign(process.env, NO_BACKEND_ENV, {
   MURMUR_PYTHON: PYTHON,
   TEST_JOURNAL: journal.path,
   TEST_ALLOW_SKIPS: String(flags.allowSkips),
@@ -53,12 +54,14 @@ function vitest(selected: readonly Suite[], options: readonly string[], env = {}
   if (selected.length === 0) return [];
   const filter = `--tagsFilter=${filterOf(selected, 'node')}`;
   const argv = [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', filter, '--passWithNoTests', ...options];
-  return [{ name: ['vitest', ...options].join(' '), argv, env: { ...env, TEST_SUITES: selected.join() } }];
+  return [
+    { name: ['vitest', selected.join(), ...options].join(' '), argv, env: { ...env, TEST_SUITES: selected.join() } },
+  ];
 }
 
 /** Runs projects of vitest.config.ts, for the suites that need no process of their own. */
 function projects(...names: readonly string[]): Lane {
-  const selected = suites.filter((suite) => suite !== 'webgpu' && !(suite === 'slow' && shard));
+  const selected = suites.filter((suite) => suite !== 'native' && suite !== 'webgpu' && !(suite === 'slow' && shard));
   return vitest(
     selected,
     names.map((name) => `--project=${name}`),
@@ -81,7 +84,7 @@ async function run(...lanes: readonly Lane[]): Promise<boolean> {
   return !hasFailed;
 }
 
-if (await run([npmScript('build')], pythonInstallation(suites))) {
+if (await run(buildIfNeeded(), pythonInstallation(suites))) {
   // The release rewrites the bundles of the Python package, so no test can run beside it.
   await run(journal.names().has(RELEASE.name) ? [] : onlyIn('registries', [RELEASE]), [
     ...backendInstallation(suites),
@@ -95,6 +98,7 @@ if (await run([npmScript('build')], pythonInstallation(suites))) {
   await run(
     [
       ...projects('real-time'),
+      ...onlyIn('native', vitest(['native'], [], TENSORFLOW_ENV)),
       ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV)),
       ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : []),
     ],

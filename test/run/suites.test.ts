@@ -1,9 +1,11 @@
+import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { cpuSecondsOfProcessTree } from './cpu-time.ts';
 import { namesIn } from './journal.ts';
 import { filterOf, SUITES, suiteOf, suitesIn, suitesNamed, TAGS, testFiles } from './suites.ts';
-import { summaryOf } from './summary.ts';
+import { cpuTimesOf, summaryOf } from './summary.ts';
 
 function isSelected(filter: string, tags: readonly string[]): boolean {
   const holds = (term: string) => (term.startsWith('not ') ? !tags.includes(term.slice(4)) : tags.includes(term));
@@ -47,6 +49,32 @@ test('.ci/run leaves out no test of an invariant or of the README', () => {
     expect(existsSync(path), path).toBe(true);
     expect(leftOut.filter((name) => name.startsWith(path))).toEqual([]);
   }
+});
+
+test('.ci/run leaves out at most ten files, and only of WebGPU, packaging or another framework', () => {
+  const leftOut = namesIn('.ci/left-out');
+  expect(leftOut.length).toBeLessThanOrEqual(10);
+  expect(leftOut.filter((name) => !/\((webgpu|registries|frameworks)\)$/.test(name))).toEqual([]);
+});
+
+test("a file's CPU time is summed over its suites and its pytest tests", () => {
+  const outcomes = Object.entries({
+    'a.ts (node)': 1,
+    'b.py::x[1 (2)]': 2,
+    'a.ts (slow)': 3,
+    'b.py::y': 2.5,
+    lint: null,
+  }).map(([name, cpuSeconds]) => ({ name, passed: 1, skipped: 0, failures: [], ...(cpuSeconds && { cpuSeconds }) }));
+  expect(cpuTimesOf(outcomes)).toEqual(['    4.5 s  b.py', '    4.0 s  a.ts']);
+});
+
+test.runIf(process.platform === 'linux')('the CPU time includes that of a grandchild', () => {
+  const before = cpuSecondsOfProcessTree();
+  const own = process.cpuUsage();
+  const spin = 'while (process.cpuUsage().user < 300_000);';
+  spawnSync('sh', ['-c', `"$0" -e '${spin}'; true`, process.execPath]);
+  const { user, system } = process.cpuUsage(own);
+  expect(cpuSecondsOfProcessTree() - before - (user + system) / 1e6).toBeGreaterThan(0.25);
 });
 
 test('a run ends with its failures, its totals and the suites that it left out', () => {

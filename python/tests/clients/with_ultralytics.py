@@ -1,3 +1,4 @@
+import json
 from pathlib import Path
 
 import torch
@@ -8,8 +9,15 @@ import murmuration.ultralytics
 from . import task
 
 
+def tiny_detector(folder):
+    backbone = [[-1, 1, "Conv", [width, 3, 2]] for width in (8, 16, 16)]
+    folder.mkdir(exist_ok=True)
+    (folder / "tiny.yaml").write_text(json.dumps({"nc": 3, "backbone": backbone, "head": [[[2], 1, "Detect", ["nc"]]]}))
+    return yolo_boxes.offline_model(folder, folder / "tiny.yaml")
+
+
 def train(options, plan):
-    model = yolo_boxes.offline_model(plan.folder / f"settings-{options['shard']}", "yolov8n.yaml")
+    model = tiny_detector(plan.folder / f"settings-{options['shard']}")
     callback = murmuration.ultralytics.attach(model, **options)
     seen, losses, observed = [], [], {}
 
@@ -55,7 +63,7 @@ def train(options, plan):
 
 def train_and_reload(options, path):
     folder = path.with_suffix("")
-    model = yolo_boxes.offline_model(folder, "yolov8n.yaml")
+    model = tiny_detector(folder)
     callback = murmuration.ultralytics.attach(model, **options)
     yolo_boxes.fit(model, yolo_boxes.write_dataset(folder, 32), folder, 1, val=False)
     images = torch.rand(1, 3, 64, 64, generator=torch.Generator().manual_seed(0))

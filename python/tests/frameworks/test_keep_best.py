@@ -13,8 +13,8 @@ import yolo_boxes
 from torch.utils.data import DataLoader
 
 import murmuration
+from clients.with_ultralytics import tiny_detector
 from support import assert_agree, in_process, places
-from test_ultralytics import tiny_detector
 
 EPOCHS, STEPS, RATE = 12, 48, 0.002
 TARGETS = [np.full((2, 1), 0.2, np.float32), np.full((6, 1), 0.6, np.float32)]

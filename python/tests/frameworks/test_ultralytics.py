@@ -1,7 +1,6 @@
 """What is particular to Ultralytics. test_contract.py has what all clients promise."""
 
 import contextlib
-import json
 import os
 
 import numpy as np
@@ -10,6 +9,7 @@ import torch
 import yolo_boxes
 
 import murmuration.ultralytics
+from clients.with_ultralytics import tiny_detector
 from support import assert_agree, faults_in, in_process, places
 
 
@@ -20,7 +20,8 @@ def _require_opencv():
 
 def train(send, place, folder, settings):
     own = folder / str(place.get("shard", 0))
-    model = yolo_boxes.offline_model(own, "yolov8n.yaml")
+    # One run has a real detector, which is large enough to be streamed.
+    model = yolo_boxes.offline_model(own, "yolov8n.yaml") if "nbs" in settings else tiny_detector(own)
     murmuration.ultralytics.attach(model, name="replaced by the next line")
     callback = murmuration.ultralytics.attach(model, **place)
     # The patience counts only from the first fitness above zero, which a random number of epochs would precede.
@@ -47,13 +48,6 @@ def test_two_peers_in_one_folder_save_equal_weights(settings, tmp_path):
     assert paths[0] != paths[1]
     assert all(map(np.array_equal, *weights))
     assert [(each["steps"] > 0, faults_in(each)) for each in summaries] == [(True, [])] * 2
-
-
-def tiny_detector(folder):
-    backbone = [[-1, 1, "Conv", [width, 3, 2]] for width in (8, 16, 16)]
-    folder.mkdir(exist_ok=True)
-    (folder / "tiny.yaml").write_text(json.dumps({"nc": 3, "backbone": backbone, "head": [[[2], 1, "Detect", ["nc"]]]}))
-    return yolo_boxes.offline_model(folder, folder / "tiny.yaml")
 
 
 def count_batches(folder, interrupted_epoch, **options):

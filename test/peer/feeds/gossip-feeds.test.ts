@@ -58,7 +58,7 @@ describe('gossip feeds', () => {
     });
   });
 
-  test.each([1, 2, 3])('survive crashes (seed %i)', (seed) => {
+  test.each([1, 2, 3])('survive crashes (seed %i)', { tags: 'slow' }, (seed) => {
     const world = new SimulatedWorld({ latencyMs: 10, jitterMs: 30 });
     const random = seededRandom(seed);
     return world.run(async () => {

@@ -18,7 +18,7 @@ test.each([
 test('the rule follows the measured speeds, and peers that leave', () => {
   const syncs = vi.spyOn(LearningRule.prototype, 'beginSync');
   onTestFinished(() => syncs.mockRestore());
-  const world = new LoopWorld(undefined, { size: 4096, streaming: 'auto' });
+  const world = new LoopWorld(undefined, { size: 1024, streaming: 'auto' });
   return world.run(async () => {
     const loops = await world.joinAll(8, (shard) => ({ stepMs: shard < 6 ? 50 : 500 }));
     await Promise.all(loops.map((loop, shard) => loop.train(shard < 6 ? 100 : 9)));

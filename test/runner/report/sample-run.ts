@@ -29,8 +29,8 @@ export async function sampleRun(peers = 4, target: ScenarioDefinition['target'] 
   const startedAtMs = 1e12;
   const names = Array.from({ length: peers }, (_, index) => `12D3KooWSamplePeer${index}`);
   const quantiles = { p50: 0.31, p99: 0.92 };
+  const applied = Object.fromEntries(names.map((name) => [name, 300]));
   for (const [index, peer] of names.entries()) {
-    const applied = Object.fromEntries(names.map((name) => [name, 300]));
     const add = (seconds: number, event: object) =>
       metrics.add(index, { atMs: startedAtMs + seconds * 1000, peer, ...event } as never);
     add(1, { type: 'ready', shard: null, backend: 'wasm', parameters: 79_510, shardSamples: 2000, testSamples: 500 });
@@ -49,7 +49,8 @@ export async function sampleRun(peers = 4, target: ScenarioDefinition['target'] 
         bytesReceived: 3 * bytesSent,
         updateAgeSeconds: quantiles,
         published: 300,
-        applied,
+        // In a large swarm, only the final report has these counts.
+        applied: peers > 64 && step < 25 ? null : applied,
         footprint,
       };
       add(seconds, {

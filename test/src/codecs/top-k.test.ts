@@ -41,10 +41,8 @@ describe('a top-k selection', () => {
 
         const competing = competitors(residual, range.low, range.high, mask);
         const allowed = new Set(competing);
-        for (let i = 0; i < selected.length; i++) {
-          expect(allowed.has(selected[i]!)).toBe(true);
-          if (i > 0) expect(selected[i]!).toBeGreaterThan(selected[i - 1]!);
-        }
+        expect(selected.every((position) => allowed.has(position))).toBe(true);
+        expect(selected.every((position, i) => i === 0 || position > selected[i - 1]!)).toBe(true);
         expect(selected.length).toBeLessThanOrEqual(wanted);
         if (competing.length <= wanted) expect(selected.length).toBe(competing.length);
         else expect(selected.length).toBeGreaterThanOrEqual(0.8 * wanted);

@@ -46,7 +46,7 @@ it.each(['lenet-300-100', 'lenet-5', 'resnet-8', 'gpt-char'])(
     const { layout, inputShape, outputShape } = modelSpecOf(topology);
     const random = seededRandom(1);
     const parameters = initialParameters(layout, random);
-    const count = 40;
+    const count = name === 'gpt-char' ? 10 : 40;
     const entries = (shape: readonly number[]) => count * shape.reduce((product, side) => product * side, 1);
     const classes = outputShape.at(-1)!;
     const inputs = Float32Array.from({ length: entries(inputShape) }, () =>

@@ -75,14 +75,20 @@ describe('matrix products of the wasm backend', () => {
   });
 
   it('give the same Muon direction for any matrix shape', () => {
-    const sides = fc.tuple(fc.integer({ min: 1, max: 150 }), fc.integer({ min: 1, max: 150 }));
+    const sides = fc.tuple(fc.integer({ min: 1, max: 70 }), fc.integer({ min: 1, max: 70 }));
     // Five Newton-Schulz steps amplify a rounding error about 500 times if the matrix is nearly singular.
     const tolerance = 1e-3;
     fc.assert(
       fc.property(sides, fc.nat(), (shape, seed) =>
         expectSame(() => orthogonalize(core, normalTensor([...shape], seededRandom(seed)) as core.Tensor2D), tolerance),
       ),
-      { numRuns: 60, examples: [[[7, 7], 534577023]] },
+      {
+        numRuns: 60,
+        examples: [
+          [[7, 7], 534577023],
+          [[131, 150], 1],
+        ],
+      },
     );
     expectSame(() => orthogonalize(core, core.zeros([3, 2])));
   });

@@ -40,12 +40,12 @@ REPORT = "please report this output as a bug, and do not train on this device"
 class Model(nn.Module):
     """Is large enough to be streamed, and has two precisions and two memory formats."""
 
+    SHAPES = ((2500, 2500), (512, 512, 3, 3), (512, 512))
+
     def __init__(self, device: str) -> None:
         super().__init__()
         generator = torch.Generator().manual_seed(0)
-        matrix, filters, half = (
-            0.02 * torch.randn(shape, generator=generator) for shape in [(2500, 2500), (512, 512, 3, 3), (512, 512)]
-        )
+        matrix, filters, half = (0.02 * torch.randn(shape, generator=generator) for shape in self.SHAPES)
         self.matrix = nn.Parameter(matrix.to(device))
         self.filters = nn.Parameter(filters.contiguous(memory_format=torch.channels_last).to(device))
         self.half_matrix = nn.Parameter(half.to(device, torch.float16))

@@ -83,8 +83,8 @@ describe('framing', () => {
   it('buffers at most four times the bytes received, whatever the chunk size and declared length', async () => {
     await collect();
     const before = process.memoryUsage();
-    const bound = 2 ** 21;
-    // The prefix and six bytes of the body.
+    const bound = 2 ** 18;
+    // The prefix and seven bytes of the body.
     const claim = encodeMessage(new Uint8Array(bound)).slice(0, 10);
     const decoders = Array.from({ length: 500 }, () => new MessageDecoder(bound));
     for (const decoder of decoders) {
@@ -92,13 +92,13 @@ describe('framing', () => {
       expect(decoder.read()).toBeNull();
     }
     const tiny = decoders[0]!;
-    for (let received = 6; received < bound - 1; received++) {
+    for (let received = 7; received < bound - 1; received++) {
       tiny.push(Uint8Array.of(received));
       tiny.read();
     }
     await collect();
     const after = process.memoryUsage();
-    expect(after.heapUsed + after.arrayBuffers - before.heapUsed - before.arrayBuffers).toBeLessThan(2 ** 26);
+    expect(after.heapUsed + after.arrayBuffers - before.heapUsed - before.arrayBuffers).toBeLessThan(32 * bound);
     expect(decoders.every(({ partial }) => partial)).toBe(true);
     tiny.push(Uint8Array.of(7));
     const message = tiny.read()!;

@@ -38,7 +38,7 @@ test('a write that is larger than the memory of the ciphers leaves the connectio
   await expectManyMessagesToArrive(pair);
 });
 
-test('closed connections return the memory of their ciphers', async () => {
+test('closed connections return the memory of their ciphers', { tags: 'slow' }, async () => {
   const lasting = await connect();
   for (let batch = 0; batch < 30; batch++) {
     const connections = (await Promise.all(Array.from({ length: 100 }, connect))).flat();

@@ -168,7 +168,7 @@ describe('libp2p network', () => {
     expect(sent).toBe(50 * 100 + 30);
   });
 
-  it('delivers gossip between all peers that joined through one bootstrap peer', async () => {
+  it('delivers gossip between all peers that joined through one bootstrap peer', { tags: 'slow' }, async () => {
     const peers = MAX_GOSSIP_DEGREE + 6;
     const heard = new Map<Network, Set<string>>();
     const networks: Network[] = [];

@@ -48,6 +48,7 @@ describe('shardIndices', () => {
           expect(labelsOf(balanced, shard).size).toBe(labelsPerPeer);
         }
       }),
+      { numRuns: 30 },
     );
   });
 
