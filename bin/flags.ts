@@ -32,6 +32,7 @@ export const parseMetricsPort = whole('--metrics', 1, 65_535);
 export const parseWatchPort = whole('--port', 0, 65_535);
 const parseShard = whole('--shard', 0, MAX_PEERS - 1);
 export const parseLocalRank = whole('--local-rank', 0, MAX_PEERS - 1);
+export const parseLocalSize = whole('--local-size', 1, MAX_PEERS);
 export const parseThreads = whole('--threads', 1, MAX_PEERS);
 
 export const parseCheckpointSeconds = whole('--checkpoint-seconds', 1, 86_400);

@@ -11,6 +11,7 @@ import {
   parseBackend,
   parseCheckpointSeconds,
   parseLocalRank,
+  parseLocalSize,
   parseLogBytes,
   parseMetricsPort,
   parsePort,
@@ -63,6 +64,11 @@ export function takesPeerFlags(command: Command): Command {
       '--local-rank <k>',
       "index of this process on its host, which selects its GPU (default: the launcher's local rank)",
       parseLocalRank,
+    )
+    .option(
+      '--local-size <n>',
+      "number of peer processes on this host, which share its GPUs (default: the launcher's)",
+      parseLocalSize,
     )
     .option('--data <folder>', 'path of the data set on this machine')
     .option('--backend <name>', backendHelp, parseBackend)

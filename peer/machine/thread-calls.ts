@@ -51,6 +51,11 @@ export function serve(port: MessagePort, handlers: Handlers): void {
   });
 }
 
+/** Sends a value that answers no call. See `ThreadCalls`. */
+export function sendNotice(port: MessagePort, notice: unknown): void {
+  port.postMessage({ notice });
+}
+
 /** Serializes a thrown error. A `MurmurError` keeps its code and fields. */
 export function failureOutcome(error: unknown): Outcome {
   if (isFailure(error)) return { failure: error.failure };
@@ -70,9 +75,11 @@ export class ThreadCalls {
   #nextId = 0;
   #ended: Error | null = null;
 
-  constructor(worker: Worker) {
+  constructor(worker: Worker, onNotice: (notice: never) => void = () => {}) {
     this.#worker = worker;
-    worker.on('message', (answer: Answer) => this.#settle(answer));
+    worker.on('message', (message: Answer | { notice: never }) =>
+      'notice' in message ? onNotice(message.notice) : this.#settle(message),
+    );
     worker.on('error', (error) => this.#end(error instanceof Error ? error : new Error(String(error))));
     worker.on('exit', (code) => this.#end(new Error(`a worker thread exited with status ${code}`)));
   }

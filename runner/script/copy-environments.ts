@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { formatSharedKey, KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
-import { gpuShare, parseGpuList, parseVisibleDevices } from '../../trainer/compute/gpu-assignment.ts';
-import { nvidiaSmi } from '../../trainer/machine/nvidia-gpus.ts';
+import { gpuShare, parseVisibleDevices } from '../../trainer/compute/gpu-assignment.ts';
+import { computeGpus } from '../../trainer/machine/nvidia-gpus.ts';
 
 /** By default, JAX and TensorFlow reserve most of a GPU's memory at their first operation. */
 const WITHOUT_PREALLOCATION = { XLA_PYTHON_CLIENT_PREALLOCATE: 'false', TF_FORCE_GPU_ALLOW_GROWTH: 'true' };
@@ -70,7 +70,7 @@ export function machineShares(
 }
 
 export function visibleGpus({ CUDA_VISIBLE_DEVICES: visible }: NodeJS.ProcessEnv): string[] {
-  return visible === undefined ? parseGpuList(nvidiaSmi('-L')) : parseVisibleDevices(visible);
+  return visible === undefined ? computeGpus() : parseVisibleDevices(visible);
 }
 
 function loopback(port: number): string {

@@ -9,6 +9,7 @@ const PRINTED_CODES: readonly string[] = [
   'COMPRESSION_UNFINISHED',
   'BATCH_NORM_NON_IID',
   'BATCH_NORM_SPLIT',
+  'DEVICE_MEMORY_LOW',
 ];
 
 /** Prints peer warnings, at most once per code and peer. A message that several peers report is printed once. */

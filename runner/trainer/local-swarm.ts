@@ -171,6 +171,7 @@ class LocalSwarm implements Workload<PeerExit> {
       ...(ownFolders === null || manifest.data.paths !== undefined ? [] : ['--data', ownFolders[first]!]),
       ...shards.flatMap((shard) => ['--shard', `${shard}`]),
       ...['--threads', `${threads}`, '--local-rank', `${this.processes.indexOf(shards)}`],
+      ...['--local-size', `${this.processes.length}`],
       ...(first === 0 && restarts === 0 ? ['--listen', joined] : ['--listen', addressOf(first, 0), '--join', joined]),
     ];
   }

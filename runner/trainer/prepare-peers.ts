@@ -28,6 +28,7 @@ export interface PeerSettings {
   readonly shards?: readonly number[] | undefined;
   readonly threads?: number | undefined;
   readonly localRank?: number | undefined;
+  readonly localSize?: number | undefined;
   readonly data?: string | undefined;
   readonly backend?: BackendName | undefined;
   readonly state?: string | undefined;
@@ -79,7 +80,8 @@ async function run(
 ): ReturnType<PreparedPeers['run']> {
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, signal));
   if (signal.aborted) return { converged: false, reports: [] };
-  setTensorFlowEnvironment(settings.localRank ?? localPlace(process.env).localRank);
+  const local = localPlace(process.env);
+  setTensorFlowEnvironment(settings.localRank ?? local.localRank, settings.localSize ?? local.localSize ?? 1);
   // Imported lazily, because libp2p and TensorFlow.js are slow to load.
   const { runPeers } = await import('../../trainer/learner/run-peers.ts');
   const shards = settings.shards ?? [null];

@@ -8,7 +8,8 @@ import { WASM } from './wasm-backend.ts';
 import { loadWebGpu } from './webgpu/webgpu-backend.ts';
 
 /** Matches TensorFlow's errors, and captures the tensor's shape if one is named. */
-export const OUT_OF_MEMORY = /OOM when allocating tensor with shape ?(\[[\d,]*\])|failed to allocate memory/;
+export const OUT_OF_MEMORY =
+  /OOM when allocating tensor with shape ?(\[[\d,]*\])|failed to allocate memory|Dst tensor is not initialized|Out of memory while trying to allocate/;
 
 /** Lazy loaders for each backend. `folder` is where `murmur setup` installs optional packages. */
 const loaders: Record<BackendName, (folder: string | null, isForced: boolean) => Promise<void>> = {

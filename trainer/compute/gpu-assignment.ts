@@ -29,8 +29,27 @@ export function parseVisibleDevices(visible: string): string[] {
   return invalid < 0 ? entries : entries.slice(0, invalid);
 }
 
-/** Extracts the UUIDs from the output of `nvidia-smi -L`. A GPU partitioned with MIG is replaced by its instances. */
-export function parseGpuList(listing: string): string[] {
-  const uuids = Array.from(listing.matchAll(/\(UUID: ((?:GPU|MIG)-[^)\s]+)\)/g), (match) => match[1]!);
-  return uuids.filter((uuid, index) => uuid.startsWith('MIG-') || !uuids[index + 1]?.startsWith('MIG-'));
+/** Returns how many of a host's processes get the same GPU as this one from `gpuForRank`. */
+export function processesOnGpu(localRank: number, localSize: number, gpus: number): number {
+  return Math.max(1, Math.ceil((localSize - (localRank % gpus)) / gpus));
+}
+
+/** A GPU, or a MIG instance of one. */
+export interface ListedGpu {
+  readonly uuid: string;
+  /** The index of its card in `nvidia-smi`. */
+  readonly card: number;
+  /** The memory in the name of a MIG instance. In a container, `nvidia-smi` does not report it otherwise. */
+  readonly instanceBytes: number | null;
+}
+
+/** Parses the output of `nvidia-smi -L`. A GPU partitioned with MIG is replaced by its instances. */
+export function parseGpuList(listing: string): ListedGpu[] {
+  let card = -1;
+  const all = Array.from(listing.matchAll(/^(.*)\(UUID: ((?:GPU|MIG)-[^)\s]+)\)/gm), ([, label, uuid]) => {
+    if (uuid!.startsWith('GPU-')) card++;
+    const gigabytes = /MIG \S*?(\d+)gb/.exec(label!)?.[1];
+    return { uuid: uuid!, card, instanceBytes: gigabytes === undefined ? null : 1e9 * Number(gigabytes) };
+  });
+  return all.filter(({ uuid }, index) => uuid.startsWith('MIG-') || !all[index + 1]?.uuid.startsWith('MIG-'));
 }

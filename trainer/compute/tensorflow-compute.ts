@@ -1,7 +1,7 @@
 import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { sumOf } from '../../src/compute/simd/matrices.ts';
-import { maxMicroBatchSize, requireDeviceMemory } from '../machine/memory-needs.ts';
+import { largestTensorOf, maxMicroBatchSize, requireDeviceMemory } from '../machine/memory-needs.ts';
 import { hasDeviceMemory, isGpu } from './compute.ts';
 import { DeviceGradient } from './device-gradient.ts';
 import { microBatches } from './micro-batches.ts';
@@ -34,7 +34,7 @@ import { locateWebGpu, NoAdapter, openGpu } from './webgpu/adapter.ts';
 
 /** Batch size for evaluation: large enough to keep the backend busy, and small enough to fit wide layers in memory. */
 export const EVALUATION_BATCH_SIZE = 512;
-/** Maximum activations per layer in an evaluation batch (64 MiB). Models with wide layers use smaller batches. */
+/** Maximum activations or attention scores per layer in an evaluation batch (64 MiB). Models with wide layers use smaller batches. */
 const MAX_CHUNK_ENTRIES = 2 ** 24;
 
 /** No layer is random outside of training. */
@@ -48,6 +48,8 @@ export interface ComputeInit {
   readonly backend: BackendName | null;
   /** The most samples in one pass. The gradients of a larger batch are accumulated. Defaults to as many as fit. */
   readonly microBatchSize?: number;
+  /** Called when the device has run out of memory, with the new limit of a pass. Defaults to printing a warning. */
+  readonly onSplit?: (samples: number) => void;
   /** The directory in which `murmur setup` installs native backends. If omitted, it is not searched. */
   readonly tensorflowFolder?: string | undefined;
   /** Called for each backend that is skipped because its trial step failed. Defaults to printing to standard error. */
@@ -69,7 +71,15 @@ export async function createCompute(init: ComputeInit): Promise<Compute> {
     backend = selection.backend;
   }
   await chooseBackend(backend, tensorflowFolder);
-  return new TensorFlowCompute(backend, spec, init.task ?? taskOf(), init.microBatchSize);
+  return new TensorFlowCompute(backend, spec, init.task ?? taskOf(), init);
+}
+
+export function splitWarning(samples: number): { readonly code: string; readonly message: string } {
+  const effect = `batches are now split into parts of at most ${samples} samples, which is slower and changes batch norm`;
+  return {
+    code: 'DEVICE_MEMORY_LOW',
+    message: `the device ran out of memory, so ${effect}; run fewer processes on it`,
+  };
 }
 
 function printFallback(message: string): void {
@@ -121,23 +131,31 @@ class TensorFlowCompute implements Compute {
   readonly #task: Task;
   /** Layout indices of the trainable tensors. */
   readonly #trainable: readonly number[];
-  readonly #chunkSize: number;
+  readonly #onSplit: (samples: number) => void;
   readonly #host: HostGradient;
   readonly #device: DeviceGradient;
   /** The most samples in one forward and backward pass. */
   #microBatchSize: number;
+  /** The most samples in one pass of an evaluation. */
+  #chunkSize: number;
 
-  constructor(backend: BackendName, spec: ModelSpec, task: Task, microBatchSize = maxMicroBatchSize(backend, spec)) {
+  constructor(
+    backend: BackendName,
+    spec: ModelSpec,
+    task: Task,
+    { microBatchSize, onSplit }: Pick<ComputeInit, 'microBatchSize' | 'onSplit'> = {},
+  ) {
     this.backend = backend;
     this.layout = spec.layout;
     this.#spec = spec;
     this.#task = task;
-    this.#microBatchSize = microBatchSize;
+    this.#microBatchSize = microBatchSize ?? maxMicroBatchSize(backend, spec);
+    this.#onSplit = onSplit ?? ((samples) => printFallback(splitWarning(samples).message));
     this.#host = new HostGradient(spec, task);
     this.#device = new DeviceGradient(spec, task);
     this.#trainable = [...spec.layout.tensors.keys()].filter((place) => isTrainable(spec.layout.tensors[place]!));
-    const widest = spec.nodes.reduce((most, { outputShape }) => Math.max(most, elementCount(outputShape)), 1);
-    this.#chunkSize = Math.max(1, Math.min(EVALUATION_BATCH_SIZE, Math.floor(MAX_CHUNK_ENTRIES / widest)));
+    const fitting = Math.floor(MAX_CHUNK_ENTRIES / largestTensorOf(backend, spec));
+    this.#chunkSize = Math.max(1, Math.min(EVALUATION_BATCH_SIZE, fitting));
   }
 
   async gradient(parameters: Float32Array, batch: Minibatch, into: Float32Array): Promise<number> {
@@ -170,6 +188,7 @@ class TensorFlowCompute implements Compute {
         const { count } = parts.at(-1)!;
         if (count === 1 || !OUT_OF_MEMORY.test(String(error))) throw error;
         this.#microBatchSize = Math.ceil(count / 2);
+        this.#onSplit(this.#microBatchSize);
       }
     }
   };
@@ -310,15 +329,22 @@ class TensorFlowCompute implements Compute {
   ): Promise<void> {
     const variables = await onBackend(this.backend, () => variablesOf(this.#spec, parameters));
     try {
-      for (let from = 0; from < count; from += this.#chunkSize) {
+      for (let from = 0; from < count; ) {
         const to = Math.min(from + this.#chunkSize, count);
-        let read = async () => {};
+        let read = null as (() => Promise<void>) | null;
         await onBackend(this.backend, () => {
-          tidy(() => {
-            read = compute(variables, from, to);
-          });
+          try {
+            tidy(() => {
+              read = compute(variables, from, to);
+            });
+          } catch (error) {
+            if (to - from === 1 || !OUT_OF_MEMORY.test(String(error))) throw error;
+            this.#chunkSize = Math.ceil((to - from) / 2);
+          }
         });
+        if (read === null) continue;
         await read();
+        from = to;
       }
     } finally {
       for (const variable of variables) variable.dispose();

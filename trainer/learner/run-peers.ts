@@ -81,11 +81,20 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   const peers = options.shards.length;
   const count = Math.min(peers, options.threads);
   const kernelThreads = Math.floor(options.threads / count);
-  const threads = new ReplicaThreads({ manifest, isShared: peers > 1, kernelThreads, modelFolder, ...folders }, count);
+  // The first peer reports the warnings of the threads.
+  let first: PeerName | undefined;
+  const emit = (event: PeerEvent) => {
+    first ??= event.peer;
+    options.emit(event);
+  };
+  const init = { manifest, isShared: peers > 1, kernelThreads, modelFolder, ...folders };
+  const threads = new ReplicaThreads(init, count, (warning) =>
+    emit({ atMs: systemClock.nowMs(), peer: first!, type: 'warning', ...warning }),
+  );
   threads.load();
   const state = options.state === null ? null : await StateFolder.open(nodeDisk, options.state);
   try {
-    await runAll(options, threads, state);
+    await runAll({ ...options, emit }, threads, state);
   } finally {
     await threads.stop();
     await state?.close();

@@ -6,8 +6,9 @@ import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { trainableLayout } from '../../src/variable-layout.ts';
 import { type BackendName, isGpu } from '../compute/compute.ts';
 import type { Manifest } from '../manifest.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
-import { nvidiaGpus } from './nvidia-gpus.ts';
+import { assignedGpu } from './nvidia-gpus.ts';
 
 /** Refuses a model that cannot fit, before anything of its size is allocated. */
 
@@ -23,6 +24,8 @@ const GPU_SHARE = 0.8;
 const ASSUMED_GPU_BYTES = 2 ** 32;
 /** The backward pass of attention has up to four matrices of scores. */
 const SCORE_BYTES = 16;
+/** Some of TensorFlow's GPU kernels index with 32 bits, and do not check that. */
+const MAX_TENSOR_ENTRIES = 2 ** 31 - 1;
 /** A pinned plan or a baseline may send the whole model in one frame. */
 const MAX_PINNED_PARAMETERS = 2 ** 25;
 
@@ -66,7 +69,14 @@ export function requireDeviceMemory(backend: BackendName, model: ModelSpec): voi
 export function maxMicroBatchSize(backend: BackendName, model: ModelSpec): number {
   const { memory, parameterBytes, sampleBytes, share } = needsOn(backend, model);
   const room = share * ((memory?.available ?? ASSUMED_GPU_BYTES) - parameterBytes);
-  return Math.max(1, Math.floor(room / sampleBytes));
+  return Math.max(1, Math.floor(Math.min(room / sampleBytes, MAX_TENSOR_ENTRIES / largestTensorOf(backend, model))));
+}
+
+/** Returns the entries that one sample has in the largest tensor of a forward pass. */
+export function largestTensorOf(backend: BackendName, { nodes, attentionScores }: ModelSpec): number {
+  // These backends compute the scores of one head at a time.
+  const scores = backend === 'native' || backend === 'wasm' ? 1 : attentionScores;
+  return nodes.reduce((most, { outputShape }) => Math.max(most, elementCount(outputShape)), Math.max(1, scores));
 }
 
 function needsOn(backend: BackendName, { layout, activationBytes, attentionScores }: ModelSpec): Needs {
@@ -84,8 +94,9 @@ function needsOn(backend: BackendName, { layout, activationBytes, attentionScore
     const memory = { available: hostMemory(), place: 'this machine', hint };
     return { memory, parameterBytes: parameterBytes + HOST_BYTES * trainable, sampleBytes, share: HOST_SHARE };
   }
-  const [gpu] = backend === 'tensorflow-gpu' ? nvidiaGpus().sort((a, b) => b.memoryBytes - a.memoryBytes) : [];
-  const memory = gpu?.memoryBytes ? { available: gpu.memoryBytes, place: gpu.name, hint } : null;
+  const gpu = backend === 'tensorflow-gpu' ? assignedGpu() : null;
+  const fewer = 'run fewer peers on each GPU, or use a smaller model';
+  const memory = gpu && { available: gpu.memoryBytes, place: gpu.name, hint: fewer };
   return { memory, parameterBytes, sampleBytes, share: GPU_SHARE };
 }
 

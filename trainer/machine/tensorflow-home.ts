@@ -4,9 +4,9 @@ import { homedir } from 'node:os';
 import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ProbeRequest, Trial } from '../compute/backend-selection.ts';
-import { gpuForRank, parseGpuList } from '../compute/gpu-assignment.ts';
+import { gpuForRank, parseVisibleDevices, processesOnGpu } from '../compute/gpu-assignment.ts';
 import { locateBuild, nativeEnvironment } from '../compute/native-builds.ts';
-import { nvidiaSmi } from './nvidia-gpus.ts';
+import { computeGpus, GPU_PROCESSES_VARIABLE, runsTensorFlow } from './nvidia-gpus.ts';
 
 /** Generous, because a driver may need to compile kernels for a new GPU. A slower probe is treated as hung. */
 const PROBE_TIMEOUT_MS = 120_000;
@@ -30,28 +30,31 @@ export function tensorflowFolder(): string {
  * Prepares this process to load TensorFlow. Call it on the main thread. It sets the variables that the user has not set,
  * and leaves one NVIDIA GPU visible, because the binding would upload to the last GPU and compute on the first.
  *
+ * @param localSize The number of peer processes on this host.
  * @returns A function that makes the other GPUs visible again, for processes that start after TensorFlow has loaded.
  */
-export function setTensorFlowEnvironment(localRank = 0): () => void {
+export function setTensorFlowEnvironment(localRank = 0, localSize = 1): () => void {
   const { XDG_RUNTIME_DIR: desktop, MESA_VK_DEVICE_SELECT: chosenGpu } = process.env;
   for (const [name, value] of Object.entries(nativeEnvironment)) process.env[name] ??= value;
   // Mesa's Vulkan driver queries the desktop for its GPU, and prints an error if there is no desktop session.
   if (!desktop && !chosenGpu) process.env['NODEVICE_SELECT'] ??= '1';
   const visible = process.env['CUDA_VISIBLE_DEVICES'];
-  const gpu = gpuForRank(localRank, visible, listGpus);
-  if (gpu !== null) process.env['CUDA_VISIBLE_DEVICES'] = gpu;
+  const gpus = visible === undefined ? listGpus() : parseVisibleDevices(visible);
+  const gpu = gpuForRank(localRank, visible, () => gpus);
+  if (gpu !== null) {
+    // Slurm may show each task only its own GPU.
+    const onHost = gpus.length === 1 ? Number(process.env['SLURM_GPUS_ON_NODE']) || 1 : gpus.length;
+    process.env['CUDA_VISIBLE_DEVICES'] = gpu;
+    process.env[GPU_PROCESSES_VARIABLE] = `${processesOnGpu(localRank, localSize, onHost)}`;
+  }
   return () => {
     if (visible === undefined) delete process.env['CUDA_VISIBLE_DEVICES'];
     else process.env['CUDA_VISIBLE_DEVICES'] = visible;
   };
 }
 
-/**
- * Returns the UUIDs of the GPUs that TensorFlow could use. CUDA and `nvidia-smi` agree on UUIDs, but not on indices.
- */
 function listGpus(): string[] {
-  if (locateBuild('tensorflow-gpu', tensorflowFolder()).length === 0) return [];
-  return parseGpuList(nvidiaSmi('-L'));
+  return locateBuild('tensorflow-gpu', tensorflowFolder()).length === 0 ? [] : computeGpus(runsTensorFlow);
 }
 
 /** Tests a backend in a child process, so that a library that crashes or hangs cannot bring down this process. */

@@ -73,6 +73,53 @@ describe('on TensorFlow', needing(tensorflow), () => {
     expect(memory().numTensors).toBe(numTensors);
   });
 
+  test.each([
+    'OOM when allocating tensor with shape[1] and type float',
+    'Failed copying input tensor: Dst tensor is not initialized.',
+    'No algorithm worked! Error messages: Out of memory while trying to allocate 1073741824 bytes.',
+  ])('a step warns and an evaluation goes on after "%s"', async (message) => {
+    const limits: number[] = [];
+    const onSplit = (samples: number) => limits.push(samples);
+    const compute = await createCompute({
+      topology: text,
+      task: taskOf({ name: 'next-token' }),
+      backend: tensorflow,
+      onSplit,
+    });
+    const parameters = initialParameters(compute.layout, seededRandom(1));
+    const tokens = Float32Array.from({ length: 6 * 8 }, (_, index) => index % VOCABULARY);
+    const batch = { count: 6, inputs: tokens, targets: tokens };
+    const failingOnce = <T>(work: () => Promise<T>) => {
+      let hasFailed = false;
+      return withBinding(
+        (binding) => ({
+          executeOp(name, ...rest) {
+            if (hasFailed || !name.includes('MatMul')) return binding.executeOp(name, ...rest);
+            hasFailed = true;
+            throw new Error(message);
+          },
+        }),
+        work,
+      );
+    };
+    const { loss } = await compute.evaluate(parameters, batch);
+    expect((await failingOnce(() => compute.evaluate(parameters, batch))).loss).toBeCloseTo(loss, 5);
+    const gradient = new Float32Array(parameters.length);
+    expect(await failingOnce(() => compute.gradient(parameters, batch, gradient))).toBeCloseTo(loss, 4);
+    expect(limits).toEqual([3]);
+  });
+
+  test('an evaluation keeps the attention scores of only a few long samples at a time', async () => {
+    const topology = transformer({ vocabulary: VOCABULARY, context: 1024, width: 16, heads: 4, blocks: 1 }).toJSON();
+    const compute = await createCompute({ topology, task: taskOf({ name: 'next-token' }), backend: tensorflow });
+    const tokens = new Float32Array(12 * 1024);
+    const ledger = new TensorLedger();
+    const parameters = initialParameters(compute.layout, seededRandom(1));
+    await ledger.during(() => compute.evaluate(parameters, { count: 12, inputs: tokens, targets: tokens }));
+    // One matrix of scores for all samples would take 201 MB, and a pass has several.
+    expect(ledger.peakBytes).toBeLessThan(5 * 2 ** 26);
+  });
+
   test("twelve of GPT-2's blocks keep less than 2 GB per sample, as the memory check expects", async () => {
     const blocksOf = (blocks: number) =>
       transformer({ vocabulary: VOCABULARY, context: 1024, width: 768, heads: 12, blocks }).toJSON();

@@ -40,7 +40,11 @@ describe('parseGpuList', () => {
       '  MIG 3g.20gb     Device  1: (UUID: MIG-cba663e8)',
       'GPU 1: NVIDIA GeForce RTX 5090 (UUID: GPU-77aa01)',
     ].join('\n');
-    expect(parseGpuList(listing)).toEqual(['MIG-c6d4f1ef', 'MIG-cba663e8', 'GPU-77aa01']);
+    expect(parseGpuList(listing)).toEqual([
+      { uuid: 'MIG-c6d4f1ef', card: 0, instanceBytes: 20e9 },
+      { uuid: 'MIG-cba663e8', card: 0, instanceBytes: 20e9 },
+      { uuid: 'GPU-77aa01', card: 1, instanceBytes: null },
+    ]);
   });
 
   it('finds none in an error message', () => {

@@ -26,6 +26,9 @@ export interface HostedInit {
   readonly shard: OwnShard;
 }
 
+/** Called with a warning that concerns all replicas of a thread. */
+type OnWarning = (warning: { readonly code: string; readonly message: string }) => void;
+
 /** Workers that were started early, so that they load their modules before the manifest is known. */
 const prepared: Worker[] = [];
 
@@ -52,8 +55,8 @@ export class ReplicaThreads {
   #hosted = 0;
 
   /** @param count Maximum number of threads. A GPU or a multithreaded native backend uses only one. */
-  constructor(init: ReplicaThreadInit, count = 1) {
-    this.#threads = Array.from({ length: count }, () => new ReplicaThread(init));
+  constructor(init: ReplicaThreadInit, count = 1, onWarning: OnWarning = () => {}) {
+    this.#threads = Array.from({ length: count }, () => new ReplicaThread(init, onWarning));
   }
 
   /** Adds a replica, which shares the data set and backend of its thread. Threads start on first use. */
@@ -101,12 +104,14 @@ export class ReplicaThreads {
 }
 
 class ReplicaThread {
+  readonly #onWarning: OnWarning;
   #init: ReplicaThreadInit;
   #worker: Worker | null = null;
   #calls: ThreadCalls | null = null;
   #hasEnded = false;
 
-  constructor(init: ReplicaThreadInit) {
+  constructor(init: ReplicaThreadInit, onWarning: OnWarning) {
+    this.#onWarning = onWarning;
     this.#init = init;
   }
 
@@ -123,7 +128,7 @@ class ReplicaThread {
     if (this.#hasEnded) return Promise.reject(new Error('the replica thread has stopped'));
     if (this.#calls === null) {
       this.#worker = prepared.pop() ?? newWorker();
-      this.#calls = new ThreadCalls(this.#worker);
+      this.#calls = new ThreadCalls(this.#worker, this.#onWarning);
       void this.#calls.call('begin', this.#init).catch(() => {});
     }
     return this.#calls.call(method, argument, transferred);

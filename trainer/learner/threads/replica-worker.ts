@@ -17,7 +17,7 @@ import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type { RoundInput, SavedModel } from '../../../peer/learner/learner-host.ts';
 import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
 import { saveCodeCache } from '../../../peer/machine/code-cache.ts';
-import { serve, withTransfer } from '../../../peer/machine/thread-calls.ts';
+import { sendNotice, serve, withTransfer } from '../../../peer/machine/thread-calls.ts';
 import type { Adoption, ArrivedFrame, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import { sharedReader } from '../../../protocols/updates/shared-reader.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
@@ -26,7 +26,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import type { BackendName } from '../../compute/compute.ts';
 import { useKernelThreads } from '../../compute/kernel-set.ts';
-import { createCompute } from '../../compute/tensorflow-compute.ts';
+import { createCompute, splitWarning } from '../../compute/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../../data/check-sample-shape.ts';
 import { loadDataset } from '../../data/load.ts';
 import { evaluationSamples } from '../../data/sampling/evaluation-samples.ts';
@@ -101,6 +101,7 @@ async function loadComponents(): Promise<TrainerComponents> {
     backend,
     tensorflowFolder,
     probe: probeBackend,
+    onSplit: (samples) => sendNotice(parentPort!, splitWarning(samples)),
     onFallback: (message) => backendFallbacks.push(message),
   });
   if (backend === null && backendFallbacks.length === 0) backendFallbacks.push(...unusedGpuWarnings(compute.backend));
