@@ -7,7 +7,10 @@ import { NEEDS, SELECTED, TAGS } from './test/run/suites.ts';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
 
 /** Tests that wait for timeouts, slow links or a warm-up. Only simulations run beside them, at a low priority. */
-const waiting = ['test/end-to-end/{homes,lan,launch-lost-host}.test.ts', 'test/soak/*.test.ts'];
+const waiting = [
+  'test/end-to-end/{homes,lan,launch-lost-host,launch-networks}.test.ts',
+  'test/{launch-campaign,soak}/*.test.ts',
+];
 
 /** Tests of real sockets, processes and timers. */
 const onRealTime = [

@@ -20,6 +20,7 @@ export const commands: CommandGroups = {
     status: async () => (await import('./launch/reattach.ts')).statusCommand,
     stop: async () => (await import('./launch/reattach.ts')).stopCommand,
     fetch: async () => (await import('./launch/reattach.ts')).fetchCommand,
+    clean: async () => (await import('./launch/clean.ts')).cleanCommand,
     peer: async () => (await import('./peer.ts')).peerCommand,
     relay: async () => (await import('./relay.ts')).relayCommand,
     invite: async () => (await import('./invite.ts')).inviteCommand,

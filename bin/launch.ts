@@ -41,7 +41,7 @@ export const launchCommand: Command = takesOverrides(
     refuseLineBreaks({ '--murmur': flags.murmur });
     const { manifest, weights } = await planOf(args[0]!, flags);
     const copied = copiedFiles(flags);
-    const workload = launchedTrainer(manifest, weights, flags, [...(copied?.keys() ?? [])]);
+    const workload = launchedTrainer(manifest, weights, flags, copied);
     process.exitCode = await launch(workload, { ...(await readHostFlags(flags, manifest.peers)), copied }, flags);
   });
 

@@ -21,6 +21,7 @@ const commands: CommandGroups = {
     status: async () => (await import('./launch/reattach.ts')).statusCommand,
     stop: async () => (await import('./launch/reattach.ts')).stopCommand,
     fetch: async () => (await import('./launch/reattach.ts')).fetchCommand,
+    clean: async () => (await import('./launch/clean.ts')).cleanCommand,
     relay: async () => (await import('./relay.ts')).relayCommand,
     invite: async () => (await import('./invite.ts')).inviteCommand,
     doctor: async () => (await import('./doctor.ts')).doctorCommand(null),

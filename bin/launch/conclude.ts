@@ -8,37 +8,53 @@ import { RunFolder } from '../../runner/local/run-folder.ts';
 import { reportScript } from '../../runner/script/run-script.ts';
 import { interruptedEarly } from '../../runner/script/script-run.ts';
 import { FILES } from '../../runner/ssh/agent/protocol.ts';
-import { collect, isResumable, outputFileOf } from '../../runner/ssh/collect.ts';
-import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import { type Collected, collect, isResumable } from '../../runner/ssh/collect.ts';
+import { HOSTS_FOLDER, type LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import { outputFileOf } from '../../runner/ssh/merged-logs.ts';
 import { formatList } from '../../src/support/format.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
-import { exitStatus, printSummary } from '../exit-status.ts';
+import { exitStatus, printError, printSummary } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
 import { printScript } from '../script/execute.ts';
 
-/** Fetches a launch's results, writes its report, and prints its summary. Returns the exit status. */
-export function concludeLaunch(run: LaunchedRun, json: boolean): Promise<number> {
+/** Fetches a launch's results, writes its report, and prints its summary or why it has none. */
+export function concludeLaunch(run: LaunchedRun, json: boolean): Promise<Collected & { readonly status: number }> {
   run.notify = printNotice;
   // The launcher may be doing the same, if another command has stopped its run.
   return withFolderLock(run.folder, async () => {
-    await collect(run);
-    const isRunning = run.hosts.some(({ isOver, lost }) => !isOver && lost === null);
-    const hasFailed = run.failures.length > 0 && run.finishedShards.length === 0;
-    if (!run.hasTrained || hasFailed) throw isRunning ? new Error('training has not begun yet') : await failureOf(run);
-    const status = await (run.manifest === null
-      ? printLaunchedScript(run, json, isRunning)
-      : printTrainer(run, run.manifest, json));
-    if (isRunning) printNotice('the run is still going on, so these results are preliminary');
-    else if (isResumable(run) && (run.wasStopped || run.hosts.every(({ isOver }) => isOver))) printResumeCommand(run);
-    return isRunning ? exitStatus.reached : status;
+    const collected = await collect(run);
+    return { ...collected, status: await printOutcome(run, collected, json) };
   });
 }
 
-async function failureOf(run: LaunchedRun): Promise<Error> {
+/** Returns the exit status. */
+async function printOutcome(run: LaunchedRun, collected: Collected, json: boolean): Promise<number> {
+  const isRunning = run.hosts.some(({ isOver, lost }) => !isOver && lost === null);
+  const offersResume = !isRunning && isResumable(run) && (run.wasStopped || run.hosts.every(({ isOver }) => isOver));
+  if (!run.hasTrained || (run.failures.length > 0 && run.finishedShards.length === 0)) {
+    if (isRunning) return printError(new Error('training has not begun yet'));
+    if (offersResume && run.hasTrained) printResumeCommand(run);
+    return printError(await failureOf(run, collected));
+  }
+  const status = await (run.manifest === null
+    ? printLaunchedScript(run, json, isRunning)
+    : printTrainer(run, run.manifest, json));
+  for (const line of run.setbacks) printNotice(line);
+  if (isRunning) {
+    printNotice('the run is still going on, so these results are preliminary');
+    return exitStatus.reached;
+  }
+  if (offersResume) printResumeCommand(run);
+  return collected.hasResults ? status : exitStatus.failed;
+}
+
+/** Also removes the run's folder, if no peer has started and no later command needs it. */
+async function failureOf(run: LaunchedRun, { isComplete }: Collected): Promise<Error> {
   const [first = interruptedEarly(), ...others] = run.failures;
   for (const { message } of others) printNotice(message);
-  const isEmpty = run.metrics.peers.every(({ exit }) => exit === null) && run.hosts.every(({ isOver }) => isOver);
-  if (isEmpty && run.failures.length > 0) await rm(run.folder, { recursive: true });
+  const hasFiles = namesIn(join(run.folder, HOSTS_FOLDER)).some((name) => /^\d+(-parent)?$/.test(name));
+  const isEmpty = run.metrics.peers.every(({ exit, starts }) => exit === null && starts === 0) && !hasFiles;
+  if (isEmpty && isComplete && run.failures.length > 0) await rm(run.folder, { recursive: true });
   return first;
 }
 
@@ -49,7 +65,10 @@ async function printLaunchedScript(run: LaunchedRun, json: boolean, isRunning: b
   return printScript(isRunning ? { ...reported, problem: null } : reported, {
     target: isRunning ? null : target,
     json,
-    isInterrupted: run.wasStopped,
+    isInterrupted:
+      run.wasStopped ||
+      (!isRunning &&
+        run.peers.some((peer, shard) => peer.wasInterrupted && run.metrics.peers[shard]!.report?.model !== 'own')),
   });
 }
 
@@ -61,9 +80,7 @@ async function printTrainer(run: LaunchedRun, manifest: Manifest, json: boolean)
   for (const remark of remarks) printNotice(remark);
   const replicas = join(run.folder, FILES.models);
   const status = printSummary({ ...measured, control: null, ...(existsSync(replicas) && { replicas }) }, json);
-  return run.wasStopped || run.finishedShards.length === 0 || namesIn(replicas).length === 0
-    ? exitStatus.failed
-    : status;
+  return run.wasStopped ? exitStatus.failed : status;
 }
 
 function printResumeCommand({ folder, record: { cwd, args } }: LaunchedRun): void {

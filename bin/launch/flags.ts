@@ -11,7 +11,7 @@ import { decodeText } from '../../src/support/decode-text.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
-import { parsePeers, parsePort, parseRestarts } from '../flags.ts';
+import { collectAddresses, parsePeers, parsePort, parseRestarts } from '../flags.ts';
 import { targetOption } from '../report.ts';
 
 const MAX_HOSTS_BYTES = 2 ** 20;
@@ -19,9 +19,15 @@ const MAX_HOSTS_BYTES = 2 ** 20;
 const MIN_TIMEOUT_SECONDS = 3;
 const DEFAULT_RESTARTS = 3;
 
-export interface HostFlags {
+export interface ConnectionFlags {
   hosts: string;
+  ssh: string;
+  timeout: number;
+}
+
+export interface HostFlags extends ConnectionFlags {
   key?: string;
+  relay?: string[];
   port?: number;
   detach?: boolean;
   resume?: string;
@@ -29,8 +35,6 @@ export interface HostFlags {
   env?: string[];
   allowDifferentCode?: boolean;
   state?: string;
-  ssh: string;
-  timeout: number;
   out: string;
   json?: boolean;
   peers?: number;
@@ -39,14 +43,30 @@ export interface HostFlags {
   maxRestarts: number;
 }
 
-/** Adds the flags of `murmur launch` that both packages have. */
-export function takesHosts(command: Command): Command {
+export function takesConnections(command: Command): Command {
   return command
     .requiredOption(
       '--hosts <file>',
       'one [user@]host per line, with `slots=4` for several peers and `port=2222` for ssh',
     )
+    .option('--ssh <command>', 'command used to connect to a host', 'ssh')
+    .option(
+      '--timeout <seconds>',
+      'seconds without a heartbeat after which a host counts as lost',
+      parseTimeout,
+      DEFAULT_TIMEOUT_SECONDS,
+    );
+}
+
+/** Adds the flags of `murmur launch` that both packages have. */
+export function takesHosts(command: Command): Command {
+  return takesConnections(command)
     .option('--key <file>', 'key file of the run (default: a new key)')
+    .option(
+      '--relay <host:port>',
+      'address of a relay with the same --key, for hosts that cannot reach each other (repeatable)',
+      collectAddresses('--relay'),
+    )
     .option('--port <n>', `first port on each host (default: the first free one from ${FIRST_PORT})`, parsePort)
     .option('--detach', "return once training has begun, and print the run's folder")
     .option('--resume <run>', 'continue from the checkpoints that this earlier launch has left on the hosts')
@@ -61,13 +81,6 @@ export function takesHosts(command: Command): Command {
     )
     .option('--allow-different-code', "start even if the hosts' scripts differ")
     .option('--state <folder>', 'checkpoint folder on each host; launch again with the same folder to resume')
-    .option('--ssh <command>', 'command used to connect to a host', 'ssh')
-    .option(
-      '--timeout <seconds>',
-      'seconds without a heartbeat after which a host counts as lost',
-      parseTimeout,
-      DEFAULT_TIMEOUT_SECONDS,
-    )
     .option('--out <folder>', "parent folder for the run's results", 'runs')
     .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
     .option('--peers <n>', "number of peers (default: the scenario's, or one per slot)", parsePeers)
@@ -81,8 +94,15 @@ export function takesHosts(command: Command): Command {
 
 /** Returns the host of each peer, and the key of the run. Throws CONFIG_INVALID. */
 export async function readHostFlags(flags: HostFlags, peers?: number): Promise<{ hosts: string[]; key: Uint8Array }> {
-  const hosts = hostsOfPeers(await textOf(flags.hosts), flags.hosts, peers);
-  return { hosts, key: (await readRunKey(flags.key)) ?? randomBytes(KEY_BYTES) };
+  const [hosts, key] = [await readHosts(flags, peers), await readRunKey(flags.key)];
+  if (key === null && flags.relay !== undefined)
+    throw configError('--relay', 'the peers need the key of the relay', 'pass its key file as --key');
+  return { hosts, key: key ?? randomBytes(KEY_BYTES) };
+}
+
+/** Returns the host of each peer. Throws CONFIG_INVALID. */
+export async function readHosts({ hosts }: ConnectionFlags, peers?: number): Promise<string[]> {
+  return hostsOfPeers(await textOf(hosts), hosts, peers);
 }
 
 function collectVariable(text: string, before: readonly string[] = []): string[] {

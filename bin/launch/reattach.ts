@@ -3,11 +3,11 @@ import { Command } from 'commander';
 import { quote } from 'shlex';
 import type { PeerMetrics } from '../../runner/sinks/run-metrics.ts';
 import { describeLost } from '../../runner/ssh/collect.ts';
-import type { FollowedHost } from '../../runner/ssh/followed-host.ts';
+import { describeFullDisk, type FollowedHost } from '../../runner/ssh/followed-host.ts';
 import { latestLaunch } from '../../runner/ssh/launch-record.ts';
 import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import { formatLogged } from '../../runner/summary/logged-values.ts';
-import { formatCount } from '../../src/support/format.ts';
+import { formatCount, formatList } from '../../src/support/format.ts';
 import { exitStatus } from '../exit-status.ts';
 import { columns, printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';
@@ -18,11 +18,11 @@ const SHOWN_SCORES = 3;
 
 export const attachCommand = launchedCommand(
   'attach',
-  'follow a launched run to its end, and fetch its results',
+  'follow a launched run to its end, restart hosts that have rebooted, and fetch its results',
   async (run, json) => {
     const { signal, release } = stopOnSignals();
     await showing(run, json, () => run.follow(signal)).finally(release);
-    if (!signal.aborted) return concludeLaunch(run, json);
+    if (!signal.aborted) return (await concludeLaunch(run, json)).status;
     printNotice(`detached; to stop the run, use murmur stop ${quote(run.folder)}`);
     return exitStatus.failed;
   },
@@ -33,14 +33,9 @@ export const stopCommand = launchedCommand(
   'stop a launched run in order, and print the command that resumes it',
   async (run, json) => {
     await run.refresh();
-    if (!run.hosts.every(({ isOver }) => isOver)) {
-      run.stop();
-      await showing(run, json, () => run.follow(new AbortController().signal));
-    }
-    await concludeLaunch(run, json).catch((error) =>
-      run.hasTrained ? Promise.reject(error) : printNotice(error.message),
-    );
-    return run.hosts.every(({ isOver }) => isOver) ? exitStatus.reached : exitStatus.failed;
+    if (run.hosts.some((host) => !host.isOver || run.canRestart(host)))
+      await showing(run, json, () => run.stopAndWait());
+    return (await concludeLaunch(run, json)).isComplete ? exitStatus.reached : exitStatus.failed;
   },
 );
 
@@ -49,7 +44,7 @@ export const fetchCommand = launchedCommand(
   "fetch a launched run's models and write its report, without waiting for its end",
   async (run, json) => {
     await run.refresh();
-    return concludeLaunch(run, json);
+    return (await concludeLaunch(run, json)).status;
   },
 );
 
@@ -71,11 +66,20 @@ export const statusCommand = launchedCommand(
       [['peer', 'host', 'state', 'starts', run.manifest === null ? 'steps' : 'samples', 'scores'], ...rows],
       ['host', 'state', 'scores'],
     );
-    const hasEnded = run.hosts.every(({ isOver }) => isOver);
+    const hasEnded = run.hosts.every((host) => host.isOver && !run.canRestart(host));
     process.stdout.write(`${json ? JSON.stringify({ folder: run.folder, hasEnded, peers }) : table.join('\n')}\n`);
     const lost = run.hosts.filter((host) => !host.isOver && host.lost !== null);
-    for (const line of [...run.failures.map(({ message }) => message), ...lost.map(describeLost)]) printNotice(line);
-    if (hasEnded) printNotice(`the run has ended; murmur fetch ${quote(run.folder)} gets its results`);
+    const interrupted = run.hosts.filter((host) => run.canRestart(host)).map(({ name }) => name);
+    const notices = [
+      ...run.failures.map(({ message }) => message),
+      ...run.setbacks,
+      ...run.hosts.filter(({ isDiskFull }) => isDiskFull).map(describeFullDisk),
+      ...lost.map(describeLost),
+    ];
+    for (const line of notices) printNotice(line);
+    if (interrupted.length > 0)
+      printNotice(`no agent runs on ${formatList(interrupted)}; murmur attach ${quote(run.folder)} restarts it`);
+    else if (hasEnded) printNotice(`the run has ended; murmur fetch ${quote(run.folder)} gets its results`);
     return lost.length === 0 ? exitStatus.reached : exitStatus.failed;
   },
 );
@@ -98,7 +102,15 @@ function launchedCommand(
 interface PeerStatus {
   readonly shard: number;
   readonly host: string;
-  readonly state: 'starting' | 'training' | 'finishing' | 'finished' | 'stopped' | 'failed' | 'unreachable';
+  readonly state:
+    | 'starting'
+    | 'training'
+    | 'finishing'
+    | 'finished'
+    | 'stopped'
+    | 'interrupted'
+    | 'failed'
+    | 'unreachable';
   readonly starts: number;
   readonly samples: number;
   readonly scores: Readonly<Record<string, number | null>>;
@@ -121,10 +133,10 @@ function peerStatus(run: LaunchedRun, host: FollowedHost, peer: PeerMetrics): Pe
 }
 
 function stateOf(run: LaunchedRun, host: FollowedHost, peer: PeerMetrics): PeerStatus['state'] {
-  if (host.ended?.wasStopped) return 'stopped';
+  const { phase, wasInterrupted } = run.peers[peer.index]!;
   if (run.finishedShards.includes(peer.index)) return 'finished';
   if (!host.isOver && host.lost !== null) return 'unreachable';
-  if (host.isOver || peer.exit !== null) return 'failed';
-  if (peer.trainingFromMs === null) return 'starting';
-  return peer.trainingToMs === null ? 'training' : 'finishing';
+  if (run.canRestart(host)) return 'interrupted';
+  if (!host.isOver && phase !== 'exited') return phase;
+  return run.wasStopped || wasInterrupted ? 'stopped' : 'failed';
 }

@@ -4,11 +4,10 @@ import { launchedScript } from '../../runner/script/launched-script.ts';
 import { JOIN_HINT, REMIND_AFTER_MS } from '../../runner/script/script-run.ts';
 import { given } from '../../runner/script/simulation/simulation-options.ts';
 import { packArchive } from '../../runner/ssh/agent/archive.ts';
-import { readLaunchRecord } from '../../runner/ssh/launch-record.ts';
-import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import { Launcher, type LaunchInit } from '../../runner/ssh/launcher.ts';
-import { workingFiles } from '../../runner/ssh/uploads.ts';
+import { type WorkingCopy, workingCopyOf } from '../../runner/ssh/uploads.ts';
 import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
 import { formatBytes, formatQuantity } from '../../src/support/format.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
@@ -48,11 +47,11 @@ export async function launchScript(definition: ScriptScenarioDefinition, flags: 
 /** Returns the exit status. */
 export async function launch(
   workload: LaunchedWorkload,
-  { copied, ...cluster }: Pick<LaunchInit, 'hosts' | 'key'> & { readonly copied: CopiedFiles },
+  { copied, ...cluster }: Pick<LaunchInit, 'hosts' | 'key'> & { readonly copied: WorkingCopy | null },
   flags: HostFlags,
 ): Promise<number> {
   const { ssh, maxRestarts, out, json = false } = flags;
-  const resumed = flags.resume === undefined ? null : await readLaunchRecord(flags.resume);
+  const resumed = flags.resume === undefined ? null : await LaunchedRun.open(flags.resume);
   let run: LaunchedRun | undefined;
   const launcher = new Launcher((line) => (run?.notify ?? printNotice)(line), {
     ...cluster,
@@ -61,9 +60,10 @@ export async function launch(
     maxRestarts,
     out,
     resumed,
+    relays: flags.relay ?? [],
     timeoutSeconds: flags.timeout,
     port: flags.port ?? null,
-    state: flags.state ?? resumed?.state ?? null,
+    state: flags.state ?? resumed?.record.state ?? null,
     variables: variablesOf(flags.env ?? []),
     copy: copied && archiveOf(copied),
     allowsDifferentCode: flags.allowDifferentCode ?? false,
@@ -75,7 +75,7 @@ export async function launch(
     const folder = quote(run.folder);
     if (run.failures.length === 0) printNotice(`launching ${folder}; it outlives this terminal, and Ctrl-C stops it`);
     if (!(await showing(run, json, (shown) => startAndFollow(launcher, shown, flags.detach ?? false, signal))))
-      return await concludeLaunch(run, json);
+      return (await concludeLaunch(run, json)).status;
     printNotice(`training has begun; run murmur attach ${folder}, or likewise status, stop or fetch`);
     process.stdout.write(`${json ? JSON.stringify({ folder: run.folder }) : run.folder}\n`);
     return exitStatus.reached;
@@ -111,21 +111,18 @@ async function startAndFollow(
     run.hasTrained &&
     peers.every(({ trainingFromMs, exit }) => trainingFromMs !== null || exit !== null);
   if (detaches) void waitUntil(hasBegun, run.changes, detach.signal).then(() => detach.abort());
-  await Promise.all([launcher.start(run), run.follow(detach.signal, (host) => launcher.revive(run, host))]);
+  await Promise.all([launcher.start(run), run.follow(detach.signal, (host) => launcher.reinstall(run, host))]);
   clearTimeout(reminder);
   interrupt.removeEventListener('abort', stop);
   return detach.signal.aborted;
 }
 
-/** The files of `--copy`, by their paths from the working folder. */
-type CopiedFiles = ReadonlyMap<string, string> | null;
-
-export function copiedFiles({ copy, out, key }: HostFlags): CopiedFiles {
-  return copy ? workingFiles('.', [out, key ?? []].flat()) : null;
+export function copiedFiles({ copy, out, key }: HostFlags): WorkingCopy | null {
+  return copy ? workingCopyOf('.', [out, key ?? []].flat()) : null;
 }
 
-function archiveOf(files: ReadonlyMap<string, string>): Uint8Array {
-  const archive = packArchive(files);
+function archiveOf({ files, folders }: WorkingCopy): Uint8Array {
+  const archive = packArchive(new Map([...folders, ...files]));
   printNotice(`copying ${formatQuantity(files.size, 'file')} to each host (${formatBytes(archive.length)})`);
   return archive;
 }

@@ -30,6 +30,8 @@ export class ProcessGroup implements SupervisedProcess {
   readonly stderr: Readable;
   /** Null while the leader runs. */
   exit: ProcessEnd | null = null;
+  /** The process that stops the group if this one dies. It exits once the group is gone. */
+  guardPid: number | undefined;
   /** Resolves when the whole group is gone and its output has been read. */
   readonly exited: Promise<ProcessEnd>;
   readonly #child: ChildProcess;
@@ -82,6 +84,7 @@ export class ProcessGroup implements SupervisedProcess {
     const guard = HAS_GROUPS
       ? spawn('/bin/sh', ['-c', GUARD, `${this.pid}`], { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
       : null;
+    this.guardPid = guard?.pid;
     // A container may have no shell.
     guard?.on('error', () => {});
     const closed = once(this.#child, 'close');

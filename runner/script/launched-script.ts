@@ -17,15 +17,14 @@ export function launchedScript(scenario: ScriptScenario, workdir: string | null)
     name: runNameOf(scenario),
     manifest: null,
     target,
-    program: { kind: 'script', command, workdir, folder },
+    program: { kind: 'script', command, workdir, folder, sources: Object.keys(sources) },
     sources,
     files: new Map(),
-    invocationOf: ({ shard, state, listen, join }) => ({
+    inputsOf: () => [],
+    invocationOf: ({ shard, state }) => ({
       command,
       variables: {
         ...copyVariables(scenario, shard),
-        MURMUR_LISTEN: listen.join(),
-        MURMUR_JOIN: join.join(),
         MURMUR_STATE: `${state}/run-${RUN_PLACEHOLDER}`,
       },
     }),

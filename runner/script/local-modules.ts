@@ -9,8 +9,10 @@ export const MAX_SOURCE_BYTES = 1 << 20;
 /**
  * Returns the absolute paths of the scripts that a command names, and of the modules beside them that they import. It reads
  * import statements, so it misses a module whose name is computed.
+ *
+ * @param moreRoots Other folders in which Python looks for modules.
  */
-export function localModules(command: readonly string[], folder: string): string[] {
+export function localModules(command: readonly string[], folder: string, moreRoots: readonly string[] = []): string[] {
   const isFile = (path: string) => statsOf(path)?.isFile() === true;
   const named = command.flatMap((word, index) =>
     command[index - 1] === '-m'
@@ -18,7 +20,7 @@ export function localModules(command: readonly string[], folder: string): string
       : [resolve(folder, word), resolve(folder, word, '__main__.py')],
   );
   const found = new Set(named.filter((path) => SOURCE.test(path) && isFile(path)));
-  const roots = [folder, join(folder, 'src'), ...[...found].map(dirname)];
+  const roots = [folder, join(folder, 'src'), ...[...found].map(dirname), ...moreRoots];
   for (const file of found) {
     if (statsOf(file)!.size > MAX_SOURCE_BYTES) continue;
     for (const path of importsOf(file, roots)) if (isFile(path)) found.add(path);

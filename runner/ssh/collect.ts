@@ -1,16 +1,29 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { PeerEvent } from '../../peer/events/events.ts';
-import { formatQuantity } from '../../src/support/format.ts';
-import { peerEventSchema } from '../local/event-schema.ts';
-import { FileTail } from '../local/file-tail.ts';
-import { LineFile } from '../local/line-file.ts';
-import { jsonIn } from '../logs/read-log.ts';
-import { entrySchema, FILES } from './agent/protocol.ts';
+import { formatList, formatQuantity } from '../../src/support/format.ts';
+import { FILES } from './agent/protocol.ts';
 import type { FollowedHost } from './followed-host.ts';
-import { HOSTS_FOLDER, journalOf, type LaunchedRun } from './launched-run.ts';
+import { journalOf } from './launch-record.ts';
+import { HOSTS_FOLDER, type LaunchedRun } from './launched-run.ts';
+import { writeLogs } from './merged-logs.ts';
 import { reasonOf } from './remote-folder.ts';
+import { isModel, localPathOf, resultsAmong } from './saved-files.ts';
+
+/** What a host had when its results were fetched. */
+interface Fetched {
+  /** False if the folder has been deleted, or taken over by a later launch. */
+  readonly hasFolder: boolean;
+  readonly hasCheckpoints: boolean;
+  readonly hasSavedFiles: boolean;
+}
+
+export interface Collected {
+  /** Whether this machine has the run's results. */
+  readonly hasResults: boolean;
+  /** Whether every host has ended, and has had its results fetched and its secrets removed. */
+  readonly isComplete: boolean;
+}
 
 /** Whether a run has ended early, with checkpoints from which it can go on. */
 export function isResumable(run: LaunchedRun): boolean {
@@ -19,16 +32,20 @@ export function isResumable(run: LaunchedRun): boolean {
 }
 
 /**
- * Fetches the results of each host that has ended, removes what is no longer needed there, and reports what is left. It then writes
- * `events.jsonl` and each peer's output. Calling it again only does what is still to do.
+ * Fetches the results of each host that has ended, and only then removes what is no longer needed there. It reports what
+ * is left, and writes `events.jsonl` and each peer's output. Calling it again only does what is still to do.
  */
-export async function collect(run: LaunchedRun): Promise<void> {
-  await Promise.all(run.hosts.map((host, index) => collectHost(run, host, join(run.folder, HOSTS_FOLDER, `${index}`))));
+export async function collect(run: LaunchedRun): Promise<Collected> {
+  const fetched = await fetchResults(run);
+  const hasResults = run.manifest === null ? !fetched.includes(null) : hasModels(run);
+  const released = await Promise.all(run.hosts.map((host, index) => release(run, host, fetched[index]!, hasResults)));
   await writeLogs(run);
+  return { hasResults, isComplete: !fetched.includes(null) && !released.includes(false) };
 }
 
-export function outputFileOf({ folder }: LaunchedRun, shard: number): string {
-  return join(folder, `output-${shard}.log`);
+/** Returns what each host had, or null if it has not ended or some of its results are not here. */
+export function fetchResults(run: LaunchedRun): Promise<(Fetched | null)[]> {
+  return Promise.all(run.hosts.map((host) => fetchHost(run, host)));
 }
 
 export function describeLost({ name, lost, folder, shards }: FollowedHost): string {
@@ -36,61 +53,88 @@ export function describeLost({ name, lost, folder, shards }: FollowedHost): stri
   return `cannot reach ${name} (${lost}); ${left}`;
 }
 
-async function collectHost(run: LaunchedRun, host: FollowedHost, saved: string): Promise<void> {
-  const { name, folder, results, ended } = host;
-  const removedFile = `${saved}.removed`;
-  if (!host.isOver && host.lost !== null)
-    run.notify(`${describeLost(host)}; run murmur stop or murmur fetch when it is back`);
-  if (!host.isOver || existsSync(removedFile)) return;
-  const isModel = (path: string) => path.startsWith(`${FILES.models}/`);
-  const targetOf = (path: string) =>
-    isModel(path) ? join(run.folder, path) : join(saved, path.replace(`${FILES.work}/`, ''));
-  const missing = new Map(
-    [...results].map((path) => [path, targetOf(path)] as const).filter(([, target]) => !existsSync(target)),
+/** The dense models of all peers are equal, so one is enough. */
+function hasModels({ finishedShards, folder, metrics }: LaunchedRun): boolean {
+  const isHere = (shard: number) => existsSync(join(folder, FILES.models, `${shard}.mur`));
+  const isDense = (shard: number) => metrics.peers[shard]!.report!.isCompressed === undefined;
+  const hasDenseModel = finishedShards.some((shard) => isDense(shard) && isHere(shard));
+  return (
+    finishedShards.length > 0 && finishedShards.every((shard) => isHere(shard) || (isDense(shard) && hasDenseModel))
   );
+}
+
+function savedFolderOf(run: LaunchedRun, host: FollowedHost): string {
+  return join(run.folder, HOSTS_FOLDER, `${run.hosts.indexOf(host)}`);
+}
+
+async function fetchHost(run: LaunchedRun, host: FollowedHost): Promise<Fetched | null> {
+  const { name, folder } = host;
+  if (!host.isOver) {
+    if (host.lost !== null) run.notify(`${describeLost(host)}; run murmur stop or murmur fetch when it is back`);
+    return null;
+  }
+  const saved = savedFolderOf(run, host);
+  const targetOf = (path: string) => localPathOf(path, run.folder, saved);
+  const withoutFolder = { hasFolder: false, hasCheckpoints: false, hasSavedFiles: false };
+  if (existsSync(`${saved}.removed`)) return withoutFolder;
   try {
-    await folder.fetch(missing);
-    if (![...missing.keys()].every(isModel))
-      run.notify(`the files that the script has saved on ${name} are in ${saved}`);
-    const hasDied = ended === null && run.hasTrained;
-    // A copy of the working folder may hold the script's own checkpoints.
-    const mayHoldCheckpoints = run.record.state === null || !run.hasTrained || ![...results].every(isModel);
-    const keeps = hasDied || (isResumable(run) && mayHoldCheckpoints);
-    await folder.release(journalOf(run.record), keeps);
-    if (hasDied) run.notify(`the agent on ${name} has died, perhaps in a reboot; any files remain in ${folder.path}`);
-    else if (keeps) run.notify(`the checkpoints of ${name} remain in ${folder.path}`);
-    else await writeFile(removedFile, '');
-  } catch (error) {
-    const left = [...missing].flatMap(([path, target]) => (existsSync(target) ? [] : path));
-    const files = left.length === 0 ? '' : `, with ${left[0]}${left.length > 1 ? ` and ${left.length - 1} more` : ''}`;
-    run.notify(`${folder.path} remains on ${name}${files} (${reasonOf(error)}); run murmur fetch to try again`);
-  }
-}
-
-async function writeLogs(run: LaunchedRun): Promise<void> {
-  const events = new LineFile(join(run.folder, 'events.jsonl'), () => {});
-  const outputs = run.metrics.peers.map(({ index }) => new LineFile(outputFileOf(run, index), () => {}));
-  const onLine = (line: string) => {
-    const entry = entrySchema.safeParse(jsonIn(line)).data;
-    if (entry?.type === 'output') outputs[entry.shard]?.append(entry.text.replace(/\n$/, ''));
-    if (entry?.type === 'exit') {
-      const { atMs, shard: index, code, signal } = entry;
-      events.append(JSON.stringify({ atMs, peer: 'runner', type: 'peer-exited', index, code, signal }));
+    const contents = await folder.list(journalOf(run.record));
+    // A peer creates a deleted folder again for its last checkpoint.
+    const wasDeleted = !contents?.files.includes(FILES.job);
+    const expected = wasDeleted ? [] : host.results;
+    const results = [...new Set([...expected, ...resultsAmong(contents?.files ?? [], run.record.kind)])];
+    await folder.fetch(new Map(results.map((path) => [path, targetOf(path)])));
+    const loss = wasDeleted ? describeLoss(run, host) : null;
+    if (loss !== null) {
+      run.notify(`${folder.path} is gone from ${name}, and with it ${loss}`);
+      return null;
     }
-    if (entry?.type !== 'event') return;
-    const event = peerEventSchema.safeParse(entry.event).data;
-    if (event !== undefined) events.append(JSON.stringify(withLocalModel(run, entry.shard, event)));
-  };
-  for (const { mirror } of run.hosts) new FileTail(mirror, onLine).poll();
-  for (const log of [events, ...outputs]) {
-    const error = await log.close();
-    if (error !== null) run.notify(`warning: ${log.path} is incomplete (${error.code})`);
+    if (contents === null) return withoutFolder;
+    await writeFile(`${saved}.fetched`, '');
+    const hasSavedFiles = !results.every(isModel);
+    const places = [saved, `${saved}-parent`].filter(existsSync).join(' and ');
+    if (hasSavedFiles) run.notify(`the files that the script has saved on ${name} are in ${places}`);
+    return { hasFolder: true, hasCheckpoints: contents.hasCheckpoints, hasSavedFiles };
+  } catch (error) {
+    run.notify(`${folder.path} remains on ${name} (${reasonOf(error)}); run murmur fetch to try again`);
+    return null;
   }
 }
 
-/** A report names the model's path on its host. Here, it may name only a copy that has been fetched. */
-function withLocalModel({ folder }: LaunchedRun, shard: number, event: PeerEvent): PeerEvent {
-  if (event.type !== 'finished' || event.report.file === null) return event;
-  const file = `${FILES.models}/${shard}.mur`;
-  return { ...event, report: { ...event.report, file: existsSync(join(folder, file)) ? file : null } };
+/** Names the results that a host's deleted folder has taken with it, if any. */
+function describeLoss(run: LaunchedRun, host: FollowedHost): string | null {
+  const saved = savedFolderOf(run, host);
+  const lost = [...host.results].filter((path) => !existsSync(localPathOf(path, run.folder, saved)));
+  if (lost.length > 0) return formatList(lost);
+  // The journal does not list the files outside of the working copy.
+  const mayHaveSaved = run.manifest === null && run.hasTrained && host.ready?.copies;
+  return mayHaveSaved && !existsSync(`${saved}.fetched`) ? 'any file that the script has saved there' : null;
+}
+
+/** Removes a host's secrets, and its whole folder if all that it holds is safe elsewhere. Returns whether that has worked. */
+async function release(run: LaunchedRun, host: FollowedHost, fetched: Fetched | null, hasResults: boolean) {
+  const { name, folder } = host;
+  if (fetched?.hasFolder === false) return true;
+  if (!host.isOver || folder.host.isUnreachable) return false;
+  if (run.canRestart(host)) {
+    run.notify(
+      `the agent on ${name} is gone, perhaps in a reboot; murmur attach restarts it, and murmur stop ends the run`,
+    );
+    return false;
+  }
+  // The journal of an agent that has died may lack the start of training.
+  const hasDied = host.ended === null && (run.hasTrained || fetched?.hasCheckpoints === true);
+  // A copy of the working folder may hold the script's own checkpoints.
+  const mayHoldCheckpoints = run.record.state === null || !run.hasTrained || fetched?.hasSavedFiles;
+  const isNeeded = mayHoldCheckpoints && (isResumable(run) || (run.hasTrained && !hasResults));
+  const keeps = fetched === null || hasDied || isNeeded === true;
+  try {
+    await folder.release(journalOf(run.record), keeps);
+  } catch (error) {
+    run.notify(`${folder.path} remains on ${name} (${reasonOf(error)}); run murmur fetch to try again`);
+    return false;
+  }
+  if (!keeps) await writeFile(`${savedFolderOf(run, host)}.removed`, '');
+  else if (fetched !== null) run.notify(`the checkpoints of ${name} remain in ${folder.path}`);
+  return true;
 }

@@ -1,12 +1,13 @@
 import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+import { MurmurError } from '../../src/support/errors.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { jsonIn } from '../logs/read-log.ts';
 import { type Entry, entrySchema, type ReadyHost } from './agent/protocol.ts';
 import type { Frame } from './frames.ts';
-import { followScript } from './host-scripts.ts';
+import { followScript, type HostRequest } from './host-scripts.ts';
 import type { RemoteFolder } from './remote-folder.ts';
-import type { RemoteProcess } from './remote-host.ts';
+import type { RemoteProcess } from './remote-process.ts';
 
 const RECONNECT_MS = 2_000;
 
@@ -17,6 +18,8 @@ export interface FollowedHostInit {
   readonly mirror: string;
   readonly onEntry: (entry: Entry) => void;
   readonly notify: (line: string) => void;
+  /** Whether another process may still start the first agent. */
+  readonly isLaunching: () => boolean;
 }
 
 /**
@@ -35,10 +38,18 @@ export class FollowedHost {
   lost: string | null = null;
   /** Null unless the agent is known not to run. It is then its last error, or empty. */
   gone: string | null = null;
+  /** How many agents have been ready there. */
+  agents = 0;
+  /** How often this process has restarted the agent, and whether it has stopped trying. */
+  restarts = 0;
+  isGivenUp = false;
+  isDiskFull = false;
+  /** Whether the present connection has read the journal to its end. */
+  isUpToDate = false;
   readonly #init: FollowedHostInit;
   readonly #tail: FileTail;
   #remote: RemoteProcess | null = null;
-  #request: 'stop' | 'abort' | null = null;
+  #request: HostRequest | null = null;
 
   constructor(folder: RemoteFolder, init: FollowedHostInit) {
     this.folder = folder;
@@ -56,6 +67,24 @@ export class FollowedHost {
     return this.ended !== null || this.gone !== null;
   }
 
+  get mirroredBytes(): number {
+    return this.#tail.offset;
+  }
+
+  /** Explains why this host has dropped out before training began. */
+  startFailure(): MurmurError {
+    if (this.lost !== null) return this.folder.host.failure({ status: null, message: this.lost });
+    const [problem, hint] = this.isDiskFull
+      ? [`the disk of ${this.folder.path} is full`, 'free up space there, for example with murmur clean']
+      : this.gone
+        ? [`its agent has failed with ${this.gone}`, 'fix that on the host, and launch again']
+        : [
+            'its agent was killed before training began',
+            'unless the host has rebooted, it ends your processes at logout: ask its administrator to set KillUserProcesses=no in logind.conf, or to add you to KillExcludeUsers',
+          ];
+    return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
+  }
+
   /** Reads what the mirror has. */
   replay(): void {
     this.#tail.poll();
@@ -63,33 +92,35 @@ export class FollowedHost {
 
   /** Follows the journal until the agent has exited, and reconnects for as long as that is wanted. */
   async follow(isWanted: () => boolean, detach: AbortSignal): Promise<void> {
-    const drop = () => this.#remote?.abandon('');
-    detach.addEventListener('abort', drop);
     while (!this.isOver && !detach.aborted) {
       const wasLost = this.lost !== null;
       const isLastTry = wasLost && !isWanted();
-      await this.connect(true);
+      await this.connect(true, detach);
       if (this.isOver || detach.aborted || isLastTry) break;
-      if (!wasLost) this.#init.notify(`lost ${this.name} (${this.lost}); reconnecting`);
+      if (!wasLost && this.lost !== null) this.#init.notify(`lost ${this.name} (${this.lost}); reconnecting`);
       await delay(RECONNECT_MS);
     }
-    detach.removeEventListener('abort', drop);
   }
 
-  /** See `followScript`. A host that is out of reach is asked when it responds. */
-  request(line: 'stop' | 'abort'): void {
+  /** A host that is out of reach is asked when it responds. */
+  request(line: HostRequest): void {
+    if (line === this.#request) return;
     this.#request = line;
     this.#remote?.send(line);
   }
 
   /** Uses one connection. See `followScript`. */
-  async connect(waits: boolean): Promise<void> {
+  async connect(waits: boolean, detach?: AbortSignal): Promise<void> {
     const { host, path } = this.folder;
     const descriptor = openSync(this.mirror, constants.O_WRONLY | constants.O_CREAT);
     let { offset } = this.#tail;
+    const wasLaunching = this.#init.isLaunching();
     const receive = ({ kind, payload }: Frame) => {
       this.#noteAnswer();
-      if (kind === 'gone') this.gone = payload;
+      if (kind === 'gone' && !(wasLaunching && this.agents === 0)) this.gone = payload;
+      if (kind === 'disk') this.#noteDisk(payload === 'full');
+      // The request may have come while the script was starting.
+      if (kind === 'alive' && this.#request !== null) this.#remote?.send(this.#request);
       if (kind !== 'data') return;
       const bytes = Buffer.from(payload, 'base64');
       if (writeSync(descriptor, bytes, 0, bytes.length, offset) < bytes.length)
@@ -97,19 +128,26 @@ export class FollowedHost {
       offset += bytes.length;
       this.#tail.poll();
     };
-    const remote = host.start(followScript(path, this.#init.journal, offset, waits), receive);
-    this.#remote = remote;
-    const watchdog = setInterval(() => {
-      if (remote.silentSeconds >= host.timeoutSeconds) remote.abandon(`no answer for ${host.timeoutSeconds} s`);
-      else if (remote.hasBegun) this.#noteAnswer();
-      if (this.#request !== null) remote.send(this.#request);
-    }, 1_000);
-    const { status, message } = await remote.ended;
-    clearInterval(watchdog);
+    const script = followScript(path, this.#init.journal, { offset, waits, request: this.#request });
+    const drop = () => this.#remote?.abandon('');
+    detach?.addEventListener('abort', drop);
+    const { status, message } = await host.connect(script, receive, (remote) => {
+      this.#remote = remote;
+      if (detach?.aborted) drop();
+    });
+    detach?.removeEventListener('abort', drop);
+    this.isUpToDate = false;
     closeSync(descriptor);
     // Another process may have mirrored the rest, and removed the host's folder.
     this.#tail.poll();
     this.lost = status === 0 ? null : message;
+  }
+
+  #noteDisk(isFull: boolean): void {
+    this.isUpToDate = true;
+    if (isFull === this.isDiskFull) return;
+    this.isDiskFull = isFull;
+    this.#init.notify(isFull ? describeFullDisk(this) : `${this.name} has disk space again`);
   }
 
   #noteAnswer(): void {
@@ -120,9 +158,16 @@ export class FollowedHost {
   #read(line: string): void {
     const entry = entrySchema.safeParse(jsonIn(line)).data;
     if (entry === undefined || ('shard' in entry && !this.shards.includes(entry.shard))) return;
-    if (entry.type === 'ready') this.ready = entry;
+    if (entry.type === 'ready') {
+      this.ready = entry;
+      this.agents++;
+    }
     if (entry.type === 'result') this.results.add(entry.path);
     if (entry.type === 'ended') this.ended = entry;
     this.#init.onEntry(entry);
   }
+}
+
+export function describeFullDisk({ name, folder }: FollowedHost): string {
+  return `warning: the disk of ${folder.path} on ${name} is full; its peers save no logs, checkpoints or models until you free up space`;
 }

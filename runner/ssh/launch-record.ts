@@ -1,18 +1,25 @@
+import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { configError } from '../../src/support/errors.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { namesIn, statsOf } from '../local/file-stamps.ts';
+import { isOtherProcess } from '../local/folder-lock.ts';
 import { jsonIn } from '../logs/read-log.ts';
 
 export const RECORD_FILE = 'launch.json';
 export const RECORD_VERSION = 1;
+/** Holds the launcher's process ID until it has started the peers of all hosts. */
+export const LAUNCHING_FILE = '.launching';
+/** A launcher that has not touched that file for this long is dead, whatever process has its ID now. */
+const STALE_MS = 60_000;
+/** The path of a run's folder on a host. It is checked, because the folder is deleted recursively. */
+export const HOST_FOLDER = /^\/(.*\/)?murmuration-[\da-f]{12}-\d+$/;
 
 const hostSchema = z.object({
   name: z.string().regex(/^[^-]/),
-  /** Its name is checked, because it is deleted recursively. */
-  folder: z.string().regex(/^\/(.*\/)?murmuration-[\da-f]{12}-\d+$/),
+  folder: z.string().regex(HOST_FOLDER),
   shards: z.array(z.int().min(0).max(MAX_PEERS)).min(1),
 });
 
@@ -58,4 +65,38 @@ export function latestLaunch(): string {
   const latest = ['.', ...runs.sort((a, b) => launchedAt(b) - launchedAt(a))].find(launchedAt);
   if (latest !== undefined) return latest;
   throw configError('run', 'there is no launch here or in runs', 'pass the folder that murmur launch has printed');
+}
+
+export function journalOf({ id }: Pick<LaunchRecord, 'id'>): string {
+  return `${id}.journal`;
+}
+
+/** Creates `LAUNCHING_FILE`, and keeps it fresh until it is removed. */
+export function markLaunching(folder: string): void {
+  const file = join(folder, LAUNCHING_FILE);
+  writeFileSync(file, `${process.pid}`);
+  const touch = () => {
+    try {
+      utimesSync(file, new Date(), new Date());
+    } catch {
+      clearInterval(timer);
+    }
+  };
+  const timer = setInterval(touch, STALE_MS / 10).unref();
+}
+
+/**
+ * Returns the state of a launcher in another process that has not started all peers: it is `starting` them, or has
+ * `died`, so that the hosts wait in vain.
+ */
+export function otherLauncher(folder: string): 'starting' | 'died' | null {
+  const file = join(folder, LAUNCHING_FILE);
+  try {
+    const pid = Number(readFileSync(file, 'utf8'));
+    if (isOtherProcess(pid) && Date.now() - statSync(file).mtimeMs < STALE_MS) return 'starting';
+    // The launcher may have removed the file and exited meanwhile.
+    return pid !== process.pid && existsSync(file) ? 'died' : null;
+  } catch {
+    return null;
+  }
 }

@@ -1,20 +1,26 @@
 import { setMaxListeners } from 'node:events';
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { configError, MurmurError } from '../../src/support/errors.ts';
+import { formatCount } from '../../src/support/format.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { peerEventSchema } from '../local/event-schema.ts';
 import { type PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
 import { readManifest } from '../trainer/manifest-file.ts';
 import { CLEAN_CODES, type Entry } from './agent/protocol.ts';
+import { ConnectionWatch } from './connection-watch.ts';
 import { FollowedHost } from './followed-host.ts';
-import { type LaunchRecord, readLaunchRecord } from './launch-record.ts';
+import { journalOf, type LaunchRecord, otherLauncher, readLaunchRecord } from './launch-record.ts';
+import { LaunchedPeer, type Setback } from './launched-peer.ts';
 import { RemoteFolder } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
+import { type Reinstall, restartAgent } from './restart-agent.ts';
 
 /** The subfolder of a run with its hosts' journals, and with the files that they have saved. */
 export const HOSTS_FOLDER = 'hosts';
+/** Tells later commands, and those that follow the run now, that the user has stopped it. */
+const STOPPED_FILE = join(HOSTS_FOLDER, 'stopped');
 
 /** The state of a launch, as far as its hosts' journals have been read. The launcher and every later command use it alike. */
 export class LaunchedRun {
@@ -23,13 +29,18 @@ export class LaunchedRun {
   /** Null for a script. */
   readonly manifest: Manifest | null;
   readonly hosts: readonly FollowedHost[];
+  /** By shard. */
+  readonly peers: readonly LaunchedPeer[];
   readonly metrics: RunMetrics;
   readonly changes = new Notifier();
   /** Why training could not start. */
   readonly failures: Error[] = [];
+  /** A line about each restart that has lost progress. */
+  readonly setbacks: string[] = [];
   /** Called with each new line of a peer's output, and with each notice. */
   onOutput = (_shard: number, _text: string): void => {};
   notify = (_line: string): void => {};
+  readonly #connections: ConnectionWatch;
   #isStopping = false;
   #isAborting = false;
 
@@ -37,20 +48,21 @@ export class LaunchedRun {
     this.folder = folder;
     this.record = record;
     this.manifest = manifest;
-    this.metrics = new RunMetrics(
-      manifest ?? { peers: 0 },
-      1 + Math.max(...record.hosts.flatMap(({ shards }) => shards)),
-    );
+    const peers = 1 + Math.max(...record.hosts.flatMap(({ shards }) => shards));
+    this.metrics = new RunMetrics(manifest ?? { peers: 0 }, peers);
+    this.peers = Array.from({ length: peers }, () => new LaunchedPeer());
     this.hosts = record.hosts.map(
       ({ name, folder: path, shards }, index) =>
         new FollowedHost(new RemoteFolder(new RemoteHost(name, record.ssh, record.timeoutSeconds), path), {
           shards,
           journal: journalOf(record),
           mirror: join(folder, HOSTS_FOLDER, `${index}.journal`),
-          onEntry: (entry) => this.#read(name, entry),
+          onEntry: (entry) => this.#read(this.hosts[index]!, entry),
           notify: (line) => this.notify(line),
+          isLaunching: () => otherLauncher(folder) === 'starting',
         }),
     );
+    this.#connections = new ConnectionWatch(this.hosts, this.peers);
   }
 
   /** Reads what is known locally. Throws CONFIG_INVALID. */
@@ -68,7 +80,8 @@ export class LaunchedRun {
 
   get hasTrained(): boolean {
     // A peer that is stopped while it waits for the others reports a start, but no step.
-    const wasAborted = ({ report }: PeerMetrics) => this.failures.length > 0 && report?.samples === 0;
+    const wasAborted = ({ report }: PeerMetrics) =>
+      (this.failures.length > 0 || this.#isAborting) && report?.samples === 0;
     return this.metrics.peers.some((peer) => peer.trainingFromMs !== null && !wasAborted(peer));
   }
 
@@ -78,15 +91,29 @@ export class LaunchedRun {
   }
 
   get wasStopped(): boolean {
-    return this.#isStopping || this.hosts.some(({ ended }) => ended?.wasStopped);
+    return (
+      this.#isStopping ||
+      this.hosts.some(({ ended }) => ended?.wasStopped) ||
+      existsSync(join(this.folder, STOPPED_FILE))
+    );
   }
 
-  /** The shards that have finished the run and exited normally. */
+  /** The shards that have trained to the end of the run and exited normally. */
   get finishedShards(): number[] {
-    const { peers } = this.metrics;
-    return peers.flatMap(({ index, exit, report }) =>
-      exit && report && report.model !== 'own' && CLEAN_CODES[this.record.kind].includes(exit.code) ? index : [],
-    );
+    const isFinished = ({ index, exit, report }: PeerMetrics) =>
+      exit !== null &&
+      report !== null &&
+      report.model !== 'own' &&
+      CLEAN_CODES[this.record.kind].includes(exit.code) &&
+      !this.peers[index]!.wasInterrupted;
+    return this.metrics.peers.filter(isFinished).map(({ index }) => index);
+  }
+
+  /** Whether a host's agent has died in a run that is not over. */
+  canRestart({ gone, ended, isGivenUp, ready }: FollowedHost): boolean {
+    const hasDied = gone !== null && ended === null;
+    const isRestartable = !isGivenUp && ready?.maxRestarts !== undefined;
+    return hasDied && isRestartable && this.hasTrained && !this.wasStopped && this.finishedShards.length === 0;
   }
 
   /** Asks each host once for the rest of its journal. */
@@ -94,37 +121,41 @@ export class LaunchedRun {
     await Promise.all(this.hosts.map((host) => host.isOver || host.connect(false)));
   }
 
-  /**
-   * Resolves when every host has ended or has been given up.
-   *
-   * @param revive Starts a host's agent again, and returns whether it has.
-   */
-  async follow(detach: AbortSignal, revive?: (host: FollowedHost) => Promise<boolean>): Promise<void> {
+  /** Restarts the agents that die, and resolves when every host has ended or has been given up. */
+  async follow(detach: AbortSignal, reinstall?: Reinstall): Promise<void> {
     setMaxListeners(0, detach);
     const followHost = async (host: FollowedHost) => {
-      const hasDied = () =>
-        host.gone !== null &&
-        host.ended === null &&
-        this.hasTrained &&
-        !this.wasStopped &&
-        this.finishedShards.length === 0;
-      do await host.follow(() => this.#waitsForLostHosts, detach);
-      while (!detach.aborted && hasDied() && (await revive?.(host)));
+      await host.follow(() => this.#waitsForLostHosts, detach);
+      while (!detach.aborted && this.canRestart(host)) {
+        await restartAgent(this, host, reinstall);
+        await host.follow(() => this.#waitsForLostHosts, detach);
+      }
       if (detach.aborted || this.hasTrained || this.isEnding) return;
       // The others would wait for this host.
-      if (host.ended !== null) this.#abort();
-      else
-        this.fail(
-          host.folder.host.failure({ status: null, message: host.lost ?? (host.gone || 'its agent has exited') }),
-        );
+      if (host.ended !== null || this.wasStopped) this.#abort();
+      else this.fail(otherLauncher(this.folder) === 'died' ? abandoned() : host.startFailure());
     };
-    await Promise.all(this.hosts.map(followHost));
+    const watchdog = setInterval(() => this.#watch(), 1_000);
+    await Promise.all(this.hosts.map(followHost)).finally(() => clearInterval(watchdog));
   }
 
   stop(): void {
     this.#isStopping = true;
     for (const host of this.hosts) host.request('stop');
     this.changes.notify();
+    try {
+      writeFileSync(join(this.folder, STOPPED_FILE), '');
+    } catch {
+      // The hosts record the stop too, so a full disk here must not prevent it.
+    }
+  }
+
+  /** Stops the run, and resolves when every host has ended or has been given up. */
+  async stopAndWait(): Promise<void> {
+    // Another process may be restarting an agent.
+    for (const host of this.hosts) host.gone = null;
+    this.stop();
+    await this.follow(new AbortController().signal);
   }
 
   /** Stops a run that cannot start. */
@@ -140,40 +171,79 @@ export class LaunchedRun {
     this.changes.notify();
   }
 
+  /** Ends what would otherwise wait forever. */
+  #watch(): void {
+    if (!this.#isStopping && existsSync(join(this.folder, STOPPED_FILE))) this.stop();
+    if (this.isEnding) return;
+    if (this.finishedShards.length > 0) for (const host of this.hosts) host.request('dismiss');
+    if (this.hasTrained || !this.hosts.every(({ isUpToDate }) => isUpToDate)) return;
+    const error = otherLauncher(this.folder) === 'died' ? abandoned() : this.#connections.tick();
+    if (error !== null) this.fail(error);
+  }
+
   /** If all hosts are lost before any has ended, the fault may be in this machine's own connection. */
   get #waitsForLostHosts(): boolean {
     const isAnyRunning = this.hosts.some(({ isOver, lost }) => !isOver && lost === null);
     return this.hasTrained && !this.wasStopped && (isAnyRunning || this.finishedShards.length === 0);
   }
 
-  #read(host: string, entry: Entry): void {
-    if (entry.type === 'output') this.onOutput(entry.shard, entry.text);
-    if (entry.type === 'notice') this.notify(entry.text);
-    if (entry.type === 'exit') this.metrics.exited(entry.shard, entry);
-    if (entry.type === 'failure') {
-      const { field, problem, hint } = entry;
-      const error =
-        field === null
-          ? new MurmurError({
-              code: 'PEER_FAILED',
-              peer: `on ${host}`,
-              problem,
-              hint: `any output is in ${this.folder}`,
-            })
-          : configError(field, problem, hint);
-      if (this.hasTrained) this.notify(error.message);
-      else this.failures.push(error);
-    }
-    const event = entry.type === 'event' ? peerEventSchema.safeParse(entry.event).data : undefined;
-    if (entry.type === 'event' && event !== undefined) {
-      this.metrics.add(entry.shard, event);
-      // A script prints its own warnings.
-      if (event.type === 'warning' && this.manifest !== null) this.notify(`[${entry.shard}] ${event.message}`);
+  #read({ name, shards }: FollowedHost, entry: Entry): void {
+    switch (entry.type) {
+      case 'ready':
+        for (const shard of shards) this.peers[shard]!.start();
+        break;
+      case 'start':
+        this.peers[entry.shard]!.start();
+        break;
+      case 'output':
+        this.onOutput(entry.shard, entry.text);
+        break;
+      case 'notice':
+        this.notify(entry.text);
+        break;
+      case 'exit':
+        this.metrics.exited(entry.shard, entry);
+        this.peers[entry.shard]!.exit(entry, this.record.kind);
+        break;
+      case 'failure':
+        this.#readFailure(name, entry);
+        break;
+      case 'event':
+        this.#readEvent(name, entry);
+        break;
     }
     this.changes.notify();
   }
+
+  #readFailure(host: string, { field, problem, hint }: Extract<Entry, { type: 'failure' }>): void {
+    const error =
+      field === null
+        ? new MurmurError({ code: 'PEER_FAILED', peer: `on ${host}`, problem, hint: `any output is in ${this.folder}` })
+        : configError(field, problem, hint);
+    if (this.hasTrained) this.notify(error.message);
+    else this.failures.push(error);
+  }
+
+  #readEvent(host: string, { shard, event: given }: Extract<Entry, { type: 'event' }>): void {
+    const event = peerEventSchema.safeParse(given).data;
+    if (event === undefined) return;
+    this.metrics.add(shard, event);
+    if (event.type === 'member' && event.state === 'joined') this.#connections.recordProgress();
+    // A script prints its own warnings.
+    if (event.type === 'warning' && this.manifest !== null) this.notify(`[${shard}] ${event.message}`);
+    const setback = this.peers[shard]!.record(event);
+    if (setback === null) return;
+    const line = `warning: [${shard}] on ${host} ${describeSetback(setback, this.manifest === null ? 'steps' : 'samples')}`;
+    this.setbacks.push(line);
+    this.notify(line);
+  }
 }
 
-export function journalOf({ id }: Pick<LaunchRecord, 'id'>): string {
-  return `${id}.journal`;
+function describeSetback({ before, after, hasCheckpoint }: Setback, unit: string): string {
+  const counts = `the swarm had trained on ${formatCount(before)} ${unit}, and continues from ${formatCount(after)}`;
+  return `has lost progress ${hasCheckpoint ? 'since its last checkpoint' : 'because it had no checkpoint'}: ${counts}`;
+}
+
+function abandoned(): Error {
+  return new Error('murmur launch was killed before it had started all peers; launch again');
 }

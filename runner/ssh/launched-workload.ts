@@ -10,8 +10,6 @@ export interface PeerPlacement {
   readonly localRank: number;
   /** The absolute path of its own state folder. */
   readonly state: string;
-  readonly listen: readonly string[];
-  readonly join: readonly string[];
 }
 
 /** What the launcher needs to know about the trainer or a script. */
@@ -22,5 +20,7 @@ export interface LaunchedWorkload extends Pick<Job, 'program'>, Pick<ReadyHost, 
   readonly target: LoggedTarget | null;
   /** The files that each host gets, by name. */
   readonly files: ReadonlyMap<string, Uint8Array>;
+  /** Returns the files that a host with these shards must have. */
+  inputsOf(shards: readonly number[]): Job['inputs'];
   invocationOf(placement: PeerPlacement): Invocation;
 }

@@ -1,26 +1,37 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, rm } from 'node:fs/promises';
 import { machine, type } from 'node:os';
+import { basename } from 'node:path';
 import { formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { withStoredNames } from '../../src/former-names.ts';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { createFreshFolder, RunFolder, safeFolderName } from '../local/run-folder.ts';
 import { FILES, type Job } from './agent/protocol.ts';
 import type { FollowedHost } from './followed-host.ts';
-import { NODE_FILE, startScript } from './host-scripts.ts';
-import { type LaunchRecord, RECORD_FILE, RECORD_VERSION } from './launch-record.ts';
-import { journalOf, LaunchedRun } from './launched-run.ts';
+import { runStartScript, startScript } from './host-scripts.ts';
+import {
+  journalOf,
+  LAUNCHING_FILE,
+  type LaunchRecord,
+  markLaunching,
+  RECORD_FILE,
+  RECORD_VERSION,
+} from './launch-record.ts';
+import { LaunchedRun } from './launched-run.ts';
 import type { LaunchedWorkload } from './launched-workload.ts';
-import { peerStarts } from './placement.ts';
-import { RemoteFolder } from './remote-folder.ts';
+import { type PlacedHost, peerStarts } from './placement.ts';
+import { RemoteFolder, type UploadOptions } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
+import { prepareResume } from './resume.ts';
 import { requireSameCode } from './same-code.ts';
 import { agentModule, packageArchive } from './uploads.ts';
 
 const PROGRESS_INTERVAL_MS = 5_000;
+/** What an earlier launch has left in a folder for its own agent. */
+const REMOVE_LEFTOVERS = `rm -f ${FILES.stop} ${FILES.dismissed} ${FILES.start} ${FILES.package};`;
 
 export interface LaunchInit
   extends Pick<LaunchRecord, 'ssh' | 'timeoutSeconds' | 'state' | 'args'>,
@@ -29,12 +40,13 @@ export interface LaunchInit
   /** The host of each peer. */
   readonly hosts: readonly string[];
   readonly key: Uint8Array;
+  readonly relays: readonly string[];
   readonly variables: Readonly<Record<string, string>>;
   /** The archive of the working folder, if the hosts get one. */
   readonly copy: Uint8Array | null;
   readonly allowsDifferentCode: boolean;
   /** The launch whose folders on the hosts this one takes over. */
-  readonly resumed: LaunchRecord | null;
+  readonly resumed: LaunchedRun | null;
   /** The folder in which the run's folder is created. */
   readonly out: string;
 }
@@ -46,7 +58,7 @@ export class Launcher {
   readonly #notify: (line: string) => void;
   readonly #init: LaunchInit;
   readonly #id = randomBytes(6).toString('hex');
-  readonly #revivals = new Map<string, number>();
+  readonly #sshAddresses = new Map<string, readonly string[]>();
   #package: Uint8Array | undefined;
 
   constructor(notify: (line: string) => void, init: LaunchInit) {
@@ -57,16 +69,15 @@ export class Launcher {
   /** Creates the run's folder, and starts the agents. If one cannot start, the run has a failure. */
   async prepare(): Promise<LaunchedRun> {
     const { workload, hosts, ssh, timeoutSeconds, state, args, resumed, out } = this.#init;
-    const names = [...new Set(hosts)];
-    if (resumed !== null) await this.#requireResumable(resumed);
+    if (resumed !== null) await prepareResume(resumed, this.#init, this.#notify);
     const results = RunFolder.open(await createFreshFolder(out, safeFolderName(workload.name, systemClock.nowMs())));
     const failures: Error[] = [];
-    const uploads = names.map(async (name, index) => {
-      // The index keeps folders apart if several host names refer to one machine.
-      const path = resumed?.hosts[index]?.folder ?? `murmuration-${this.#id}-${index}`;
-      return this.#upload(new RemoteHost(name, ssh, timeoutSeconds), path, this.#filesOf(this.#jobOf(name))).catch(
-        (error) => void failures.push(error),
-      );
+    const uploads = [...new Set(hosts)].map(async (name, index) => {
+      // The index keeps folders apart if hosts share their home folder.
+      const path = resumed?.record.hosts[index]?.folder ?? `murmuration-${this.#id}-${index}`;
+      const host = new RemoteHost(name, ssh, timeoutSeconds);
+      this.#sshAddresses.set(name, await host.sshAddresses());
+      return this.#install(host, path, results.path).catch((error) => void failures.push(error));
     });
     const folders = (await Promise.all(uploads)).filter((folder) => folder !== undefined);
     if (failures.length > 0) {
@@ -78,6 +89,7 @@ export class Launcher {
       throw failures[0];
     }
     if (workload.manifest !== null) await results.writeJson('manifest.json', withStoredNames(workload.manifest));
+    markLaunching(results.path);
     await results.writeJson(RECORD_FILE, {
       version: RECORD_VERSION,
       id: this.#id,
@@ -92,7 +104,9 @@ export class Launcher {
       hosts: folders.map(({ host: { name }, path }) => ({ name, folder: path, shards: [...this.#jobOf(name).shards] })),
     } satisfies LaunchRecord);
     const run = await LaunchedRun.open(results.path);
-    await Promise.all(folders.map((folder) => this.#startAgent(folder).catch((error) => run.fail(error))));
+    for (const [shard, { swarmSamples }] of resumed?.peers.entries() ?? [])
+      run.peers[shard]!.swarmSamples = swarmSamples;
+    await Promise.all(folders.map((folder) => this.#startAgent(folder, 0).catch((error) => run.fail(error))));
     return run;
   }
 
@@ -109,99 +123,81 @@ export class Launcher {
       const checkouts = run.hosts.map(({ name, ready }) => ({ name, sources: ready!.sources }));
       const warning = allowsDifferentCode ? null : requireSameCode(workload.sources, checkouts);
       if (warning !== null) this.#notify(warning);
-      await Promise.all(run.hosts.map((host) => this.#startPeers(run, host).catch((error) => run.fail(error))));
+      await Promise.all(run.hosts.map((host) => this.#startPeers(run, host)));
+      await rm(RunFolder.open(run.folder).file(LAUNCHING_FILE));
     } catch (error) {
-      run.fail(error as Error);
+      if (!run.isEnding) run.fail(error as Error);
     }
   }
 
-  /** Starts a host again whose agent has died, as in a reboot, which may also have emptied its folder. */
-  async revive(run: LaunchedRun, host: FollowedHost): Promise<boolean> {
-    const { name, folder, mirror } = host;
-    const restarts = (this.#revivals.get(name) ?? 0) + 1;
-    if (restarts > this.#init.maxRestarts) return false;
-    this.#revivals.set(name, restarts);
-    this.#notify(`the agent on ${name} is gone; restart ${restarts} of ${this.#init.maxRestarts}`);
-    try {
-      const job = this.#jobOf(name);
-      await this.#upload(folder.host, folder.path, this.#filesOf(job).set(job.journal, await readFile(mirror)));
-      await this.#startAgent(folder);
-      const { ready } = host;
-      host.gone = null;
-      while (host.ready === ready && !host.isOver && host.lost === null) await host.connect(false);
-      await this.#startPeers(run, host);
-    } catch (error) {
-      this.#notify((error as Error).message);
-      // The host may still be shutting down, so it is followed until it returns.
-      host.gone = null;
-    }
-    return true;
-  }
-
-  async #requireResumable({ hosts, state }: LaunchRecord): Promise<void> {
-    const { ssh, timeoutSeconds } = this.#init;
-    if (hosts.flatMap(({ name, shards }) => shards.map(() => name)).join() !== this.#init.hosts.join())
-      throw configError('--resume', 'that run had other hosts or peers', 'use its host file');
-    if (state !== this.#init.state)
-      throw configError('--state', 'that run has its checkpoints in another folder', 'remove this option');
-    const found = await Promise.all(
-      hosts.map(({ name, folder }) => new RemoteFolder(new RemoteHost(name, ssh, timeoutSeconds), folder).inspect()),
-    );
-    if (found.includes('running'))
-      throw configError('--resume', 'that run is still going on', 'use murmur attach or murmur stop');
-    if (state === null && !found.includes('checkpoints'))
-      throw configError(
-        '--resume',
-        'the hosts have no checkpoints of that run, which may have finished',
-        'remove this option to start anew',
-      );
+  /** Starts a host again whose folder has lost its files. */
+  async reinstall(run: LaunchedRun, host: FollowedHost): Promise<void> {
+    const { folder, mirror, ready } = host;
+    const journal: Files = new Map([[journalOf(run.record), await readFile(mirror)]]);
+    await this.#install(folder.host, folder.path, run.folder, journal);
+    await this.#startAgent(folder, host.agents);
+    host.gone = null;
+    while (host.ready === ready && !host.isOver && host.lost === null) await host.connect(false);
+    await this.#startPeers(run, host);
   }
 
   #jobOf(host: string): Job {
     const { workload, hosts, port, copy, maxRestarts, timeoutSeconds } = this.#init;
     const shards = hosts.flatMap((name, shard) => (name === host ? shard : []));
-    const restarts = this.#revivals.get(host) ?? 0;
     return {
       host,
       journal: journalOf({ id: this.#id }),
       program: workload.program,
+      inputs: workload.inputsOf(shards),
       shards,
       port,
       copies: copy !== null,
-      restarts,
       maxRestarts,
       timeoutSeconds,
     };
   }
 
-  #filesOf(job: Job): Files {
+  /** Creates a host's folder with all but the secrets. */
+  #install(host: RemoteHost, path: string, runFolder: string, more: Files = new Map()): Promise<RemoteFolder> {
     const { workload, copy } = this.#init;
-    const files = new Map([...workload.files, [FILES.agent, agentModule()], [FILES.job, jsonOf(job)]]);
-    return copy === null ? files : files.set(FILES.copy, copy);
+    const job = this.#jobOf(host.name);
+    const files: Files = new Map([...workload.files, ...more]);
+    if (copy !== null) files.set(FILES.copy, copy);
+    files.set(FILES.agent, agentModule());
+    files.set(FILES.name, Buffer.from(basename(runFolder)));
+    files.set(FILES.startScript, Buffer.from(startScript(job)));
+    files.set(FILES.job, jsonOf(job));
+    return RemoteFolder.create(host, path, files, { ...this.#showingProgress(host), afterward: REMOVE_LEFTOVERS });
   }
 
   /** The secrets are sent last, so that a launch that is cut short leaves none without a record. */
-  async #startAgent({ host, path }: RemoteFolder, hasOurNode = false): Promise<void> {
+  async #startAgent(folder: RemoteFolder, restarts: number): Promise<void> {
     const { key, variables } = this.#init;
-    const secrets: Files = new Map([[FILES.key, Buffer.from(formatSharedKey(key))]]);
-    await this.#upload(host, path, secrets.set(FILES.variables, jsonOf(variables)));
-    let platform = null as string | null;
-    await host.run(startScript(path, this.#jobOf(host.name)), ({ kind, payload }) => {
-      if (kind === 'platform') platform = payload;
-    });
-    if (platform === null) return;
-    if (hasOurNode || platform !== `${type()} ${machine()}`)
-      throw new MurmurError({
-        code: 'PEER_FAILED',
-        peer: `on ${host.name}`,
-        problem: 'has no Node.js 20.19 or later',
-        hint: 'put it on the PATH of ssh commands, or link it as ~/.local/bin/node',
+    const { name } = folder.host;
+    const startWith = async (files: Files) => {
+      let platform = null as string | null;
+      await folder.upload(files, {
+        ...this.#showingProgress(folder.host),
+        afterward: runStartScript(restarts),
+        onFrame: ({ kind, payload }) => {
+          if (kind === 'platform') platform = payload;
+        },
       });
-    this.#notify(`found no Node.js 20.19 or later on ${host.name}; sending this machine's`);
-    await this.#startAgent(
-      await this.#upload(host, path, new Map([[NODE_FILE, await readFile(process.execPath)]])),
-      true,
-    );
+      return platform;
+    };
+    const secrets: Files = new Map([[FILES.key, Buffer.from(formatSharedKey(key))]]);
+    const platform = await startWith(secrets.set(FILES.variables, jsonOf(variables)));
+    if (platform === null) return;
+    if (platform === `${type()} ${machine()}`) {
+      this.#notify(`found no Node.js 20.19 or later on ${name}; sending this machine's`);
+      if ((await startWith(new Map([[FILES.node, await readFile(process.execPath)]]))) === null) return;
+    }
+    throw new MurmurError({
+      code: 'PEER_FAILED',
+      peer: `on ${name}`,
+      problem: 'has no Node.js 20.19 or later',
+      hint: 'put it on the PATH of ssh commands, or link it as ~/.local/bin/node',
+    });
   }
 
   async #startPeers(run: LaunchedRun, host: FollowedHost): Promise<void> {
@@ -211,17 +207,28 @@ export class Launcher {
       this.#notify(`installing this version of murmur on ${host.name} (${formatBytes(this.#package.length)})`);
       files.set(FILES.package, this.#package);
     }
-    files.set(FILES.start, jsonOf(peerStarts(this.#init.workload, host, run.hosts, this.#init.state)));
-    await this.#upload(host.folder.host, host.folder.path, files);
+    const hosts = run.hosts.map(
+      ({ name, folder, shards, ready }): PlacedHost => ({
+        name,
+        folder: folder.path,
+        shards,
+        ready: ready!,
+        sshAddresses: this.#sshAddresses.get(name)!,
+      }),
+    );
+    files.set(FILES.start, jsonOf(peerStarts(this.#init.workload, hosts[run.hosts.indexOf(host)]!, hosts, this.#init)));
+    await host.folder.upload(files, this.#showingProgress(host.folder.host));
   }
 
-  #upload(host: RemoteHost, path: string, files: Files): Promise<RemoteFolder> {
+  #showingProgress({ name }: RemoteHost): UploadOptions {
     let reportedMs = systemClock.nowMs();
-    return RemoteFolder.create(host, path, files, (bytes, total) => {
-      if (systemClock.nowMs() - reportedMs < PROGRESS_INTERVAL_MS) return;
-      reportedMs = systemClock.nowMs();
-      this.#notify(`sent ${formatBytes(bytes)} of ${formatBytes(total)} to ${host.name}`);
-    });
+    return {
+      onProgress: (bytes, total) => {
+        if (systemClock.nowMs() - reportedMs < PROGRESS_INTERVAL_MS) return;
+        reportedMs = systemClock.nowMs();
+        this.#notify(`sent ${formatBytes(bytes)} of ${formatBytes(total)} to ${name}`);
+      },
+    };
   }
 }
 

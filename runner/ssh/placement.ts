@@ -1,55 +1,60 @@
 import { isIPv6 } from 'node:net';
-import { FILES, type PeerStart, pathFromHome } from './agent/protocol.ts';
-import type { FollowedHost } from './followed-host.ts';
+import { FILES, multiaddrOf, type PeerStart, pathFromHome, type ReadyHost } from './agent/protocol.ts';
 import { splitPort } from './hosts-file.ts';
 import type { LaunchedWorkload } from './launched-workload.ts';
 
 /** The most that a peer accepts. */
 const MAX_JOIN_ADDRESSES = 64;
+/** In a larger swarm, the peers find each other through the first one of each host. */
+const MAX_JOINED_PEERS = 16;
 
-/** Returns how a host starts its peers. All hosts must be ready. */
+export interface PlacedHost {
+  readonly name: string;
+  /** The absolute path of the run's folder there. */
+  readonly folder: string;
+  readonly shards: readonly number[];
+  readonly ready: ReadyHost;
+  readonly sshAddresses: readonly string[];
+}
+
+/** Returns how a host starts its peers. Each dials every host, because a firewall may let only some be reached. */
 export function peerStarts(
-  workload: LaunchedWorkload,
-  own: FollowedHost,
-  hosts: readonly FollowedHost[],
-  state: string | null,
+  workload: Pick<LaunchedWorkload, 'invocationOf'>,
+  own: PlacedHost,
+  hosts: readonly PlacedHost[],
+  { state, relays }: { readonly state: string | null; readonly relays: readonly string[] },
 ): PeerStart[] {
-  const host = own.ready!;
-  const peers = hosts.flatMap((other) =>
-    other.shards.map((shard, rank) => ({
+  const all = hosts.flatMap((host) => host.shards.map((shard, rank) => ({ host, shard, rank })));
+  const targets = all
+    .filter(({ rank }) => rank === 0 || all.length <= MAX_JOINED_PEERS)
+    .flatMap(({ host, shard, rank }) =>
+      addressesOf(host, own).map((ip, order) => ({ shard, order, address: multiaddrOf(ip, host.ready.ports[rank]!) })),
+    )
+    .sort((a, b) => a.order - b.order);
+  return own.shards.map((shard, localRank) => ({
+    shard,
+    port: own.ready.ports[localRank]!,
+    interfaces: ['0.0.0.0', ...(usesIPv6(own) ? ['::'] : [])],
+    join: targets.flatMap((target) => (target.shard === shard ? [] : target.address)).slice(0, MAX_JOIN_ADDRESSES),
+    relays,
+    ...workload.invocationOf({
       shard,
-      addresses: addressesOf(other, own).map((ip) => multiaddrOf(ip, other.ready!.ports[rank]!)),
-    })),
-  );
-  return own.shards.map((shard, localRank) => {
-    const others = peers.filter((peer) => peer.shard !== shard);
-    const joining = (joined: typeof peers) =>
-      workload.invocationOf({
-        shard,
-        localRank,
-        host,
-        state: `${pathFromHome(host.home, state ?? `${own.folder.path}/${FILES.state}`)}/${shard}`,
-        listen: ['0.0.0.0', ...(usesIPv6(own) ? ['::'] : [])].map((ip) => multiaddrOf(ip, host.ports[localRank]!)),
-        join: joined.flatMap(({ addresses }) => addresses).slice(0, MAX_JOIN_ADDRESSES),
-      });
-    // If peers began by joining any other, they could form separate swarms.
-    return { shard, first: joining(others.filter((peer) => peer.shard === 0)), restart: joining(others) };
-  });
+      localRank,
+      host: own.ready,
+      state: `${pathFromHome(own.ready.home, state ?? `${own.folder}/${FILES.state}`)}/${shard}`,
+    }),
+  }));
 }
 
 /** Hosts may not resolve each other's names. An address that both have, such as Docker's bridge, does not lead to the other. */
-function addressesOf(host: FollowedHost, from: FollowedHost): string[] {
-  const distinct = host.ready!.addresses.filter(
-    (ip) => !from.ready!.addresses.includes(ip) && (usesIPv6(host) || !isIPv6(ip)),
-  );
-  return distinct.length > 0 ? distinct : ['127.0.0.1'];
+function addressesOf(host: PlacedHost, from: PlacedHost): string[] {
+  const isUsable = (ip: string) =>
+    !from.ready.addresses.includes(ip) && !/^(127\.|::1$)/.test(ip) && (usesIPv6(host) || !isIPv6(ip));
+  const own = host.ready.addresses.filter(isUsable);
+  const outer = host === from ? [] : host.sshAddresses.filter(isUsable);
+  return [...new Set([...outer, ...(own.length > 0 ? own : ['127.0.0.1'])])];
 }
 
-function usesIPv6({ name, ready }: FollowedHost): boolean {
-  const { addresses } = ready!;
+function usesIPv6({ name, ready: { addresses } }: PlacedHost): boolean {
   return isIPv6(splitPort(name).destination.split('@').at(-1)!) || (addresses.length > 0 && addresses.every(isIPv6));
-}
-
-function multiaddrOf(ip: string, port: number): string {
-  return `/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${port}`;
 }

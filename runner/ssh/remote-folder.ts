@@ -1,19 +1,47 @@
 import { createHash } from 'node:crypto';
+import { createReadStream, existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isFailure } from '../../src/support/errors.ts';
 import { FILES } from './agent/protocol.ts';
 import { Download, MAX_DOWNLOAD_BYTES } from './download.ts';
 import type { Frame } from './frames.ts';
-import { REMOVE_SECRETS, RUNNING, SEND } from './host-scripts.ts';
+import {
+  defineOurs,
+  REFUSE_IF_RUNNING,
+  REMOVE_SECRETS,
+  REQUEST_STOP,
+  RUNNING,
+  RUNS_FOLDER,
+  SEND,
+} from './host-scripts.ts';
 import type { RemoteHost } from './remote-host.ts';
 import { quoted } from './shell-words.ts';
 
 const FETCH_ATTEMPTS = 3;
 const RETRY_MS = 1_000;
+/** A folder with more new files stays on its host. */
+const MAX_LISTED_FILES = 200_000;
 
 /** Defines `digest FILE`, which prints the SHA-256 with whichever tool the host has. */
 const DIGEST =
   'digest() { { sha256sum || shasum -a 256 || openssl dgst -sha256 -r; } <"$1" 2>/dev/null | cut -c 1-64; };';
+/** Succeeds if a peer has written a checkpoint in the current folder. */
+export const HAS_CHECKPOINTS = `[ -n "$(find ${FILES.state} -name checkpoint 2>/dev/null | head -n 1)" ]`;
+
+export type Files = ReadonlyMap<string, Uint8Array>;
+
+export interface UploadOptions {
+  /** A script to run in the folder afterward, over the same connection. */
+  readonly afterward?: string;
+  readonly onFrame?: (frame: Frame) => void;
+  readonly onProgress?: (bytes: number, total: number) => void;
+}
+
+export interface FolderContents {
+  /** All files but the checkpoints, the unchanged files of the working copy, and the models of an earlier launch. */
+  readonly files: readonly string[];
+  readonly hasCheckpoints: boolean;
+}
 
 /** The folder of one launch on one host. */
 export class RemoteFolder {
@@ -26,55 +54,39 @@ export class RemoteFolder {
   }
 
   /**
-   * Creates a temporary folder with verified copies of `files`, over one connection. If that fails, a folder that existed
-   * already keeps its files, which may include checkpoints. Throws PEER_FAILED.
+   * Creates a private folder in the user's state folder, with verified copies of `files`. If that fails, a folder that
+   * existed already keeps its files, which may include checkpoints. Throws PEER_FAILED.
    *
    * @param name The folder's name, or the absolute path that an earlier call has returned.
    */
   static async create(
     host: RemoteHost,
     name: string,
-    files: ReadonlyMap<string, Uint8Array>,
-    onProgress?: (bytes: number, total: number) => void,
+    files: Files,
+    options: UploadOptions = {},
   ): Promise<RemoteFolder> {
-    let offset = 1;
-    const unpack = [...files].map(([file, content]) => {
-      const sha256 = createHash('sha256').update(content).digest('hex');
-      const statement = `unpack ${quoted(file)} ${offset} ${content.length} ${sha256};`;
-      offset += content.length;
-      return statement;
-    });
-    const script = `${DIGEST}
-      folder=${name.startsWith('/') ? quoted(name) : `\${TMPDIR:-/tmp}/${name}`};
-      umask 077;
-      existed=false; [ -d "$folder" ] && existed=true;
+    const enter = `folder=${name.startsWith('/') ? quoted(name) : `${RUNS_FOLDER}/${name}`};
+      [ -d "$folder" ] || existed=false;
       mkdir -p "$folder" && cd "$folder" && folder=$PWD || exit;
       [ -O . ] || { echo "$folder belongs to another user" >&2; exit 1; };
-      fail() { echo "$1" >&2; rm -f upload unverified; $existed || rm -rf "$folder"; exit 1; };
-      unpack() {
-        tail -c +$2 upload 2>/dev/null | head -c $3 >unverified;
-        [ "$(digest unverified)" = $4 ] && mv unverified "$1" || fail "$1 did not arrive intact in $folder (is the disk full?)";
-      };
-      for tool in base64 fold awk; do command -v $tool || fail "$tool is not installed"; done;
-      [ -n "$(digest /dev/null)" ] || fail "none of sha256sum, shasum and openssl is installed";
-      while sleep 1 4>&- && [ -e upload ]; do frame alive "$(wc -c <upload)"; done 2>/dev/null &
-      cat >upload;
-      ${unpack.join(' ')}
-      kill $! 2>/dev/null;
-      rm upload;
+      ${RUNNING} ${REFUSE_IF_RUNNING}
       frame folder "$folder";`;
     let path = '';
     const onFrame = ({ kind, payload }: Frame) => {
       if (kind === 'folder') path = payload;
-      if (kind === 'alive') onProgress?.(Number(payload), offset - 1);
     };
-    await host.run(script, onFrame, Buffer.concat([...files.values()]));
+    await upload(host, enter, files, { ...options, onFrame });
     // Validate the path, because it is later deleted recursively.
     if (path.startsWith('/') && (path === name || path.endsWith(`/${name}`))) return new RemoteFolder(host, path);
     throw host.failure({ status: null, message: 'did not report its working folder' });
   }
 
-  /** Returns whether an agent runs in the folder, or else whether it has checkpoints. Throws PEER_FAILED. */
+  /** Adds verified copies of `files`. Throws PEER_FAILED, also if the folder has been deleted. */
+  upload(files: Files, options: UploadOptions = {}): Promise<void> {
+    return upload(this.host, `folder=${quoted(this.path)}; cd "$folder" || exit;`, files, options);
+  }
+
+  /** Returns whether an agent runs in the folder, or else whether it has the state of a peer. Throws PEER_FAILED. */
   async inspect(): Promise<string> {
     let found = 'nothing';
     const script = `${RUNNING} cd ${quoted(this.path)} 2>/dev/null || exit 0;
@@ -85,45 +97,82 @@ export class RemoteFolder {
     return found;
   }
 
-  /** Copies files to their local paths, where each appears only once its length and SHA-256 match. Throws if any is missing. */
+  /** Returns null if the folder is gone, or belongs to a launch with another journal. Throws if it cannot be listed. */
+  async list(journal: string): Promise<FolderContents | null> {
+    // Without the marker or without `-cnewer`, the whole copy is listed.
+    const script = `${defineOurs(journal)}
+      cd ${quoted(this.path)} 2>/dev/null && ours || exit 0;
+      frame found "$(${HAS_CHECKPOINTS} && echo checkpoints)";
+      changed="-cnewer ${FILES.copied}"; find ${FILES.copied} $changed >/dev/null 2>&1 || changed=;
+      recent="-newer ${FILES.job}"; [ -s ${FILES.job} ] || recent=;
+      {
+        find . -type d \\( -path "./${FILES.state}/[0-9]*" -o -path ./${FILES.installed} -exec test -e {}/dist/bin/murmur.js \\; \\) -prune -o -type f \\(
+          -path "./${FILES.work}/*" $changed -o -path "./${FILES.models}/[0-9]*.mur" $recent -o
+          ! -path "./${FILES.work}/*" ! -path "./${FILES.models}/[0-9]*.mur" \\) -print && echo end;
+      } | awk -v tag="$tag" '{ print tag, "name", $0; fflush() }' >&4;`;
+    const names: string[] = [];
+    let found = null as string | null;
+    await this.host.run(script, ({ kind, payload }) => {
+      if (kind === 'found') found = payload;
+      if (kind === 'name' && names.push(payload) > MAX_LISTED_FILES) throw new Error('it has too many files');
+    });
+    if (found === null) return null;
+    if (names.pop() !== 'end') throw new Error('some of its files cannot be listed');
+    return { files: names.map((name) => name.replace(/^\.\//, '')), hasCheckpoints: found === 'checkpoints' };
+  }
+
+  /**
+   * Copies files to their local paths, where each appears only once its length and SHA-256 match. A local file that is
+   * equal stays. Throws if any is missing.
+   */
   async fetch(targets: ReadonlyMap<string, string>): Promise<void> {
     const missing = new Map(targets);
     for (let attempt = 1; missing.size > 0; attempt++) {
       try {
         await this.#fetchOnce(missing);
       } catch (error) {
-        if (attempt === FETCH_ATTEMPTS || this.host.isUnresponsive) throw error;
+        if (attempt === FETCH_ATTEMPTS || this.host.isUnreachable) throw error;
         await delay(attempt * RETRY_MS);
       }
     }
   }
 
   /**
-   * Deletes the folder, or only its secrets. Throws PEER_FAILED.
+   * Deletes the folder, or only its secrets, after which no agent starts in it. Throws PEER_FAILED.
    *
    * @param journal If given, nothing happens once a launch with another journal has taken the folder over.
    */
   release(journal: string | null, keepsFiles: boolean): Promise<void> {
-    return this.host.run(`cd ${quoted(this.path)} 2>/dev/null || exit 0;
-      ${journal === null ? '' : `grep -q ${journal} ${FILES.job} || exit 0;`}
-      ${keepsFiles ? REMOVE_SECRETS : `cd / && rm -rf ${quoted(this.path)};`}`);
+    return this.host.run(`${RUNNING} cd ${quoted(this.path)} 2>/dev/null || exit 0;
+      ${journal === null ? '' : `${defineOurs(journal)} ours || exit 0;`}
+      ${REQUEST_STOP}
+      for second in 1 2 3 4 5; do running || break; frame alive $second; sleep 1; done;
+      ${REMOVE_SECRETS}
+      ${REFUSE_IF_RUNNING}
+      ${keepsFiles ? '' : `cd / && rm -rf ${quoted(this.path)};`}`);
   }
 
   async #fetchOnce(missing: Map<string, string>): Promise<void> {
     const script = `${DIGEST}
       cd ${quoted(this.path)} || exit;
       n=0;
-      while IFS= read -r file; do
+      while read -r known && IFS= read -r file; do
         if [ -f "$file" ] && [ $(wc -c <"$file") -le ${MAX_DOWNLOAD_BYTES} ]; then
-          frame file "$(($(wc -c <"$file"))) $(digest "$file") $n";
-          <"$file" ${SEND};
-          frame sent;
+          sha256=$(digest "$file");
+          if [ "$sha256" = "$known" ]; then frame equal $n; else
+            frame file "$(($(wc -c <"$file"))) $sha256 $n";
+            <"$file" ${SEND};
+            frame sent;
+          fi;
         fi;
         n=$((n + 1));
       done;`;
     const files = [...missing.keys()].filter((file) => !file.includes('\n'));
+    let requests = '';
+    for (const file of files) requests += `${await digestOf(missing.get(file)!)}\n${file}\n`;
     let current = null as { file: string; download: Download } | null;
     const onFrame = ({ kind, payload }: Frame) => {
+      if (kind === 'equal') missing.delete(files[Number(payload)] ?? '');
       const file = kind === 'file' && current === null ? files[Number(payload.split(' ')[2])] : undefined;
       if (file !== undefined) {
         current = { file, download: new Download(missing.get(file)!) };
@@ -136,11 +185,52 @@ export class RemoteFolder {
       missing.delete(current.file);
       current = null;
     };
-    await this.host
-      .run(script, onFrame, Buffer.from(`${files.join('\n')}\n`))
-      .finally(() => current?.download.discard());
-    if (missing.size > 0) throw new Error(`it is missing, or larger than ${MAX_DOWNLOAD_BYTES / 2 ** 30} GiB`);
+    await this.host.run(script, onFrame, Buffer.from(requests)).finally(() => current?.download.discard());
+    const [first] = missing.keys();
+    if (first !== undefined) throw new Error(`${first} is missing, or larger than ${MAX_DOWNLOAD_BYTES / 2 ** 30} GiB`);
   }
+}
+
+/** @param enter A script that enters `$folder`, and sets `existed=false` if it has created it. */
+function upload(host: RemoteHost, enter: string, files: Files, options: UploadOptions): Promise<void> {
+  let offset = 1;
+  const unpack = [...files].map(([file, content]) => {
+    const sha256 = createHash('sha256').update(content).digest('hex');
+    const statement = `unpack ${quoted(file)} ${offset} ${content.length} ${sha256};`;
+    offset += content.length;
+    return statement;
+  });
+  const { upload: received, unverified } = FILES;
+  const script = `${DIGEST}
+    mask=$(umask); umask 077;
+    existed=true;
+    ${enter}
+    fail() { echo "$1" >&2; rm -f ${received} ${unverified}; $existed || rm -rf "$folder"; exit 1; };
+    unpack() {
+      tail -c +$2 ${received} 2>/dev/null | head -c $3 >${unverified};
+      [ "$(digest ${unverified})" = $4 ] && mv ${unverified} "$1" || fail "$1 did not arrive intact in $folder (is the disk full?)";
+    };
+    for tool in base64 fold awk find; do command -v $tool || fail "$tool is not installed"; done;
+    [ -n "$(digest /dev/null)" ] || fail "none of sha256sum, shasum and openssl is installed";
+    while sleep 1 4>&- && [ -e ${received} ]; do frame alive "$(wc -c <${received})"; done 2>/dev/null &
+    cat >${received} || { cat >/dev/null; fail "cannot write in $folder (is the disk full?)"; };
+    ${unpack.join(' ')}
+    kill $! 2>/dev/null;
+    rm ${received};
+    umask $mask;
+    ${options.afterward ?? ''}`;
+  const onFrame = (frame: Frame) => {
+    if (frame.kind === 'alive') options.onProgress?.(Number(frame.payload), offset - 1);
+    else options.onFrame?.(frame);
+  };
+  return host.run(script, onFrame, Buffer.concat([...files.values()]));
+}
+
+async function digestOf(file: string): Promise<string> {
+  if (!existsSync(file)) return 'none';
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(file)) hash.update(chunk);
+  return hash.digest('hex');
 }
 
 export function reasonOf(error: unknown): string {

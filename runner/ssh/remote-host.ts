@@ -1,139 +1,35 @@
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 import { MurmurError } from '../../src/support/errors.ts';
-import { type Frame, FrameReader, framedScript } from './frames.ts';
+import { Notifier } from '../../src/support/notifier.ts';
+import { type Frame, framedScript } from './frames.ts';
 import { splitPort } from './hosts-file.ts';
+import { type RemoteEnd, RemoteProcess } from './remote-process.ts';
 import { quoted } from './shell-words.ts';
+import { connectionArguments, shellArguments, sshAddressesOf } from './ssh-command.ts';
 
 /** How long a host may be silent before it counts as lost. */
 export const DEFAULT_TIMEOUT_SECONDS = 30;
-/** How much of a host's standard error is kept for error messages. */
-const KEPT_STDERR_BYTES = 4096;
-/** The most that a login shell may print before the script begins. */
-const MAX_GREETING_BYTES = 2 ** 28;
-/** How long ssh may stay open after the script exits. A background job of the login shell can keep it open forever. */
-const CLOSE_GRACE_MS = 2_000;
+/** By default, a jump host's sshd drops connections while ten are logging in. */
+const MAX_LOGINS = 8;
+/** A login that takes longer waits for a silent host, and must not hold up the others. */
+const LOGIN_MS = 5_000;
+const FIRST_RETRY_MS = 1_000;
+/** What ssh prints if a server is busy. */
+const DROPPED = /Connection (closed|reset)|kex_exchange_identification|Session open refused/;
 
-export interface RemoteEnd {
-  /** The script's exit status, or null if the connection ended first. */
-  readonly status: number | null;
-  /** The last line of the script's standard error, or the reason why the connection ended. */
-  readonly message: string;
-}
-
-/** One script that runs over one ssh connection. */
-export class RemoteProcess {
-  readonly ended: Promise<RemoteEnd>;
-  /** Whether the login shell has started the script. */
-  hasBegun = false;
-  /**
-   * Seconds since the last sign of progress. Counted in timer ticks, so that suspending the launcher causes no timeout.
-   */
-  silentSeconds = 0;
-  readonly #child: ChildProcessWithoutNullStreams;
-  readonly #tag: string;
-  readonly #onFrame: (frame: Frame) => void;
-  readonly #ticker = setInterval(() => this.#tick(), 1_000);
-  #resolve!: (end: RemoteEnd) => void;
-  #grace: NodeJS.Timeout | undefined;
-  #heldInput: Uint8Array | null = null;
-  #greetingBytes = 0;
-  #sshErrors = Buffer.alloc(0);
-  #scriptError = '';
-  #heartbeat = '';
-  #status: number | null = null;
-
-  constructor(child: ChildProcessWithoutNullStreams, tag: string, onFrame: (frame: Frame) => void) {
-    this.#child = child;
-    this.#tag = tag;
-    this.#onFrame = onFrame;
-    this.ended = new Promise((resolve) => (this.#resolve = resolve));
-    const reader = new FrameReader(tag);
-    child.stdout.on('data', (chunk: Buffer) => {
-      for (const frame of reader.push(chunk)) this.#receive(frame);
-      if (!this.hasBegun) this.#greetingBytes += chunk.length;
-      if (this.#greetingBytes > MAX_GREETING_BYTES) this.abandon(`wrote more than ${MAX_GREETING_BYTES / 2 ** 20} MiB`);
-    });
-    child.stderr.on('data', (chunk: Buffer) => {
-      this.#sshErrors = Buffer.concat([this.#sshErrors, chunk]).subarray(-KEPT_STDERR_BYTES);
-    });
-    // Ignore EPIPE: ssh may exit before it has read all of its input.
-    child.stdin.on('error', () => {});
-    child.once('error', ({ message }) => this.abandon(message));
-    child.once('exit', () => this.#closeSoon());
-    child.once('close', () => this.#close());
-  }
-
-  /** Ends the script's standard input. Any `input` is held back until the script has begun. */
-  endInput(input?: Uint8Array): void {
-    if (input === undefined || this.hasBegun) this.#child.stdin.end(input);
-    else this.#heldInput = input;
-  }
-
-  /** Sends a line to the script's standard input, if it has begun. */
-  send(line: string): void {
-    if (this.hasBegun && this.#child.stdin.writable) this.#child.stdin.write(`${line}\n`);
-  }
-
-  /** Drops the connection. `reason` is reported unless the script has already ended. */
-  abandon(reason: string): void {
-    clearInterval(this.#ticker);
-    clearTimeout(this.#grace);
-    this.#child.removeAllListeners('exit').kill();
-    this.#child.unref();
-    for (const stream of [this.#child.stdin, this.#child.stdout, this.#child.stderr]) stream.destroy();
-    this.#resolve({ status: this.#status, message: this.#status === null ? reason : this.#scriptError });
-  }
-
-  #receive(frame: Frame): void {
-    const { kind, payload } = frame;
-    // A heartbeat carries a counter, and shows progress only if that has changed.
-    if (kind !== 'alive' || payload !== this.#heartbeat) this.silentSeconds = 0;
-    if (kind === 'alive') this.#heartbeat = payload;
-    if (kind === 'begin') this.#begin();
-    else if (kind === 'error') this.#scriptError = payload.trim().slice(0, KEPT_STDERR_BYTES) || this.#scriptError;
-    else if (kind === 'exit') this.#exit(payload);
-    else this.#onFrame(frame);
-  }
-
-  #begin(): void {
-    this.hasBegun = true;
-    this.#sshErrors = Buffer.alloc(0);
-    if (!this.#child.stdin.writable) return;
-    this.#child.stdin.write(`\n${this.#tag}\n`);
-    if (this.#heldInput !== null) this.#child.stdin.end(this.#heldInput);
-  }
-
-  #exit(status: string): void {
-    if (/^\d+$/.test(status)) this.#status = Number(status);
-    this.#child.stdin.end();
-    this.#closeSoon();
-  }
-
-  #tick(): void {
-    this.silentSeconds++;
-    // Send an empty line in case a shell startup file is blocked reading its input.
-    if (!this.hasBegun && this.#child.stdin.writable) this.#child.stdin.write('\n');
-  }
-
-  #closeSoon(): void {
-    this.#grace ??= setTimeout(() => this.#close(), CLOSE_GRACE_MS);
-  }
-
-  #close(): void {
-    const lastLine = this.#sshErrors.toString().trim().split('\n').at(-1)!.trim();
-    const fallback = this.hasBegun ? 'the connection was lost' : 'the login shell did not run the command';
-    this.abandon(lastLine || fallback);
-  }
-}
+/** The connections of this process that are logging in. */
+const logins = { count: 0, changes: new Notifier() };
 
 /** Runs scripts on one host over ssh. */
 export class RemoteHost {
   readonly name: string;
   readonly timeoutSeconds: number;
-  /** Whether the latest `run` timed out before the host answered at all. */
-  isUnresponsive = false;
+  /** Whether the latest `run` has failed before the host answered at all. */
+  isUnreachable = false;
   readonly #ssh: string;
+  #hasAnswered = false;
 
   /**
    * @param name a host as returned by `hostsOfPeers`
@@ -145,38 +41,50 @@ export class RemoteHost {
     this.#ssh = ssh;
   }
 
-  /** Starts an sh script on the host, under any login shell. See `framedScript` for the functions it can call. */
-  start(script: string, onFrame: (frame: Frame) => void): RemoteProcess {
-    const tag = randomBytes(12).toString('hex');
-    const { destination, port } = splitPort(this.name);
-    // Always pass two arguments before the destination, because wrappers given with --ssh may rely on that.
-    const options = port === null ? ['-o', 'BatchMode=yes'] : ['-oBatchMode=yes', `-p${port}`];
-    const args = [...options, destination, `exec /bin/sh -c ${quoted(framedScript(tag, script))}`];
-    // A separate process group keeps Ctrl-C from killing ssh, so that the peers can shut down cleanly.
-    const child = spawn('sh', ['-c', `exec ${this.#ssh} "$@"`, 'sh', ...args], { detached: true });
-    return new RemoteProcess(child, tag, onFrame);
+  sshAddresses(): Promise<string[]> {
+    return sshAddressesOf(this.#ssh, this.name);
+  }
+
+  /**
+   * Runs an sh script under any login shell. See `framedScript` for the functions that it can call. A connection that is
+   * dropped before the script begins is tried again.
+   *
+   * @param onStart Called with each attempt.
+   */
+  async connect(
+    script: string,
+    onFrame: (frame: Frame) => void,
+    onStart: (remote: RemoteProcess) => void,
+  ): Promise<RemoteEnd> {
+    for (let pauseMs = FIRST_RETRY_MS; ; pauseMs *= 2) {
+      const remote = await this.#start(script, onFrame);
+      onStart(remote);
+      const end = await remote.ended;
+      this.isUnreachable = !remote.hasBegun;
+      this.#hasAnswered ||= remote.hasBegun;
+      // A firewall that limits the rate of logins, such as `ufw limit`, refuses them for up to 30 seconds.
+      const isTransient = DROPPED.test(end.message) || (this.#hasAnswered && /Connection refused/.test(end.message));
+      if (remote.hasBegun || !isTransient || pauseMs > 1000 * this.timeoutSeconds) return end;
+      await delay(pauseMs);
+    }
   }
 
   /** Runs a script to completion. Throws PEER_FAILED if it fails or stalls, and rethrows errors from `onFrame`. */
   async run(script: string, onFrame: (frame: Frame) => void = () => {}, input?: Uint8Array): Promise<void> {
     let rejection: unknown = null;
-    const remote = this.start(script, (frame) => {
+    let current: RemoteProcess | undefined;
+    const receive = (frame: Frame) => {
       try {
         onFrame(frame);
       } catch (error) {
         rejection ??= error;
-        remote.abandon('');
+        current?.abandon('');
       }
+    };
+    const end = await this.connect(script, receive, (remote) => {
+      current = remote;
+      remote.endInput(input);
     });
-    remote.endInput(input);
-    this.isUnresponsive = false;
-    const watchdog = setInterval(() => {
-      if (remote.silentSeconds < this.timeoutSeconds) return;
-      this.isUnresponsive = !remote.hasBegun;
-      remote.abandon(`no answer for ${this.timeoutSeconds} s (--timeout)`);
-    }, 1_000);
-    const end = await remote.ended;
-    clearInterval(watchdog);
     if (rejection !== null) throw rejection;
     if (end.status !== 0) throw this.failure(end);
   }
@@ -184,8 +92,27 @@ export class RemoteHost {
   failure({ status, message }: RemoteEnd): MurmurError {
     const { destination, port } = splitPort(this.name);
     const login = port === null ? destination : `-p ${port} ${destination}`;
-    const hint = `check that \`ssh ${login} true\` works without prompting`;
+    const hint =
+      status === null
+        ? `check that \`ssh ${login} true\` works without prompting`
+        : 'fix that on the host, and try again';
     const problem = message === '' ? `exited with status ${status}` : message;
     return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
+  }
+
+  async #start(script: string, onFrame: (frame: Frame) => void): Promise<RemoteProcess> {
+    const tag = randomBytes(12).toString('hex');
+    const command = `exec /bin/sh -c ${quoted(framedScript(tag, script))}`;
+    const args = [...(await connectionArguments(this.#ssh, this.name)), command];
+    while (logins.count >= MAX_LOGINS) await logins.changes.wait();
+    logins.count++;
+    // A separate process group keeps Ctrl-C from killing ssh, so that the peers can shut down cleanly.
+    const child = spawn('sh', shellArguments(this.#ssh, args), { detached: true });
+    const remote = new RemoteProcess(child, { tag, timeoutSeconds: this.timeoutSeconds }, onFrame);
+    void Promise.race([remote.begun, remote.ended, delay(LOGIN_MS, null, { ref: false })]).then(() => {
+      logins.count--;
+      logins.changes.notify();
+    });
+    return remote;
   }
 }

@@ -13,6 +13,7 @@ import { isEnvironment } from './agent/working-copy.ts';
 
 export const MAX_COPY_BYTES = 250_000_000;
 export const MAX_COPY_FILES = 100_000;
+const MAX_IGNORED_FOLDERS = 200;
 
 /** The packages that a peer loads from outside the bundle, with the files that it needs of each. */
 const TENSORFLOW_FILES = /^dist\/[^/]*(\.node\.js|\.wasm|\.worker\.js)$/;
@@ -58,22 +59,37 @@ interface Rules {
   readonly patterns: Ignore;
 }
 
+/** What `--copy` sends. All names are paths from the working folder. */
+export interface WorkingCopy {
+  /** The local path of each file. */
+  readonly files: ReadonlyMap<string, string>;
+  /** The same for the folders. One that is ignored arrives empty, because a script may save into it. */
+  readonly folders: ReadonlyMap<string, string>;
+  /** The pattern that ignores each omitted file or folder. */
+  readonly ignored: ReadonlyMap<string, string>;
+}
+
 /** Lists a working folder without what git ignores, environments, and the excluded paths. Throws CONFIG_INVALID if it is too large. */
-export function workingFiles(root: string, excluded: readonly string[]): Map<string, string> {
+export function workingCopyOf(root: string, excluded: readonly string[]): WorkingCopy {
   const files = new Map<string, string>();
+  const folders = new Map<string, string>();
+  const ignored = new Map<string, string>();
   const skipped = new Set(excluded.map((path) => resolve(path)));
   let bytes = 0;
   const visit = (folder: string, inherited: readonly Rules[]) => {
     const rules = [...inherited, ...rulesIn(folder)];
     for (const entry of readdirSync(folder, { withFileTypes: true })) {
       const path = join(folder, entry.name);
-      if (
-        ['.git', '__pycache__'].includes(entry.name) ||
-        skipped.has(path) ||
-        isIgnored(rules, path, entry.isDirectory()) ||
-        isEnvironment(path)
-      )
-        continue;
+      if (['.git', '__pycache__'].includes(entry.name) || isEnvironment(path)) continue;
+      const pattern = ignoringPattern(rules, path, entry.isDirectory());
+      const isOmitted = pattern !== null || skipped.has(path);
+      if (pattern !== null) ignored.set(relative(root, path), pattern);
+      // Python would take an empty `.egg-info` for a broken package, and hidden folders belong to tools.
+      if (entry.isDirectory() && !(isOmitted && /^\.|\.egg-info$/.test(entry.name))) {
+        for (const each of isOmitted && !skipped.has(path) ? folderTree(path) : [path])
+          folders.set(relative(root, each), each);
+      }
+      if (isOmitted) continue;
       if (entry.isDirectory()) visit(path, rules);
       if (!entry.isFile() && !entry.isSymbolicLink()) continue;
       files.set(relative(root, path), path);
@@ -88,7 +104,28 @@ export function workingFiles(root: string, excluded: readonly string[]): Map<str
     }
   };
   visit(resolve(root), parentRules(resolve(root)) ?? []);
-  return files;
+  return { files, folders, ignored };
+}
+
+/** Returns a folder and those below it, the shallowest first, up to `MAX_IGNORED_FOLDERS`. */
+function folderTree(root: string): string[] {
+  const folders = [root];
+  for (const folder of folders) {
+    const below = subfoldersOf(folder);
+    // So many folders hold a data set.
+    if (folders.length + below.length <= MAX_IGNORED_FOLDERS) folders.push(...below);
+  }
+  return folders;
+}
+
+function subfoldersOf(folder: string): string[] {
+  try {
+    return readdirSync(folder, { withFileTypes: true })
+      .flatMap((entry) => (entry.isDirectory() && !entry.name.startsWith('.') ? join(folder, entry.name) : []))
+      .filter((path) => !isEnvironment(path));
+  } catch {
+    return [];
+  }
 }
 
 /** Returns the rules of the folders above, up to the root of the repository, or null outside of one. */
@@ -97,7 +134,7 @@ function parentRules(folder: string): Rules[] | null {
   const parent = resolve(folder, '..');
   const above = parent === folder ? null : parentRules(parent);
   const rules = above && [...above, ...rulesIn(parent)];
-  return rules && !isIgnored(rules, folder, true) ? rules : null;
+  return rules && ignoringPattern(rules, folder, true) === null ? rules : null;
 }
 
 function rulesIn(folder: string): Rules[] {
@@ -114,8 +151,9 @@ function rulesIn(folder: string): Rules[] {
     : [];
 }
 
-/** The innermost rule that matches decides. */
-function isIgnored(rules: readonly Rules[], path: string, isFolder: boolean): boolean {
+/** Returns null unless a path is ignored. The innermost rule that matches decides. */
+function ignoringPattern(rules: readonly Rules[], path: string, isFolder: boolean): string | null {
   const results = rules.map(({ folder, patterns }) => patterns.test(relative(folder, path) + (isFolder ? '/' : '')));
-  return results.findLast(({ ignored, unignored }) => ignored || unignored)?.ignored ?? false;
+  const result = results.findLast(({ ignored, unignored }) => ignored || unignored);
+  return result?.ignored ? (result.rule?.pattern ?? '') : null;
 }

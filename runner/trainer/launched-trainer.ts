@@ -1,10 +1,12 @@
-import { posix, relative, sep } from 'node:path';
+import { basename, posix, relative, sep } from 'node:path';
 import { START_FILE } from '../../scenarios/manifest.ts';
 import { withStoredNames } from '../../src/former-names.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
+import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { FILES, pathFromHome } from '../ssh/agent/protocol.ts';
 import type { LaunchedWorkload } from '../ssh/launched-workload.ts';
+import type { WorkingCopy } from '../ssh/uploads.ts';
 
 export interface TrainerLaunchOptions {
   /** The data on each host. A relative path starts at the home folder. */
@@ -16,20 +18,20 @@ export interface TrainerLaunchOptions {
 
 /**
  * @param weights The initial weights, if the manifest has any.
- * @param copied The files of the working folder that the hosts get.
+ * @param copy What the hosts get of the working folder, if anything.
  */
 export function launchedTrainer(
   planned: Manifest,
   weights: Uint8Array | null,
   { data, backend, murmur }: TrainerLaunchOptions,
-  copied: readonly string[],
+  copy: WorkingCopy | null,
 ): LaunchedWorkload {
   const manifest = { ...planned, start: planned.start && { ...planned.start, path: START_FILE } };
   const { path, paths, testPath } = manifest.data;
   const places = {
-    path: path && onHost(path, copied),
-    ...(paths && { paths: paths.map((each) => onHost(each, copied)) }),
-    ...(testPath && { testPath: onHost(testPath, copied) }),
+    path: path && onHost(path, copy),
+    ...(paths && { paths: paths.map((each) => onHost(each, copy)) }),
+    ...(testPath && { testPath: onHost(testPath, copy) }),
   };
   const remote = { ...manifest, data: { ...manifest.data, ...places } };
   const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(withStoredNames(remote)))]]);
@@ -41,12 +43,24 @@ export function launchedTrainer(
     program: { kind: 'trainer', murmur: murmur ?? null },
     sources: {},
     files,
-    invocationOf: ({ shard, localRank, host, state, listen, join }) => ({
+    inputsOf: (shards) => {
+      const input = (field: string, each: string) => ({
+        field,
+        path: onHost(each, copy),
+        hint: hintForMissing(each, copy),
+      });
+      const own = paths ? shards.flatMap((shard) => pathsOfShard(paths, manifest.peers, shard)) : path ? [path] : [];
+      return [
+        ...(data === undefined
+          ? own.map((each) => input('data.path', each))
+          : [{ field: '--data', path: data, hint: 'a relative path starts at the home folder' }]),
+        ...(testPath ? [input('data.testPath', testPath)] : []),
+      ];
+    },
+    invocationOf: ({ shard, localRank, host, state }) => ({
       command: [
         ...['peer', '--json', '--run', 'manifest.json', '--key', FILES.key, '--replicas', FILES.models],
         ...['--shard', `${shard}`, '--state', state],
-        ...listen.flatMap((address) => ['--listen', address]),
-        ...join.flatMap((address) => ['--join', address]),
         ...(backend === undefined ? [] : ['--backend', backend]),
         ...(data === undefined ? [] : ['--data', pathFromHome(host.home, data)]),
       ],
@@ -61,8 +75,27 @@ export function launchedTrainer(
   };
 }
 
-function onHost(path: string, copied: readonly string[]): string {
+function onHost(path: string, copy: WorkingCopy | null): string {
   const inside = relative(process.cwd(), path);
-  const isCopied = copied.some((name) => inside === '' || name === inside || name.startsWith(inside + sep));
+  // These files only keep an ignored folder in git.
+  const isData = (name: string) => !/^(\.|readme)/i.test(basename(name));
+  const isCopied = [...(copy?.files.keys() ?? [])].some(
+    (name) => name === inside || (contains(inside, name) && isData(name)),
+  );
   return isCopied ? posix.join(FILES.work, inside) : path;
+}
+
+function hintForMissing(path: string, copy: WorkingCopy | null): string {
+  const inside = relative(process.cwd(), path);
+  const elsewhere = 'put it on the hosts and pass its path there as --data';
+  if (inside.startsWith('..')) return elsewhere;
+  if (copy === null) return `add --copy to send it, or ${elsewhere}`;
+  const [, pattern] = [...copy.ignored].find(([name]) => contains(name, inside) || contains(inside, name)) ?? [];
+  return pattern === undefined
+    ? elsewhere
+    : `--copy omits it because .gitignore lists ${pattern}; remove that rule, or ${elsewhere}`;
+}
+
+function contains(folder: string, path: string): boolean {
+  return folder === '' || path === folder || path.startsWith(folder + sep);
 }

@@ -6,7 +6,7 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import { Hosts } from '../../runner/local/hosts.ts';
 import { rejoin } from '../support/hosts.ts';
 import { type BuiltMurmur, type Ended, until, wholeLines } from './built-murmur.ts';
-import { createSshKeys, hasSsh, LOGIN, sshCommand, startSshd } from './sshd.ts';
+import { createSshKeys, hasSsh, LOGIN, RUNS, sshCommand, startSshd } from './sshd.ts';
 import type { Workplace } from './workplace.ts';
 
 const ADDRESSES = { first: '10.0.0.2', second: '10.0.0.3', third: '10.0.0.4' };
@@ -38,7 +38,7 @@ export class Cluster {
 
   /** Returns the files of launches on a host. */
   async leftOn(host: HostName): Promise<string[]> {
-    const names = await readdir(this.#workplace.path(`${host}/tmp`), { recursive: true }).catch(() => []);
+    const names = await readdir(this.#workplace.path(`${host}/${RUNS}`), { recursive: true }).catch(() => []);
     return names.filter((name) => name.startsWith('murmuration-'));
   }
 
@@ -56,8 +56,16 @@ export class Cluster {
     });
   }
 
-  kill(host: HostName, command: RegExp): void {
-    process.kill(this.processesOn(host).find((each) => command.test(each.command))!.pid, 'SIGKILL');
+  kill(host: HostName, command: RegExp, signal: NodeJS.Signals = 'SIGKILL'): void {
+    process.kill(this.processesOn(host).find((each) => command.test(each.command))!.pid, signal);
+  }
+
+  /** Ends all processes of a host, as a shutdown or a power cut does, and empties its temporary folder. */
+  async reboot(host: HostName, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    const running = this.processesOn(host).filter(({ pid }) => tryKill(pid, signal));
+    await until(() => !this.processesOn(host).some(({ pid }) => running.some((each) => each.pid === pid)));
+    const temporary = this.#workplace.path(`${host}/tmp`);
+    for (const name of await readdir(temporary)) await rm(`${temporary}/${name}`, { recursive: true, force: true });
   }
 
   /** Waits until nothing runs on any host. */
@@ -69,7 +77,7 @@ export class Cluster {
   async journals(): Promise<string[]> {
     const read = async (host: HostName) => {
       const file = (await this.leftOn(host)).find((name) => name.endsWith('.journal'));
-      return file === undefined ? '' : readFile(this.#workplace.path(`${host}/tmp/${file}`), 'utf8');
+      return file === undefined ? '' : readFile(this.#workplace.path(`${host}/${RUNS}/${file}`), 'utf8');
     };
     return Promise.all(this.names.map(read));
   }
@@ -82,7 +90,8 @@ export class Cluster {
     await mkdir(workplace.path('bin'));
     await symlink(process.execPath, workplace.path('bin/node'));
     for (const host of this.names) {
-      const login = `export HOME=${workplace.path(host)} PATH=${workplace.path('bin')}:/usr/bin:/bin; cd; ${LOGIN}`;
+      // A test may add to a host's login with its `.profile`.
+      const login = `export PATH=${workplace.path('bin')}:/usr/bin:/bin; cd; [ ! -e .profile ] || . ./.profile; ${LOGIN}`;
       await startSshd(workplace, this.hosts, host, workplace.folder, login);
     }
     await workplace.write('hosts', this.names.map((host) => `${loginOf(host)}\n`).join(''));
@@ -91,8 +100,9 @@ export class Cluster {
   async #reset(): Promise<void> {
     for (const host of this.names) {
       rejoin(this.hosts, host);
+      await rm(this.#workplace.path(`${host}/.profile`), { force: true });
       await until(() => this.processesOn(host).filter(({ pid }) => tryKill(pid)).length === 0);
-      await rm(this.#workplace.path(`${host}/tmp`), { recursive: true, force: true });
+      await rm(this.#workplace.path(`${host}/${RUNS}`), { recursive: true, force: true });
     }
     await rm(this.#workplace.path('runs'), { recursive: true, force: true });
   }
@@ -116,9 +126,9 @@ export async function eventsIn(folder: string, journals: readonly string[]): Pro
   ];
 }
 
-function tryKill(pid: number): boolean {
+function tryKill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): boolean {
   try {
-    return process.kill(pid, 'SIGKILL');
+    return process.kill(pid, signal);
   } catch {
     return false;
   }

@@ -2,27 +2,28 @@
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { beforeAll, test } from 'vitest';
+import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
 import { Hosts } from '../../runner/local/hosts.ts';
 import type { Summary } from '../../runner/summary/summary.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';
 import { describeOnHosts } from '../support/hosts.ts';
 import { BuiltMurmur, builtModule } from './built-murmur.ts';
-import { createSshKeys, hasSsh, LOGIN, sshCommand, startSshd } from './sshd.ts';
+import { createSshKeys, hasSsh, LOGIN, RUNS, sshCommand, startSshd } from './sshd.ts';
 import { Workplace } from './workplace.ts';
 
 const ADDRESSES = { launcher: ['10.0.0.1'], healthy: ['10.0.0.2'], lost: ['10.0.0.3'] };
 /** The stages run concurrently, since they mostly wait for timeouts. */
 const TIMEOUT_MS = 600_000;
 
-const MURMUR = `${process.execPath} ${builtModule}`;
+const MURMUR = `XDG_CACHE_HOME=${dirname(dataCacheFolder())} ${process.execPath} ${builtModule}`;
 /** A host cuts its own link, so that the moment is exact. Packets then vanish, and no connection is reset. */
 const CUT = 'ip link set dev eth0 down';
-const cutAt = (event: string) => `case $SSH_ORIGINAL_COMMAND in *'>latest'*)
-  { until grep -qs '"type":"${event}"' $TMPDIR/*/*.journal; do sleep 0.05; done; ${CUT}; } </dev/null >/dev/null 2>&1 & ;;
+const cutAt = (event: string) => `case $SSH_ORIGINAL_COMMAND in *'unpack'*'swarm.key'*)
+  { until grep -qs '"type":"${event}"' $RUNS/*/*.journal; do sleep 0.05; done; ${CUT}; } </dev/null >/dev/null 2>&1 & ;;
   esac; ${LOGIN}`;
-const cutBeforePeer = `case $SSH_ORIGINAL_COMMAND in *unpack*start.json*) ${CUT};; esac; ${LOGIN}`;
+const cutBeforePeer = `case $SSH_ORIGINAL_COMMAND in *unpack\\ ????start.json*) ${CUT};; esac; ${LOGIN}`;
 const cutInFetch = `${LOGIN} | { n=-9999; while IFS= read -r line; do
   case $line in *' file '*) n=0;; *' data '*) n=$((n + 1)); [ $n = 3 ] && sleep 1 && ${CUT};; esac; printf '%s\\n' "$line"; done; }`;
 
@@ -74,7 +75,7 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
 
       expect(trained ? [0, 3] : [1], stderr).toContain(status);
       expect(stderr).toContain('root@10.0.0.3:2222');
-      expect(await filesIn(join(folder, 'healthy/tmp')), stderr).toEqual([]);
+      expect(await filesIn(join(folder, 'healthy', RUNS)), stderr).toEqual([]);
       const originals = await filesIn(join(folder, 'healthy/originals'));
       const fetched = (await filesIn(out)).filter((file) => /\.mur(\.part)?$/.test(file));
       expect(fetched.map((file) => file.split('/').at(-1))).toEqual(originals);
@@ -88,7 +89,7 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
         expect((JSON.parse(stdout) as Summary).peers.map(({ file }) => file)).toEqual(['replicas/0.mur', null]);
       }
       if (!started) return;
-      const [remaining] = new RegExp(`${folder}/lost/tmp/murmuration-[\\w-]+`).exec(stderr) ?? [];
+      const [remaining] = new RegExp(`${folder}/lost/${RUNS}/murmuration-[\\w-]+`).exec(stderr) ?? [];
       expect(remaining, stderr).toBeDefined();
       if (saved) await openContainer(`${remaining}/replicas/1.mur`);
     },
@@ -116,8 +117,8 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
         const summary = JSON.parse(stdout) as Summary;
         expect(summary.fingerprintsEqual).toBe(true);
         expect(summary.peers.map(({ file }) => file)).toEqual(['replicas/0.mur', 'replicas/1.mur']);
-        expect(await filesIn(join(folder, 'healthy/tmp'))).toEqual([]);
-        expect(await filesIn(join(folder, 'hung/tmp'))).toEqual([]);
+        expect(await filesIn(join(folder, 'healthy', RUNS))).toEqual([]);
+        expect(await filesIn(join(folder, 'hung', RUNS))).toEqual([]);
       },
     );
 });

@@ -9,7 +9,7 @@ import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { BuiltMurmur, until } from './built-murmur.ts';
 import { Cluster } from './cluster.ts';
 import { noisyLoop } from './noisy-loop.ts';
-import { sshCommand } from './sshd.ts';
+import { RUNS, sshCommand } from './sshd.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
@@ -187,7 +187,7 @@ describeOnHosts('murmur launch of a script', () => {
     const agents = cluster
       .processesOn('second')
       .filter(({ command }) => /agent\.mjs|^node my loop|sidecar/.test(command));
-    renameSync(workplace.path('second/tmp'), workplace.path('second/wiped'));
+    renameSync(workplace.path(`second/${RUNS}`), workplace.path('second/wiped'));
     for (const { pid } of agents) process.kill(pid, 'SIGKILL');
     await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
     cutOff(cluster.hosts, 'second');

@@ -81,7 +81,7 @@ describeOnHosts('murmur launch of a scenario', () => {
     const partly = await workplace.run('stop', run);
     expect(partly.status).toBe(1);
     expect(partly.stderr).toMatch(
-      /cannot reach root@10.0.0.4:2222 .* 1 peer may still be running there, and \S+third\/tmp\S+ holds/,
+      /cannot reach root@10.0.0.4:2222 .* 1 peer may still be running there, and \S+third\/\.local\/state\S+ holds/,
     );
     rejoin(cluster.hosts, 'third');
     const stopped = await workplace.run('stop', run, '--json');

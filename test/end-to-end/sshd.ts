@@ -8,6 +8,8 @@ import type { Workplace } from './workplace.ts';
 
 const SSHD = '/usr/sbin/sshd';
 export const hasSsh = existsSync(SSHD) && spawnSync('ssh', ['-V']).status === 0;
+/** Where a host keeps its runs, from its home folder. */
+export const RUNS = '.local/state/murmuration/runs';
 export const LOGIN = 'sh -c "$SSH_ORIGINAL_COMMAND"';
 
 export async function createSshKeys(workplace: Workplace): Promise<void> {
@@ -32,8 +34,9 @@ export async function startSshd(
 ): Promise<void> {
   const home = join(folder, host);
   await mkdir(join(home, 'originals'), { recursive: true });
-  const script = `export TMPDIR=${home}/tmp
-    cp $TMPDIR/*/replicas/*.mur ${home}/originals 2>/dev/null
+  await mkdir(join(home, 'tmp'), { recursive: true });
+  const script = `export TMPDIR=${home}/tmp RUNS=${home}/${RUNS}
+    cp $RUNS/*/replicas/*.mur ${home}/originals 2>/dev/null
     printf 'Welcome to ${host}\\nNo mail.'
     ${login}
     printf Goodbye`;
@@ -45,6 +48,8 @@ export async function startSshd(
     'StrictModes no',
     'PasswordAuthentication no',
     'PidFile none',
+    // Otherwise, each login would run the startup files of the user who runs the tests.
+    `SetEnv HOME=${home}`,
     `ForceCommand sh ${home}/login`,
   ];
   await writeFile(join(home, 'sshd'), settings.join('\n'));

@@ -20,6 +20,10 @@ export function workdirOf({ workdir, folder }: ScriptProgram, host: string): str
   throw configError('command', `${host} has no folder ${workdir}`, 'create it there, or change --workdir');
 }
 
+export function isPython(word: string): boolean {
+  return /(^|\/)python[\d.]*$/.test(word);
+}
+
 /** Finds a program as a shell in that folder would. */
 export function which(program: string, folder: string): string | undefined {
   const folders = program.includes('/') ? [''] : (process.env['PATH'] ?? '').split(delimiter);
@@ -33,17 +37,16 @@ export function checkScript(command: readonly string[], folder: string, host: st
   if (program === undefined)
     throw configError('command', `${host} has no program ${JSON.stringify(name)}`, NAME_THE_PATH);
   const script = scriptIndexIn(command);
-  const isPython = /(^|\/)python[\d.]*$/.test(name);
   // Another program, such as a container's runtime, may look for the script elsewhere.
   const readsScript =
-    script === 1 || (isPython && script > 1 && command.slice(1, script).every((word) => word.startsWith('-')));
+    script === 1 || (isPython(name) && script > 1 && command.slice(1, script).every((word) => word.startsWith('-')));
   if (readsScript && !existsSync(resolve(folder, command[script]!)))
     throw configError(
       'command',
       `${host} has no ${JSON.stringify(command[script])} in ${folder}`,
       'add --copy, or pass its folder as --workdir',
     );
-  if (isPython && spawnSync(program, ['-c', FINDS_PACKAGE], { cwd: folder }).status !== 0) {
+  if (isPython(name) && spawnSync(program, ['-c', FINDS_PACKAGE], { cwd: folder }).status !== 0) {
     const install = `run ${quote(name)} -m pip install 'git+URL#subdirectory=python' there, with the URL from which you cloned Murmuration`;
     throw configError(
       'command',

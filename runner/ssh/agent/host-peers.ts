@@ -1,11 +1,9 @@
-import { readFileSync, rmSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import { RESTARTS_VARIABLE } from '../../../peer/machine/supervision.ts';
 import { systemClock } from '../../../src/support/system-clock.ts';
 import { parseEvent } from '../../local/event-schema.ts';
-import { FileTail } from '../../local/file-tail.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../../local/peer-process.ts';
 import { ProcessGroup } from '../../local/process-group.ts';
@@ -19,15 +17,16 @@ import {
 import { machineShares } from '../../script/copy-environments.ts';
 import { prefixLines } from '../../script/prefix-lines.ts';
 import { neverJoined } from '../../script/script-run.ts';
-import type { RunnerEvent } from '../../sinks/event-sink.ts';
 import type { ProcessEnd } from '../../sinks/run-metrics.ts';
 import { exitText } from '../../summary/final-lines.ts';
-import { CLEAN_CODES, type Entry, FILES, type Job, type PeerStart } from './protocol.ts';
+import { reserveSpace } from './disk-space.ts';
+import { EventPipe } from './event-pipe.ts';
+import { CLEAN_CODES, type Entry, FILES, type Invocation, type Job, multiaddrOf, type PeerStart } from './protocol.ts';
 
 const POLL_INTERVAL_MS = 250;
 /** Time for a sidecar to deliver its last updates and write a checkpoint. */
 const LINGER_MS = 25_000;
-/** The pause after a failed restart. The peer of a dead agent may hold its state folder for `LINGER_MS`. */
+/** The pause after a failed restart. What has killed the peer may not be over yet. */
 const BACKOFF_MS = 12_000;
 /** A peer of the trainer counts as hung after this many timeouts without an event. */
 const HUNG_TIMEOUTS = { training: 20, finished: 2 };
@@ -42,6 +41,8 @@ const STOP_STEPS: Readonly<Record<Job['program']['kind'], readonly StopStep[]>> 
 
 export interface HostPeersInit {
   readonly job: Job;
+  /** The number of earlier agents. */
+  readonly restarts: number;
   readonly starts: readonly PeerStart[];
   /** The words before each peer's own, and the folder in which they run. */
   readonly prefix: readonly string[];
@@ -51,6 +52,8 @@ export interface HostPeersInit {
 /** What one process has done so far. */
 interface Activity {
   phase: 'starting' | 'alone' | 'training' | 'finished';
+  /** Why its training has ended, or null until then. A signal has `interrupted` it, whatever reason the peer gives. */
+  ending: 'interrupted' | 'done' | null;
   /** Counted in ticks, so that a suspended host does not time out. */
   silentMs: number;
   lastLine: string;
@@ -65,34 +68,42 @@ export class HostPeers implements Workload<ProcessEnd & Activity> {
   readonly #init: HostPeersInit;
   /** The shards whose latest process has exited before it trained. */
   readonly #failedStarts = new Set<number>();
+  /** The activity of each shard whose process runs, or is about to be restarted. */
+  readonly #activities = new Map<number, Activity>();
 
   constructor(write: (entry: Entry) => void, init: HostPeersInit) {
-    const emit = (event: RunnerEvent) => {
-      if (event.type === 'peer-exited')
-        write({ type: 'exit', shard: event.index, atMs: event.atMs, code: event.code, signal: event.signal });
-    };
     this.#write = write;
     this.#init = init;
     this.processes = init.starts.map(({ shard }) => [shard]);
     this.stopSteps = STOP_STEPS[init.job.program.kind];
-    this.supervisor = new Supervisor({ clock: systemClock, emit }, this);
+    this.supervisor = new Supervisor({ clock: systemClock, emit: () => {} }, this);
+  }
+
+  /** Whether each remaining peer is still looking for the others. */
+  get areAllWaiting(): boolean {
+    return [...this.#activities.values()].every(({ phase }) => phase === 'starting' || phase === 'alone');
   }
 
   async start(attempt: Attempt): Promise<SupervisedProcess<ProcessEnd & Activity>> {
     const { job, starts, prefix, cwd } = this.#init;
     const shard = attempt.shards[0]!;
+    const activity: Activity = { phase: 'starting', ending: null, silentMs: 0, lastLine: '' };
+    this.#activities.set(shard, activity);
+    this.#write({ type: 'start', shard });
     if (this.#failedStarts.delete(shard)) await delay(BACKOFF_MS);
     const isScript = job.program.kind === 'script';
-    const restarts = job.restarts + attempt.restarts;
+    const restarts = this.#init.restarts + attempt.restarts;
     const rank = starts.findIndex((each) => each.shard === shard);
-    const { command, variables } = starts[rank]![restarts === 0 ? 'first' : 'restart'];
-    const activity: Activity = { phase: 'starting', silentMs: 0, lastLine: '' };
-    const onLine = (line: string) => this.#record(shard, activity, line);
-    const events = new FileTail(resolve(`events-${shard}.jsonl`), onLine);
-    rmSync(events.path, { force: true });
+    const { command, variables } = withAddresses(starts[rank]!, isScript);
+    const lines = new LineSplitter(
+      MAX_LINE_BYTES,
+      (line) => this.#record(shard, activity, line),
+      () => {},
+    );
+    const events = isScript ? new EventPipe(shard, (chunk) => lines.push(chunk)) : null;
     const env = {
       ...(isScript && starts.length > 1 ? machineShares(starts.length, process.env)(rank) : process.env),
-      ...(isScript && {
+      ...(events && {
         MURMUR_LOCAL_RANK: `${rank}`,
         MURMUR_EVENTS: events.path,
         MURMUR_KEY: readFileSync(FILES.key, 'utf8').trim(),
@@ -103,31 +114,31 @@ export class HostPeers implements Workload<ProcessEnd & Activity> {
       PWD: cwd,
     };
     const group = await ProcessGroup.start({ command: [...prefix, ...command], env, cwd, lingerMs: LINGER_MS });
+    recordGuard(group);
     const write = (text: string) => {
       activity.lastLine = text.trim() || activity.lastLine;
       this.#write({ type: 'output', shard, text });
     };
-    const lines = new LineSplitter(MAX_LINE_BYTES, onLine, () => {});
     prefixLines(group.stderr, '', { write });
     if (isScript) prefixLines(group.stdout, '', { write });
     else group.stdout.on('data', (chunk) => lines.push(chunk));
     // A script may be silent for any time, for example while it saves.
-    const timer = setInterval(
-      () => (isScript ? events.poll() : this.#killIfHung(shard, activity, group)),
-      POLL_INTERVAL_MS,
-    );
-    const exited = group.exited.then((exit) => {
+    const timer = isScript ? undefined : setInterval(() => this.#killIfHung(shard, activity, group), POLL_INTERVAL_MS);
+    const exited = group.exited.then(async (exit) => {
       clearInterval(timer);
-      events.poll();
+      await events?.close();
+      this.#activities.delete(shard);
+      const { code, signal } = exit;
+      const wasInterrupted = activity.ending === 'interrupted';
+      this.#write({ type: 'exit', shard, atMs: systemClock.nowMs(), code, signal, wasInterrupted });
       return { ...exit, ...activity };
     });
     return { pid: group.pid, exited, signal: (signal) => group.signal(signal) };
   }
 
-  shouldRestart({ shards, restarts: own }: Attempt, exit: ProcessEnd & Activity): boolean {
-    const { host, program, maxRestarts, restarts: earlier } = this.#init.job;
-    const restarts = earlier + own;
-    if (restarts === 0 && this.supervisor.count('started') === 0) {
+  shouldRestart({ shards, restarts }: Attempt, exit: ProcessEnd & Activity): boolean {
+    const { host, program, maxRestarts } = this.#init.job;
+    if (this.#init.restarts + restarts === 0 && this.supervisor.count('started') === 0) {
       if (program.kind === 'script' && exit.code === 0 && this.supervisor.count('listening', shards) === 0)
         throw neverJoined(`the copy on ${host}`);
       throw new Error(
@@ -136,14 +147,18 @@ export class HostPeers implements Workload<ProcessEnd & Activity> {
           .join(': '),
       );
     }
-    if (CLEAN_CODES[program.kind].includes(exit.code)) return false;
+    // The trainer exits with the same code after a signal as after a missed target.
+    const wasSignaled =
+      program.kind === 'trainer' && exit.phase !== 'finished' && CLEAN_CODES.trainer.includes(exit.code);
+    if (CLEAN_CODES[program.kind].includes(exit.code) && !wasSignaled) return false;
     if (exit.phase === 'starting') this.#failedStarts.add(shards[0]!);
-    // In the other phases, a peer that returned would find no swarm.
-    const mayRestart = restarts < maxRestarts && (exit.phase === 'starting' || exit.phase === 'training');
-    this.#write({
-      type: 'notice',
-      text: `[${shards[0]}] on ${host} ${exitText(exit)}${mayRestart ? `; restart ${restarts + 1} of ${maxRestarts}` : ''}`,
-    });
+    // In the other phases, a peer that returned would find no swarm. After a reboot, the other hosts may be slower.
+    const phases = ['starting', 'training', ...(this.#init.restarts > 0 ? ['alone'] : [])];
+    const isWanted = restarts < maxRestarts && phases.includes(exit.phase);
+    const mayRestart = isWanted && reserveSpace();
+    const next = mayRestart ? `; restart ${restarts + 1} of ${maxRestarts}` : isWanted ? '; its disk is full' : '';
+    const what = wasSignaled ? 'was stopped by a signal' : exitText(exit);
+    this.#write({ type: 'notice', text: `[${shards[0]}] on ${host} ${what}${next}` });
     return mayRestart;
   }
 
@@ -152,7 +167,9 @@ export class HostPeers implements Workload<ProcessEnd & Activity> {
     const event = parseEvent(line) ?? parseEvent(line.slice(Math.max(0, line.search(/\{"(atMs|peer|type)":/))));
     if (event === null) return;
     activity.silentMs = 0;
-    activity.phase = phaseAfter(activity.phase, event);
+    if (event.type === 'finishing')
+      activity.ending = event.reason === 'asked' || this.supervisor.isStopping ? 'interrupted' : 'done';
+    activity.phase = phaseAfter(activity, event);
     this.supervisor.record(shard, event);
     this.#write({ type: 'event', shard, event });
   }
@@ -168,8 +185,31 @@ export class HostPeers implements Workload<ProcessEnd & Activity> {
   }
 }
 
-function phaseAfter(phase: Activity['phase'], event: PeerEvent): Activity['phase'] {
-  if (phase === 'finished' || (event.type === 'finished' && event.report.model !== 'own')) return 'finished';
+function withAddresses(
+  { command, variables, port, interfaces, join, relays }: PeerStart,
+  isScript: boolean,
+): Invocation {
+  const listen = interfaces.map((ip) => multiaddrOf(ip, port));
+  const addresses = Object.entries({ listen, join, ...(relays.length > 0 && { relay: relays }) });
+  const flags = addresses.flatMap(([name, all]) => all.flatMap((address) => [`--${name}`, address]));
+  const settings = Object.fromEntries(addresses.map(([name, all]) => [`MURMUR_${name.toUpperCase()}`, all.join()]));
+  return isScript
+    ? { command, variables: { ...variables, ...settings } }
+    : { command: [...command, ...flags], variables };
+}
+
+/** If this agent is killed, the launcher waits for the guards, which outlive the peers. */
+function recordGuard({ guardPid }: ProcessGroup): void {
+  try {
+    if (guardPid !== undefined) appendFileSync(FILES.guards, `${guardPid}\n`);
+  } catch {
+    // The launcher reports a full disk.
+  }
+}
+
+function phaseAfter({ phase, ending }: Activity, event: PeerEvent): Activity['phase'] {
+  const hasFinished = event.type === 'finished' && event.report.model !== 'own' && ending !== 'interrupted';
+  if (phase === 'finished' || hasFinished) return 'finished';
   if (event.type === 'waiting') return event.members === 1 ? 'alone' : 'starting';
   return event.type === 'started' ? 'training' : phase;
 }

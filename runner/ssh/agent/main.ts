@@ -1,66 +1,93 @@
-/** The process that supervises a launch's peers on one host, in the launch's folder there. See ../README.md. */
-import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
+/**
+ * The process that supervises a launch's peers on one host, in the launch's folder there. Its argument is the number of
+ * agents that have run there before. See ../README.md.
+ */
+import { closeSync, existsSync, fsyncSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { homedir, networkInterfaces } from 'node:os';
-import { delimiter, dirname, join, relative } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isFailure } from '../../../src/support/errors.ts';
+import { systemClock } from '../../../src/support/system-clock.ts';
 import { namesIn, statsOf } from '../../local/file-stamps.ts';
 import { LineFile } from '../../local/line-file.ts';
-import { localModules } from '../../script/local-modules.ts';
 import { findNodeBeside } from '../shell-words.ts';
-import { checkScript, sourceDigest, workdirOf } from './check-script.ts';
+import { releaseSpace, reserveSpace } from './disk-space.ts';
 import { HostPeers } from './host-peers.ts';
+import { Journal } from './journal.ts';
 import { findPackage, installPackage } from './package-cache.ts';
 import { reservePorts } from './ports.ts';
-import { type Entry, FILES, type Job, type ReadyHost } from './protocol.ts';
-import { isEnvironment, savedFiles, unpackWorkingCopy } from './working-copy.ts';
+import { prepareProgram } from './prepare-program.ts';
+import { type Entry, FILES, type Job, type PeerStart } from './protocol.ts';
+import { savedFiles } from './working-copy.ts';
 
 const POLL_INTERVAL_MS = 200;
-/** The reason for a stop that only concerns this host. To the launcher, it looks like the agent's death. */
-const SHUTDOWN = 'shutdown';
+const HEARTBEAT_MS = 30_000;
 /** Only a launcher knows whether the other hosts are alive. Without one for this long, a host stops waiting for them. */
 const UNATTENDED_MS = 3_600_000;
 
+/** After an `interruption`, such as a shutdown, the run goes on, and a launcher starts this agent again. */
+type StopReason = 'request' | 'interruption' | 'dismissal';
+
+const restarts = Number(process.argv[2]);
 const job: Job = JSON.parse(readFileSync(FILES.job, 'utf8'));
-const journal = new LineFile(job.journal, () => {}, statSync(job.journal).size);
-const write = (entry: Entry) => journal.append(JSON.stringify(entry));
-const stop = new AbortController();
+const journalBytes = statSync(job.journal).size;
+const journalFile = new LineFile(job.journal, () => {}, journalBytes);
+const journal = new Journal((line) => journalFile.append(line), systemClock, journalBytes);
+const write = (entry: Entry) => journal.write(entry);
+const stopping = new AbortController();
+const stop = (reason: StopReason) => stopping.abort(reason);
 const attended = { mtimeMs: 0, agoMs: 0 };
-const startedAtMs = statSync(FILES.job).mtimeMs;
 let peers: HostPeers | null = null;
+
+function interrupt(what: string): void {
+  if (!stopping.signal.aborted) write({ type: 'notice', text: `the agent on ${job.host} ${what}` });
+  stop('interruption');
+}
 
 function poll(): void {
   const mtimeMs = statsOf(FILES.followed)?.mtimeMs ?? 0;
   attended.agoMs = mtimeMs === attended.mtimeMs ? attended.agoMs + POLL_INTERVAL_MS : 0;
   attended.mtimeMs = mtimeMs;
   const isUnattended = attended.agoMs > UNATTENDED_MS;
-  if (existsSync(FILES.stop) || (peers === null && isUnattended)) stop.abort();
-  if (job.restarts > 0 || isUnattended) peers?.supervisor.stopWaiting();
+  if (existsSync(FILES.stop) || (peers === null && isUnattended)) stop('request');
+  // No command could find this agent anymore, or stop it.
+  if (isDeleted(FILES.job)) interrupt('has lost its folder');
+  if (existsSync(FILES.dismissed) && (peers?.areAllWaiting ?? true)) stop('dismissal');
+  if (restarts > 0 || isUnattended) peers?.supervisor.stopWaiting();
+  journal.poll();
 }
 
-/** Checks what the program needs, and returns its folder. */
-function prepare({ program, host, copies }: Job): { cwd: string } & Pick<ReadyHost, 'sources'> {
-  if (program.kind === 'trainer') {
-    if (copies) unpackWorkingCopy(null);
-    return { cwd: process.cwd(), sources: {} };
+/** A file that cannot be read, as after a Kerberos ticket has expired, does not count. */
+function isDeleted(file: string): boolean {
+  try {
+    return statSync(file, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
   }
-  const cwd = copies ? unpackWorkingCopy(workdirOf(program, host)) : workdirOf(program, host);
-  const bin = dirname(checkScript(program.command, cwd, host));
-  if (isEnvironment(dirname(bin))) process.env['PATH'] = bin + delimiter + process.env['PATH'];
-  // A path outside the folder gets the name that it has on the launcher.
-  const nameOf = (file: string) =>
-    relative(
-      program.command.some(
-        (word) => word.startsWith('/') && /\.\w+$/.test(word) && file.startsWith(`${dirname(word)}/`),
-      )
-        ? program.folder
-        : cwd,
-      file,
-    );
-  return {
-    cwd,
-    sources: Object.fromEntries(localModules(program.command, cwd).map((file) => [nameOf(file), sourceDigest(file)])),
-  };
+}
+
+function beat(): void {
+  try {
+    writeFileSync(FILES.heartbeat, '');
+  } catch {
+    // The launcher reports a full disk.
+  }
+}
+
+/** Makes the files of this folder survive a power cut, so that the agent can be started again. */
+function flushFolder(): void {
+  for (const name of [...namesIn('.').filter((each) => statsOf(each)?.isFile()), '.']) {
+    try {
+      const descriptor = openSync(name, 'r');
+      try {
+        fsyncSync(descriptor);
+      } finally {
+        closeSync(descriptor);
+      }
+    } catch {
+      // A launcher's probe may be gone already, and some file systems cannot flush a folder.
+    }
+  }
 }
 
 function prefixOf({ program }: Job): string[] {
@@ -76,48 +103,70 @@ function ownAddresses(): string[] {
   );
 }
 
+function readStarts(): PeerStart[] | null {
+  return existsSync(FILES.start) ? JSON.parse(readFileSync(FILES.start, 'utf8')) : null;
+}
+
 async function run(): Promise<void> {
+  const { signal } = stopping;
+  if (!reserveSpace()) throw new Error(`the disk of ${process.cwd()} is full`);
   Object.assign(process.env, JSON.parse(readFileSync(FILES.variables, 'utf8')));
-  rmSync(FILES.variables);
-  const { cwd, sources } = prepare(job);
+  const { cwd, sources, warning } = await prepareProgram(job, signal);
+  if (warning !== null && !signal.aborted) write({ type: 'notice', text: warning });
   const lacksPackage = job.program.kind === 'trainer' && job.program.murmur === null && findPackage() === undefined;
+  const ports = await reservePorts(job, readStarts()?.[0]?.port);
+  const { maxRestarts, copies } = job;
   write({
     type: 'ready',
     home: homedir(),
     addresses: ownAddresses(),
-    ports: await reservePorts(job),
+    ports,
     lacksPackage,
     sources,
+    maxRestarts,
+    copies,
   });
-  while (!stop.signal.aborted && !existsSync(FILES.start)) await delay(POLL_INTERVAL_MS);
-  if (stop.signal.aborted) return;
-  peers = new HostPeers(write, {
-    job,
-    starts: JSON.parse(readFileSync(FILES.start, 'utf8')),
-    prefix: prefixOf(job),
-    cwd,
-  });
-  await peers.supervisor.run(stop.signal);
+  while (!signal.aborted && !existsSync(FILES.start)) await delay(POLL_INTERVAL_MS);
+  if (signal.aborted) return;
+  flushFolder();
+  const starts = readStarts()!.map((start, rank) => ({ ...start, port: ports[rank]! }));
+  peers = new HostPeers(write, { job, restarts, starts, prefix: prefixOf(job), cwd });
+  await peers.supervisor.run(signal);
+}
+
+function writeResults(): void {
+  // A resumed run finds the models of the earlier one.
+  const launchedAtMs = statSync(FILES.job).mtimeMs;
+  const models = namesIn(FILES.models)
+    .map((name) => join(FILES.models, name))
+    .filter((path) => path.endsWith('.mur') && statSync(path).mtimeMs >= launchedAtMs);
+  for (const path of [...models, ...savedFiles()]) write({ type: 'result', path });
 }
 
 process.on('SIGHUP', () => {});
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stop.abort(SHUTDOWN));
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt('was stopped by a signal'));
 setInterval(poll, POLL_INTERVAL_MS);
+setInterval(beat, HEARTBEAT_MS);
+beat();
 // An earlier agent may have died in the middle of a line.
-journal.append('');
+journalFile.append('');
 await run().catch((error: Error) => {
+  // After a reboot, a port may be taken or a file system not yet mounted.
+  if (restarts > 0 && peers === null) interrupt(`cannot start: ${error.message}`);
+  if (stopping.signal.reason === 'interruption') return;
   const given =
     isFailure(error) && error.failure.code === 'CONFIG_INVALID'
       ? error.failure
       : { field: null, problem: error.message, hint: '' };
   write({ type: 'failure', field: given.field, problem: given.problem, hint: given.hint });
 });
-rmSync(FILES.key, { force: true });
-// A resumed run finds the models of the earlier one.
-const models = namesIn(FILES.models)
-  .map((name) => join(FILES.models, name))
-  .filter((path) => path.endsWith('.mur') && statSync(path).mtimeMs >= startedAtMs);
-for (const path of [...models, ...savedFiles()]) write({ type: 'result', path });
-if (stop.signal.reason !== SHUTDOWN) write({ type: 'ended', wasStopped: stop.signal.aborted });
-await journal.close();
+releaseSpace();
+if (stopping.signal.reason !== 'interruption') {
+  for (const secret of [FILES.key, FILES.variables]) rmSync(secret, { force: true });
+  writeResults();
+  write({ type: 'ended', wasStopped: stopping.signal.reason === 'request' });
+}
+await journalFile.close();
+rmSync(FILES.heartbeat, { force: true });
+flushFolder();
 process.exit(0);

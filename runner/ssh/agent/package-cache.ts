@@ -11,7 +11,11 @@ const MODULE = 'dist/bin/murmur.js';
 /** Returns the `murmur` module of the launcher's build, if this host has it installed or cached. */
 export function findPackage(): string | undefined {
   const installed = which('murmur', '.');
-  const folders = [...(installed ? [resolve(realpathSync(installed), '../../..')] : []), cachedFolder()];
+  const folders = [
+    ...(installed ? [resolve(realpathSync(installed), '../../..')] : []),
+    cachedFolder(),
+    resolve(FILES.installed),
+  ];
   const folder = folders.find((each) => {
     const agent = join(each, 'dist/runner/ssh', FILES.agent);
     return existsSync(agent) && readFileSync(agent).equals(readFileSync(FILES.agent));
@@ -22,13 +26,14 @@ export function findPackage(): string | undefined {
 /** Unpacks the launcher's package into the cache, or into the run's folder if the cache is not writable. */
 export function installPackage(): string {
   const folder = cachedFolder();
+  if (!existsSync(FILES.package)) throw new Error(`${folder} has been deleted; stop the run, and resume it`);
   let draft: string;
   try {
     mkdirSync(dirname(folder), { recursive: true });
     draft = mkdtempSync(`${folder}.`);
   } catch {
-    unpackArchive(FILES.package, 'package');
-    return resolve('package', MODULE);
+    unpackArchive(FILES.package, FILES.installed);
+    return resolve(FILES.installed, MODULE);
   }
   try {
     unpackArchive(FILES.package, draft);

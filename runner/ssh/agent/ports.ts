@@ -6,10 +6,14 @@ import type { Job } from './protocol.ts';
 
 const MAX_PORT = 65_535;
 
-/** Returns a TCP port for each peer, which no other agent takes while this one runs. */
-export async function reservePorts({ shards, port: given }: Job): Promise<number[]> {
+/**
+ * Returns a TCP port for each peer, which no other agent takes while this one runs.
+ *
+ * @param earlier The first port before a restart, at which the other hosts look for these peers.
+ */
+export async function reservePorts({ shards, port: given }: Job, earlier?: number): Promise<number[]> {
   const ports: number[] = [];
-  for (let port = given ?? FIRST_PORT; ports.length < shards.length; port++) {
+  for (let port = given ?? earlier ?? FIRST_PORT; ports.length < shards.length; port++) {
     if (await reserve(port)) ports.push(port);
     else if (given !== null || port >= MAX_PORT)
       throw new Error(`port ${port} is not available; omit --port to take a free one`);

@@ -1,23 +1,52 @@
 /** The files through which a launcher and a host's agent communicate. See ../README.md. */
+import { isIPv6 } from 'node:net';
 import { posix } from 'node:path';
 import * as z from 'zod';
 
+/** All that the launcher and the agent create in a host's folder, except for the journals and the peers' event logs. */
 export const FILES = {
   agent: 'agent.mjs',
   job: 'job.json',
+  startScript: 'start-agent.sh',
+  /** The name of the run's folder on the launcher. */
+  name: 'run-name',
+  /** The launcher's Node, for a host without one. */
+  node: 'node',
+  /** The secrets: the run's key, and the values of `--env`. They stay until the run ends, so that the agent can restart. */
   key: 'swarm.key',
-  /** The values of `--env`. The agent deletes this file as soon as it has read it. */
   variables: 'variables.json',
   /** A `PeerStart` for each peer. */
   start: 'start.json',
-  /** The archives of this package and of the working folder. */
+  /** The archives of this package and of the working folder, and the folders into which they are unpacked. */
   package: 'package.archive',
   copy: 'work.archive',
+  installed: 'package',
   work: 'work',
+  /** The time at which each file of the working folder was unpacked. */
+  copied: 'copied.json',
+  /** The files that a run has saved there, until an archive is unpacked around them. */
+  kept: 'kept.json',
+  /** Either of those two until it is complete. */
+  draft: 'draft.json',
   models: 'replicas',
   state: 'state',
-  /** The launcher creates the first to stop the run, and touches the second while it is attached. */
+  /** An upload, and one of its files until that is verified. */
+  upload: 'upload',
+  unverified: 'unverified',
+  /** What identifies the agent and the guards of its peers. Older versions also named the journal in `latest`. */
+  pid: 'pid',
+  boot: 'boot',
+  guards: 'guards',
+  latest: 'latest',
+  log: 'agent.log',
+  /** The agent touches this file, for hosts that share the folder. */
+  heartbeat: 'heartbeat',
+  /** Disk space for the agent's last entries, and the launcher's test of the disk. */
+  spare: 'spare',
+  probe: 'disk-probe',
+  /** The launcher creates the first two as a `HostRequest`, and touches the third while it is attached. */
   stop: 'stop',
+  dismissed: 'dismissed',
   followed: 'followed',
 } as const;
 
@@ -27,6 +56,8 @@ export interface ScriptProgram {
   readonly workdir: string | null;
   /** The launcher's working folder. It is the default if the host has it, as with mpirun. */
   readonly folder: string;
+  /** The script and its local modules on the launcher, by their paths from that folder. */
+  readonly sources: readonly string[];
 }
 
 export interface TrainerProgram {
@@ -40,12 +71,12 @@ export interface Job {
   readonly host: string;
   readonly journal: string;
   readonly program: ScriptProgram | TrainerProgram;
+  /** The files that the host must have, each with the field that names it and what to do if it is missing. */
+  readonly inputs: readonly { readonly path: string; readonly field: string; readonly hint: string }[];
   readonly shards: readonly number[];
   /** The first port, or null for any free ones. */
   readonly port: number | null;
   readonly copies: boolean;
-  /** The restarts that earlier agents have used, and the most that each peer gets. */
-  readonly restarts: number;
   readonly maxRestarts: number;
   readonly timeoutSeconds: number;
 }
@@ -56,10 +87,14 @@ export interface Invocation {
   readonly variables: Readonly<Record<string, string>>;
 }
 
-export interface PeerStart {
+/** The agent adds the addresses to the invocation, because a port may have been taken after a reboot. */
+export interface PeerStart extends Invocation {
   readonly shard: number;
-  readonly first: Invocation;
-  readonly restart: Invocation;
+  readonly port: number;
+  /** The IP addresses to listen on. */
+  readonly interfaces: readonly string[];
+  readonly join: readonly string[];
+  readonly relays: readonly string[];
 }
 
 const readySchema = z.object({
@@ -70,14 +105,21 @@ const readySchema = z.object({
   lacksPackage: z.boolean(),
   /** The digest of the script and of each local module, by its path from the working folder. */
   sources: z.record(z.string(), z.string()),
+  /** These two are missing in the journals of older versions, whose agents cannot be restarted from their folders. */
+  maxRestarts: z.int().optional(),
+  copies: z.boolean().optional(),
 });
 export type ReadyHost = z.output<typeof readySchema>;
 
-const relativePath = z.string().refine((path) => path.split(/[/\\]/).every((part) => !['', '.', '..'].includes(part)));
+export function isRelativePath(path: string): boolean {
+  return path.split(/[/\\]/).every((part) => !['', '.', '..'].includes(part));
+}
 
 /** A line of a host's journal. */
 export const entrySchema = z.discriminatedUnion('type', [
   readySchema,
+  /** The agent has started a process. */
+  z.object({ type: z.literal('start'), shard: z.int() }),
   z.object({ type: z.literal('event'), shard: z.int(), event: z.unknown() }),
   z.object({ type: z.literal('output'), shard: z.int(), text: z.string() }),
   z.object({
@@ -86,12 +128,14 @@ export const entrySchema = z.discriminatedUnion('type', [
     atMs: z.number(),
     code: z.int().nullable(),
     signal: z.string().nullable(),
+    /** Whether the agent has stopped the process before its training was over. */
+    wasInterrupted: z.boolean().optional(),
   }),
   z.object({ type: z.literal('notice'), text: z.string() }),
   /** Training could not start. Without a field, the fault is not in the user's input. */
   z.object({ type: z.literal('failure'), field: z.string().nullable(), problem: z.string(), hint: z.string() }),
   /** A file in the host's folder that the launcher has to fetch. */
-  z.object({ type: z.literal('result'), path: relativePath }),
+  z.object({ type: z.literal('result'), path: z.string().refine(isRelativePath) }),
   z.object({ type: z.literal('ended'), wasStopped: z.boolean() }),
 ]);
 export type Entry = z.output<typeof entrySchema>;
@@ -104,4 +148,8 @@ export const CLEAN_CODES: Readonly<Record<Job['program']['kind'], readonly (numb
 
 export function pathFromHome(home: string, path: string): string {
   return posix.resolve(home, path.replace(/^~(\/|$)/, ''));
+}
+
+export function multiaddrOf(ip: string, port: number): string {
+  return `/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${port}`;
 }

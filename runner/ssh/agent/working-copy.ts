@@ -1,11 +1,20 @@
-import { existsSync, lstatSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { namesIn } from '../../local/file-stamps.ts';
 import { unpackArchive } from './archive.ts';
 import { FILES } from './protocol.ts';
 
-/** The time at which each file was unpacked. */
-const COPIED_FILE = 'copied.json';
+const COARSEST_TIMESTAMP_MS = 2_000;
 
 /** Whether a folder holds installed packages, which work only on their own machine. */
 export function isEnvironment(folder: string): boolean {
@@ -16,21 +25,32 @@ export function isEnvironment(folder: string): boolean {
 
 /** Unpacks the launcher's working folder, and links the environments of the host's own. What a run has saved there stays. */
 export function unpackWorkingCopy(workdir: string | null): string {
+  // A restarted agent finds the copy of the first one.
+  if (!existsSync(FILES.copy)) return resolve(FILES.work);
   const saved = new Set(savedFiles());
+  writeJson(FILES.kept, [...saved]);
   const copied = unpackArchive(FILES.copy, FILES.work, (path) => saved.has(path));
-  writeFileSync(
-    COPIED_FILE,
-    JSON.stringify({ ...copiedTimes(), ...Object.fromEntries(copied.map((path) => [path, lstatSync(path).ctimeMs])) }),
-  );
+  const times = Object.fromEntries(copied.map((path) => [path, lstatSync(path).ctimeMs]));
+  writeJson(FILES.copied, { ...copiedTimes(), ...times });
+  // The launcher takes the files that have changed after this one for the results.
+  const markedAtMs = lstatSync(FILES.copied).mtimeMs;
+  const deadlineMs = performance.now() + COARSEST_TIMESTAMP_MS;
+  for (const path of saved) {
+    do chmodSync(path, lstatSync(path).mode);
+    while (lstatSync(path).ctimeMs <= markedAtMs && performance.now() < deadlineMs);
+  }
   for (const path of workdir === null ? [] : namesIn(workdir).map((name) => join(workdir, name))) {
     const link = join(FILES.work, basename(path));
     if (isEnvironment(path) && !lstatSync(link, { throwIfNoEntry: false })) symlinkSync(path, link);
   }
+  for (const file of [FILES.kept, FILES.copy]) rmSync(file);
   return resolve(FILES.work);
 }
 
 /** Returns the files that have been created or changed in the copy. */
 export function savedFiles(): string[] {
+  // An unpacking that was cut short has changed other files too.
+  if (existsSync(FILES.kept)) return JSON.parse(readFileSync(FILES.kept, 'utf8')).filter(existsSync);
   const copied = copiedTimes();
   const filesIn = (folder: string): string[] =>
     readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
@@ -41,6 +61,11 @@ export function savedFiles(): string[] {
   return existsSync(FILES.work) ? filesIn(FILES.work) : [];
 }
 
+function writeJson(file: string, value: unknown): void {
+  writeFileSync(FILES.draft, JSON.stringify(value));
+  renameSync(FILES.draft, file);
+}
+
 function copiedTimes(): Record<string, number> {
-  return existsSync(COPIED_FILE) ? JSON.parse(readFileSync(COPIED_FILE, 'utf8')) : {};
+  return existsSync(FILES.copied) ? JSON.parse(readFileSync(FILES.copied, 'utf8')) : {};
 }

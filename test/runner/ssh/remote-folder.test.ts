@@ -25,20 +25,20 @@ let target: string;
 
 beforeEach(async () => {
   home = await mkdtemp(join(tmpdir(), 'murmur-remote-'));
-  remote = join(home, "it's a \\ tmp!", 'run');
+  remote = join(home, "it's a \\ state!", 'murmuration/runs/run');
   target = join(home, '0.mur');
 });
 afterEach(() => rm(home, { recursive: true }));
 
 /** Uses `script` as a fake ssh. It runs locally and gets the remote command as `$4`. */
 function loginWith(script: string): Promise<void> {
-  const exports = `export HOME=${quoted(home)} TMPDIR=${quoted(join(remote, '..'))}`;
-  return writeFile(join(home, 'ssh'), `${exports}\n${script}\n`);
+  const exports = `export HOME=${quoted(home)} XDG_STATE_HOME=${quoted(join(remote, '../../..'))}`;
+  return writeFile(join(home, 'login'), `${exports}\n${script}\n`);
 }
 
 async function upload(script: string): Promise<RemoteFolder> {
   await loginWith(script);
-  return RemoteFolder.create(new RemoteHost('node1', `sh ${home}/ssh`), 'run', files);
+  return RemoteFolder.create(new RemoteHost('node1', `sh ${home}/login`, 3), 'run', files);
 }
 
 async function outputOf({ host, path }: RemoteFolder, command: string): Promise<string[]> {
@@ -89,6 +89,20 @@ test.each([
   await expect(fetchModel(folder)).rejects.toThrow(problem);
   expect(model.equals(await readFile(join(remote, 'replicas/0.mur')))).toBe(true);
   expect((await readdir(home)).filter((name) => name.startsWith('0.mur'))).toEqual([]);
+});
+
+test('a connection that is dropped before the script begins is tried again', async () => {
+  const dropping =
+    '[ -e "$HOME/dropped" ] || { touch "$HOME/dropped"; echo Connection closed by UNKNOWN port 65535 >&2; exit 255; }';
+  await expectRoundTrip(`${dropping}; ${LOGIN}`);
+});
+
+test('a file that has changed on its host is fetched again', async () => {
+  const folder = await upload(LOGIN);
+  await outputOf(folder, `${SAVE}; true`);
+  await writeFile(target, 'an earlier model');
+  await fetchModel(folder);
+  expect(model.equals(await readFile(target))).toBe(true);
 });
 
 test('a damaged upload is refused and removed', async () => {

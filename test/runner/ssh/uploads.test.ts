@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import {
   mkdirSync,
   mkdtempSync,
@@ -8,11 +9,14 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { packArchive, unpackArchive } from '../../../runner/ssh/agent/archive.ts';
-import { MAX_COPY_BYTES, workingFiles } from '../../../runner/ssh/uploads.ts';
+import { FILES } from '../../../runner/ssh/agent/protocol.ts';
+import { MAX_COPY_BYTES, workingCopyOf } from '../../../runner/ssh/uploads.ts';
 
 let root: string;
 beforeEach(() => {
@@ -28,7 +32,7 @@ function write(files: Record<string, string>): void {
 }
 
 test('a copy omits what git ignores at any level, environments, and the results', () => {
-  const omitted = ['a.pt', 'data/x', 'sub/local.txt', 'env/pyvenv.cfg', 'node_modules/x', '__pycache__/x', 'runs/x'];
+  const omitted = ['a.pt', 'data/a/x', 'sub/local.txt', 'env/pyvenv.cfg', 'node_modules/x', '__pycache__/x', 'runs/x'];
   const kept = ['.gitignore', 'local.txt', 'sub/.gitignore', 'sub/keep.pt', 'train.py'];
   write(Object.fromEntries([...omitted, ...kept].map((name) => [`project/${name}`, ''])));
   write({
@@ -37,21 +41,42 @@ test('a copy omits what git ignores at any level, environments, and the results'
     'project/.gitignore': '\uFEFFdata/\r\n',
     'project/sub/.gitignore': '!keep.pt\n/local.txt',
   });
-  expect([...workingFiles(join(root, 'project'), [join(root, 'project/runs')]).keys()].sort()).toEqual(kept);
+  const { files, folders, ignored } = workingCopyOf(join(root, 'project'), [join(root, 'project/runs')]);
+  expect([...files.keys()].sort()).toEqual(kept);
+  expect([...folders.keys()].sort()).toEqual(['data', 'data/a', 'runs', 'sub']);
+  expect(Object.fromEntries(ignored)).toEqual({ 'a.pt': '*.pt', data: 'data/', 'sub/local.txt': '/local.txt' });
 });
 
 test('a folder above the limit is refused before any file is read', () => {
   write({ 'weights.bin': '' });
   truncateSync(join(root, 'weights.bin'), MAX_COPY_BYTES + 1);
-  expect(() => workingFiles(root, [])).toThrow(/with weights.bin, this folder exceeds 250 MB.*\.gitignore/);
+  expect(() => workingCopyOf(root, [])).toThrow(/with weights.bin, this folder exceeds 250 MB.*\.gitignore/);
 });
 
 test('an archive keeps modes, and never writes through a link', () => {
   write({ 'users/file': 'mine', 'to/kept': 'saved', 'from/kept': 'old' });
   writeFileSync(join(root, 'from/run.sh'), 'new', { mode: 0o700 });
   symlinkSync(join(root, 'users/file'), join(root, 'to/run.sh'));
-  writeFileSync(join(root, 'archive'), packArchive(workingFiles(join(root, 'from'), [])));
+  writeFileSync(join(root, 'archive'), packArchive(workingCopyOf(join(root, 'from'), []).files));
   unpackArchive(join(root, 'archive'), join(root, 'to'), (path) => path.endsWith('kept'));
   const texts = ['to/run.sh', 'to/kept', 'users/file'].map((name) => readFileSync(join(root, name), 'utf8'));
   expect([texts, statSync(join(root, 'to/run.sh')).mode & 0o777]).toEqual([['new', 'saved', 'mine'], 0o700]);
+});
+
+test('an unpacking that was cut short neither keeps old code nor replaces saved files', () => {
+  const unpack = (files: Record<string, string>) => {
+    write(files);
+    writeFileSync(join(root, FILES.copy), packArchive(workingCopyOf(join(root, 'from'), []).files));
+    const module = new URL('../../../runner/ssh/agent/working-copy.ts', import.meta.url).href;
+    const script = `(await import('${module}')).unpackWorkingCopy(null)`;
+    const loader = `--import=${pathToFileURL(createRequire(import.meta.url).resolve('tsx'))}`;
+    return spawnSync(process.execPath, [loader, '--input-type=module', '--eval', script], { cwd: root }).status;
+  };
+  expect(unpack({ 'from/a.py': 'first', 'from/model': 'initial' })).toBe(0);
+  // A folder is in the way of the last file.
+  write({ 'work/model': 'saved', 'work/z.py/obstacle': '' });
+  expect(unpack({ 'from/a.py': 'second', 'from/z.py': '' })).toBe(1);
+  rmSync(join(root, 'work/z.py'), { recursive: true });
+  expect(unpack({ 'from/a.py': 'third' })).toBe(0);
+  expect(['a.py', 'model'].map((name) => readFileSync(join(root, 'work', name), 'utf8'))).toEqual(['third', 'saved']);
 });

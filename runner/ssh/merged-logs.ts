@@ -1,0 +1,42 @@
+/** Turns the journals of a launch into the logs that a local run would have. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { PeerEvent } from '../../peer/events/events.ts';
+import { peerEventSchema } from '../local/event-schema.ts';
+import { FileTail } from '../local/file-tail.ts';
+import { LineFile } from '../local/line-file.ts';
+import { jsonIn } from '../logs/read-log.ts';
+import { entrySchema, FILES } from './agent/protocol.ts';
+import type { LaunchedRun } from './launched-run.ts';
+
+export function outputFileOf({ folder }: LaunchedRun, shard: number): string {
+  return join(folder, `output-${shard}.log`);
+}
+
+export async function writeLogs(run: LaunchedRun): Promise<void> {
+  const events = new LineFile(join(run.folder, 'events.jsonl'), () => {});
+  const outputs = run.metrics.peers.map(({ index }) => new LineFile(outputFileOf(run, index), () => {}));
+  const onLine = (line: string) => {
+    const entry = entrySchema.safeParse(jsonIn(line)).data;
+    if (entry?.type === 'output') outputs[entry.shard]?.append(entry.text.replace(/\n$/, ''));
+    if (entry?.type === 'exit') {
+      const { atMs, shard: index, code, signal } = entry;
+      events.append(JSON.stringify({ atMs, peer: 'runner', type: 'peer-exited', index, code, signal }));
+    }
+    if (entry?.type !== 'event') return;
+    const event = peerEventSchema.safeParse(entry.event).data;
+    if (event !== undefined) events.append(JSON.stringify(withLocalModel(run, entry.shard, event)));
+  };
+  for (const { mirror } of run.hosts) new FileTail(mirror, onLine).poll();
+  for (const log of [events, ...outputs]) {
+    const error = await log.close();
+    if (error !== null) run.notify(`warning: ${log.path} is incomplete (${error.code})`);
+  }
+}
+
+/** A report names the model's path on its host. Here, it may name only a copy that has been fetched. */
+function withLocalModel({ folder }: LaunchedRun, shard: number, event: PeerEvent): PeerEvent {
+  if (event.type !== 'finished' || event.report.file === null) return event;
+  const file = `${FILES.models}/${shard}.mur`;
+  return { ...event, report: { ...event.report, file: existsSync(join(folder, file)) ? file : null } };
+}

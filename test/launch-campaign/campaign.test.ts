@@ -1,0 +1,49 @@
+import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { Workplace } from '../end-to-end/workplace.ts';
+import { CHECKOUT } from '../support/checkout.ts';
+import { describeOnHosts } from '../support/hosts.ts';
+import { COMMANDS, drawLaunch, FAULT_KINDS } from './draw-launch.ts';
+import { runFaultyLaunch } from './faulty-launch.ts';
+
+const workplace = new Workplace();
+
+/** Returns the command of a build in which one function returns a constant. */
+function plant(name: string, result: string): string {
+  const chunks = workplace.path('dist/shared');
+  cpSync(join(CHECKOUT, 'dist'), workplace.path('dist'), {
+    recursive: true,
+    filter: (path) => !path.endsWith('.d.ts'),
+  });
+  for (const name of ['package.json', 'node_modules']) symlinkSync(join(CHECKOUT, name), workplace.path(name));
+  const head = new RegExp(`function ${name}\\([^)]*\\)\\s*{`);
+  const chunk = readdirSync(chunks).find((file) => head.test(readFileSync(join(chunks, file), 'utf8')))!;
+  writeFileSync(join(chunks, chunk), readFileSync(join(chunks, chunk), 'utf8').replace(head, `$&return ${result};`));
+  return workplace.path('dist/bin/murmur.js');
+}
+
+test('200 seeds draw every fault before every command', () => {
+  const drawn = Array.from({ length: 200 }, (_, seed) => drawLaunch(seed + 1));
+  const pairs = drawn.flatMap(({ faults, commands }) => faults.map(({ kind }) => `${kind} ${commands[0]}`));
+  expect(new Set(pairs).size).toBe(FAULT_KINDS.length * COMMANDS.length);
+});
+
+describeOnHosts("the launcher's campaign", () => {
+  test.concurrent.for([1, 2, 3, 4])('keeps its invariants with seed %i', async (seed, { expect }) => {
+    const { violations, trace } = await runFaultyLaunch(drawLaunch(seed));
+    expect(violations, trace.join('\n')).toEqual([]);
+  });
+
+  test.concurrent('finds a launcher that deletes the files which it has not fetched', async ({ expect }) => {
+    const drawn = {
+      workload: 'script',
+      detaches: false,
+      faults: [{ kind: 'launcher killed', moment: 'training', delayMs: 0, hosts: [], durationMs: 0 }],
+      commands: ['attach'],
+    } as const;
+    // It then knows only the files that the agent has listed, which are those in the working copy.
+    const { violations } = await runFaultyLaunch(drawn, plant('resultsAmong', '[]'));
+    expect(violations).toContainEqual(expect.stringMatching(/^saved file lost: \.\.\/above/));
+  });
+});

@@ -1,0 +1,49 @@
+import { seededRandom } from '../../src/support/random.ts';
+
+export const HOSTS = ['a', 'b'] as const;
+export type HostName = (typeof HOSTS)[number];
+
+export const FAULT_KINDS = [
+  ...(['reboot', 'power cut', 'full disk', 'lost connection'] as const),
+  ...(['peer terminated', 'peer killed', 'agent killed', 'launcher killed', 'launcher interrupted'] as const),
+];
+/** A fault follows one of these moments after a delay. */
+const MOMENTS = ['launch', 'agents', 'training', 'training', 'training', 'ending'] as const;
+export const COMMANDS = ['attach', 'stop', 'fetch', 'resume'] as const;
+
+export interface Fault {
+  readonly kind: (typeof FAULT_KINDS)[number];
+  readonly moment: (typeof MOMENTS)[number];
+  readonly delayMs: number;
+  readonly hosts: readonly HostName[];
+  /** How long the hosts stay down, full or out of reach. */
+  readonly durationMs: number;
+}
+
+export interface DrawnLaunch {
+  readonly workload: 'script' | 'trainer';
+  readonly detaches: boolean;
+  readonly faults: readonly Fault[];
+  /** What the user does after the last fault has begun. */
+  readonly commands: readonly (typeof COMMANDS)[number][];
+}
+
+/** A seed fixes the faults and their delays. Where exactly they hit the real processes varies. */
+export function drawLaunch(seed: number): DrawnLaunch {
+  const random = seededRandom(`launch/${seed}`);
+  const pick = <T>(items: readonly T[]) => items[random.below(items.length)]!;
+  const drawFault = (): Fault => ({
+    kind: pick(FAULT_KINDS),
+    moment: pick(MOMENTS),
+    delayMs: random.below(1500),
+    hosts: pick([['a'], ['b'], HOSTS]),
+    durationMs: 200 + random.below(4000),
+  });
+  return {
+    // The trainer's peers cost several times as much.
+    workload: random.below(10) === 0 ? 'trainer' : 'script',
+    detaches: random.below(3) === 0,
+    faults: Array.from({ length: 1 + random.below(3) }, drawFault),
+    commands: Array.from({ length: 1 + random.below(2) }, () => pick(COMMANDS)),
+  };
+}
