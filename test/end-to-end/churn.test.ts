@@ -4,7 +4,6 @@ import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
-import { adaptive } from '../../peer/strategies/adaptive.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, until } from './built-murmur.ts';
@@ -18,7 +17,7 @@ const TINY_LOG = ['--log-bytes', '600000'];
 const AMPLE_LOG = ['--log-bytes', '1000000000'];
 
 // These tests wait for events and assert only what holds at any speed. Pause lengths and accuracy at a given moment are
-// tested on virtual time in test/simulation/churn.test.ts.
+// tested on virtual time in test/simulation/churn.test.ts. interruptions.test.ts kills peers for good.
 
 /** A run that continues until it is stopped. */
 const endlessRun = (learningRate: number) =>
@@ -32,10 +31,6 @@ const endlessRun = (learningRate: number) =>
     limits: { samples: 1e9, seconds: 3_600 },
   });
 const endless = endlessRun(0.05);
-const withDefaultExchange: Manifest = {
-  ...endless,
-  exchange: { ...endless.exchange, strategy: 'adaptive', ...adaptive.fixed },
-};
 /** The learning rate is low enough that the shared weights stay stable even if peers compete for the CPU. */
 const calm = endlessRun(0.003);
 
@@ -119,16 +114,6 @@ async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerRepor
 
 const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
   peer.events().findIndex((event) => event.type === type);
-
-test('when one of four peers is killed permanently, the others keep training and finish with equal weights', async () => {
-  const peers = await startFour('lost', withDefaultExchange);
-  const survivors = peers.slice(0, 3);
-  peers[3]!.kill('SIGKILL');
-  await peers[3]!.ended;
-  // More rounds than the staleness bound would allow if they were still waiting for the killed peer.
-  await gains(survivors, 10 * withDefaultExchange.exchange.staleness);
-  await endEqual(survivors);
-});
 
 test('a killed peer resumes from its checkpoint, and all four finish with equal weights', async () => {
   const peers = await startFour('killed', endless, AMPLE_LOG);

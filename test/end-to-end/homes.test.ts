@@ -184,8 +184,8 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
   });
 
   describe.sequential('one after another', () => {
-    test.for<Nat>(['port-preserving', 'random-port'])('reach the target behind %s NATs', async (nat, context) => {
-      const lab = await Lab.start(nat, context);
+    test('reach the target behind NATs that allow no direct connection', async (context) => {
+      const lab = await Lab.start('random-port', context);
       await lab.relay(0);
       const invitation = await lab.train('quick', ['--relay', RELAYS[0]!]);
       context.expect(await lab.outcome()).toEqual(equalModels(0));

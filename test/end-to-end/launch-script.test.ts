@@ -101,7 +101,7 @@ describeOnHosts('murmur launch of a script', () => {
     expect([status, stderr]).toEqual([0, expect.stringContaining('copying 3 files to each host')]);
     const run = `${folder}/runs/${await readdir(`${folder}/runs`)}`;
     const saved = JSON.parse(await readFile(`${run}/hosts/1/saved.json`, 'utf8'));
-    expect(saved).toEqual([0, token, rate, ['.gitignore', 'loop.mjs', 'pids', 'shift.mjs']]);
+    expect(saved).toEqual([0, token, rate, ['.gitignore', 'loop.mjs', 'pids', 'runs', 'shift.mjs']]);
     expect(stdout + stderr + spawnSync('grep', ['-rl', '--exclude=saved.json', 's3cret', run]).stdout).not.toMatch(
       /s3cret|launch\.json|journal/,
     );

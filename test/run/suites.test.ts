@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { cpuSecondsOfProcessTree } from './cpu-time.ts';
@@ -37,6 +37,7 @@ test('.ci/run names every suite', () => {
 test('.ci/run leaves out no test of an invariant or of the README', () => {
   const leftOut = namesIn('.ci/left-out');
   const known = testFiles().flatMap((file) => suitesIn(file).map((suite) => `${file} (${suite})`));
+  for (const file of readdirSync('python/tests/frameworks')) known.push(`python/tests/frameworks/${file} (frameworks)`);
   expect(leftOut.filter((name) => !known.includes(name))).toEqual([]);
 
   const table = readFileSync('ARCHITECTURE.md', 'utf8').split('## Invariants')[1]!;

@@ -37,8 +37,13 @@ function expectNoPause(reports: Outcome['reports']): void {
 }
 
 describeBothExchanges(pinned, (manifest) => {
-  const swarm = (faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> =>
-    runAudited({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1, ...init });
+  /** By default, the run lasts for a few seconds after its last fault. */
+  function swarm(faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> {
+    const rounds = Math.ceil((Math.max(2_000, ...faults.map(({ atMs }) => atMs)) + 3_000) / 80);
+    const short = { ...manifest, limits: { ...manifest.limits, samples: samplesOf(rounds) } };
+    const around = { manifest: short, ...surroundings, faults, checkpointSeconds: 1 };
+    return runAudited({ compute, dataset, samples }, { ...around, ...init });
+  }
 
   test('when one of four peers crashes permanently, the others reach the target without pausing', async () => {
     const reachable = {
@@ -146,9 +151,10 @@ describeBothExchanges(pinned, (manifest) => {
   });
 
   test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', async () => {
-    const { events } = await swarm([]);
+    const short = { manifest: { ...manifest, limits: { ...manifest.limits, samples: samplesOf(60) } } };
+    const { events } = await swarm([], short);
     const stoppedMs = ofType(events, 'finishing')[0]!.atMs - events[0]!.atMs;
-    const outcome = await swarm([{ kind: 'start', peer: 4, atMs: stoppedMs - 100 }]);
+    const outcome = await swarm([{ kind: 'start', peer: 4, atMs: stoppedMs - 100 }], short);
     expectOneModel(outcome, 5);
     expect(outcome.reports[4]!.rounds).toBe(0);
     for (const { peer, accuracy } of ofType(outcome.events, 'evaluation'))
@@ -212,7 +218,7 @@ describeBothExchanges(pinned, (manifest) => {
     let applied = 0;
     const spy = vi.spyOn(ReplicatedSum.prototype, 'apply').mockImplementation(function (this: ReplicatedSum, update) {
       const order = apply.call(this, update);
-      if (++applied === 500) this.values[77]! ^= 1 << 20;
+      if (++applied === 100) this.values[77]! ^= 1 << 20;
       return order;
     });
     const outcome = await swarm([]);

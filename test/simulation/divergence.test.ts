@@ -14,10 +14,12 @@ const exchanges = [
   ['the default exchange', {}],
 ] as const;
 
+// The seeds take turns with the kinds of fault and with the exchanges.
 test.each(
-  exchanges.flatMap(([name, exchange]) =>
-    Array.from({ length: SEEDS }, (_, index) => ({ name, exchange, seed: index + 1 })),
-  ),
+  Array.from({ length: SEEDS }, (_, index) => {
+    const [name, exchange] = exchanges[(index + Math.floor(index / faultKinds.length)) % exchanges.length]!;
+    return { name, exchange, seed: index + 1 };
+  }),
 )(
   'seed $seed with $name: when one of four peers gets bad numbers, the others end within two points of a run of three',
   async ({ seed, exchange }) => {

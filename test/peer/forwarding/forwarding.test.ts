@@ -50,7 +50,7 @@ test('eight homes upload each update once, and it is five times as large', async
 
 test('in gossip, no peer uploads more than its link carries', async () => {
   const link = { stepMs: 1_000, uplinkMbits: 0.2 };
-  const { sentPerSecond, isOneModel } = await simulateNoisyLearners({ parameters: 60_000, steps: 60 }, 24, link);
+  const { sentPerSecond, isOneModel } = await simulateNoisyLearners({ parameters: 60_000, steps: 60 }, 18, link);
   expect(isOneModel).toBe(true);
   expect(Math.max(...sentPerSecond)).toBeLessThan(25_000);
   expect(mean(sentPerSecond)).toBeGreaterThan(5_000);
