@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { join as joinWords, quote } from 'shlex';
 import { namesIn } from '../../runner/local/file-stamps.ts';
@@ -16,6 +16,14 @@ import type { Manifest } from '../../trainer/manifest.ts';
 import { exitStatus, printError, printSummary } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
 import { printScript } from '../script/execute.ts';
+
+/** Why training could not start. The hosts' journals lack the causes that only a launcher has seen. */
+const FAILURE_FILE = join(HOSTS_FOLDER, 'failure');
+
+export function recordedFailures({ folder }: LaunchedRun): string[] {
+  const file = join(folder, FAILURE_FILE);
+  return existsSync(file) ? [readFileSync(file, 'utf8')] : [];
+}
 
 /** Fetches a launch's results, writes its report, and prints its summary or why it has none. */
 export function concludeLaunch(run: LaunchedRun, json: boolean): Promise<Collected & { readonly status: number }> {
@@ -52,6 +60,7 @@ async function printOutcome(run: LaunchedRun, collected: Collected, json: boolea
 async function failureOf(run: LaunchedRun, { isComplete }: Collected): Promise<Error> {
   const [first = interruptedEarly(), ...others] = run.failures;
   for (const { message } of others) printNotice(message);
+  if (run.failures.length > 0) await writeFile(join(run.folder, FAILURE_FILE), first.message);
   const hasFiles = namesIn(join(run.folder, HOSTS_FOLDER)).some((name) => /^\d+(-parent)?$/.test(name));
   const isEmpty = run.metrics.peers.every(({ exit, starts }) => exit === null && starts === 0) && !hasFiles;
   if (isEmpty && isComplete && run.failures.length > 0) await rm(run.folder, { recursive: true });

@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { quote } from 'shlex';
 import type { PeerMetrics } from '../../runner/sinks/run-metrics.ts';
-import { describeLost } from '../../runner/ssh/collect.ts';
+import { describeLost, isFetched } from '../../runner/ssh/collect.ts';
 import { describeFullDisk, type FollowedHost } from '../../runner/ssh/followed-host.ts';
 import { latestLaunch } from '../../runner/ssh/launch-record.ts';
 import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
@@ -11,7 +11,7 @@ import { formatCount, formatList } from '../../src/support/format.ts';
 import { exitStatus } from '../exit-status.ts';
 import { columns, printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';
-import { concludeLaunch } from './conclude.ts';
+import { concludeLaunch, recordedFailures } from './conclude.ts';
 import { showing } from './showing.ts';
 
 const SHOWN_SCORES = 3;
@@ -70,15 +70,19 @@ export const statusCommand = launchedCommand(
     process.stdout.write(`${json ? JSON.stringify({ folder: run.folder, hasEnded, peers }) : table.join('\n')}\n`);
     const lost = run.hosts.filter((host) => !host.isOver && host.lost !== null);
     const interrupted = run.hosts.filter((host) => run.canRestart(host)).map(({ name }) => name);
+    const unfetched = run.hosts.filter((host) => !isFetched(run, host));
+    const abandoned = hasEnded ? unfetched.filter(({ ended }) => ended === null) : [];
     const notices = [
-      ...run.failures.map(({ message }) => message),
+      ...new Set([...run.failures.map(({ message }) => message), ...recordedFailures(run)]),
       ...run.setbacks,
       ...run.hosts.filter(({ isDiskFull }) => isDiskFull).map(describeFullDisk),
       ...lost.map(describeLost),
+      ...abandoned.map(({ name }) => `${name} may still hold the key; murmur stop ${quote(run.folder)} removes it`),
     ];
     for (const line of notices) printNotice(line);
     if (interrupted.length > 0)
       printNotice(`no agent runs on ${formatList(interrupted)}; murmur attach ${quote(run.folder)} restarts it`);
+    else if (hasEnded && unfetched.length === 0) printNotice('the run has ended');
     else if (hasEnded) printNotice(`the run has ended; murmur fetch ${quote(run.folder)} gets its results`);
     return lost.length === 0 ? exitStatus.reached : exitStatus.failed;
   },

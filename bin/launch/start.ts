@@ -76,7 +76,7 @@ export async function launch(
     if (run.failures.length === 0) printNotice(`launching ${folder}; it outlives this terminal, and Ctrl-C stops it`);
     if (!(await showing(run, json, (shown) => startAndFollow(launcher, shown, flags.detach ?? false, signal))))
       return (await concludeLaunch(run, json)).status;
-    printNotice(`training has begun; run murmur attach ${folder}, or likewise status, stop or fetch`);
+    printNotice(`training has begun; follow it with murmur attach ${folder}, or use status, stop or fetch`);
     process.stdout.write(`${json ? JSON.stringify({ folder: run.folder }) : run.folder}\n`);
     return exitStatus.reached;
   } finally {

@@ -49,8 +49,12 @@ export function fetchResults(run: LaunchedRun): Promise<(Fetched | null)[]> {
 }
 
 export function describeLost({ name, lost, folder, shards }: FollowedHost): string {
-  const left = `${formatQuantity(shards.length, 'peer')} may still be running there, and ${folder.path} holds the logs, any checkpoints and models, and the key until the peers end`;
+  const left = `${formatQuantity(shards.length, 'peer')} may still be running there, and ${folder.path} holds its logs, checkpoints and models, and possibly the key`;
   return `cannot reach ${name} (${lost}); ${left}`;
+}
+
+export function isFetched(run: LaunchedRun, host: FollowedHost): boolean {
+  return existsSync(`${savedFolderOf(run, host)}.fetched`);
 }
 
 /** The dense models of all peers are equal, so one is enough. */
@@ -108,7 +112,7 @@ function describeLoss(run: LaunchedRun, host: FollowedHost): string | null {
   if (lost.length > 0) return formatList(lost);
   // The journal does not list the files outside of the working copy.
   const mayHaveSaved = run.manifest === null && run.hasTrained && host.ready?.copies;
-  return mayHaveSaved && !existsSync(`${saved}.fetched`) ? 'any file that the script has saved there' : null;
+  return mayHaveSaved && !isFetched(run, host) ? 'any file that the script has saved there' : null;
 }
 
 /** Removes a host's secrets, and its whole folder if all that it holds is safe elsewhere. Returns whether that has worked. */
@@ -135,6 +139,7 @@ async function release(run: LaunchedRun, host: FollowedHost, fetched: Fetched | 
     return false;
   }
   if (!keeps) await writeFile(`${savedFolderOf(run, host)}.removed`, '');
-  else if (fetched !== null) run.notify(`the checkpoints of ${name} remain in ${folder.path}`);
+  else if (fetched !== null)
+    run.notify(`the ${fetched.hasCheckpoints ? 'checkpoints' : 'files'} of ${name} remain in ${folder.path}`);
   return true;
 }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
-import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { isRelativePath } from './agent/protocol.ts';
 
 /** The largest model takes 1.5 GiB. A larger file stays on its host. */
 export const MAX_DOWNLOAD_BYTES = 2 ** 31;
@@ -53,4 +54,24 @@ export class Download {
     closeSync(this.#descriptor);
     rmSync(this.#draft, { force: true });
   }
+}
+
+/**
+ * Recreates a host's symbolic link. One that leaves its folder could redirect later downloads, so its target is saved as text.
+ *
+ * @param remoteFolder The folder that holds the link on the host.
+ */
+export function saveLink(path: string, target: string, remoteFolder: string): void {
+  const relative = (target.startsWith(`${remoteFolder}/`) ? target.slice(remoteFolder.length + 1) : target).replace(
+    /^\.\/|\/$/g,
+    '',
+  );
+  mkdirSync(dirname(path), { recursive: true });
+  if (!isRelativePath(relative) || process.platform === 'win32') {
+    rmSync(`${path}.symlink`, { force: true });
+    writeFileSync(`${path}.symlink`, `${target}\n`);
+    return;
+  }
+  rmSync(path, { force: true });
+  symlinkSync(relative, path);
 }

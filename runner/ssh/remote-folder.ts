@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
-import { createReadStream, existsSync } from 'node:fs';
+import { createReadStream, lstatSync } from 'node:fs';
+import { posix } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isFailure } from '../../src/support/errors.ts';
 import { FILES } from './agent/protocol.ts';
-import { Download, MAX_DOWNLOAD_BYTES } from './download.ts';
+import { Download, MAX_DOWNLOAD_BYTES, saveLink } from './download.ts';
 import type { Frame } from './frames.ts';
 import {
   defineOurs,
@@ -106,7 +107,7 @@ export class RemoteFolder {
       changed="-cnewer ${FILES.copied}"; find ${FILES.copied} $changed >/dev/null 2>&1 || changed=;
       recent="-newer ${FILES.job}"; [ -s ${FILES.job} ] || recent=;
       {
-        find . -type d \\( -path "./${FILES.state}/[0-9]*" -o -path ./${FILES.installed} -exec test -e {}/dist/bin/murmur.js \\; \\) -prune -o -type f \\(
+        find . -type d \\( -path "./${FILES.state}/[0-9]*" -o -path ./${FILES.installed} -exec test -e {}/dist/bin/murmur.js \\; \\) -prune -o \\( -type f -o -type l \\) \\(
           -path "./${FILES.work}/*" $changed -o -path "./${FILES.models}/[0-9]*.mur" $recent -o
           ! -path "./${FILES.work}/*" ! -path "./${FILES.models}/[0-9]*.mur" \\) -print && echo end;
       } | awk -v tag="$tag" '{ print tag, "name", $0; fflush() }' >&4;`;
@@ -157,7 +158,8 @@ export class RemoteFolder {
       cd ${quoted(this.path)} || exit;
       n=0;
       while read -r known && IFS= read -r file; do
-        if [ -f "$file" ] && [ $(wc -c <"$file") -le ${MAX_DOWNLOAD_BYTES} ]; then
+        if [ -h "$file" ]; then frame link "$n $(readlink "$file")";
+        elif [ -f "$file" ] && [ $(wc -c <"$file") -le ${MAX_DOWNLOAD_BYTES} ]; then
           sha256=$(digest "$file");
           if [ "$sha256" = "$known" ]; then frame equal $n; else
             frame file "$(($(wc -c <"$file"))) $sha256 $n";
@@ -172,6 +174,11 @@ export class RemoteFolder {
     for (const file of files) requests += `${await digestOf(missing.get(file)!)}\n${file}\n`;
     let current = null as { file: string; download: Download } | null;
     const onFrame = ({ kind, payload }: Frame) => {
+      const link = kind === 'link' ? files[Number.parseInt(payload, 10)] : undefined;
+      if (link !== undefined && missing.has(link)) {
+        saveLink(missing.get(link)!, payload.replace(/^\d+ /, ''), posix.dirname(`${this.path}/${link}`));
+        missing.delete(link);
+      }
       if (kind === 'equal') missing.delete(files[Number(payload)] ?? '');
       const file = kind === 'file' && current === null ? files[Number(payload.split(' ')[2])] : undefined;
       if (file !== undefined) {
@@ -187,7 +194,10 @@ export class RemoteFolder {
     };
     await this.host.run(script, onFrame, Buffer.from(requests)).finally(() => current?.download.discard());
     const [first] = missing.keys();
-    if (first !== undefined) throw new Error(`${first} is missing, or larger than ${MAX_DOWNLOAD_BYTES / 2 ** 30} GiB`);
+    if (first !== undefined)
+      throw new Error(
+        `${first} is missing, is larger than ${MAX_DOWNLOAD_BYTES / 2 ** 30} GiB, or has a line break in its name`,
+      );
   }
 }
 
@@ -227,7 +237,7 @@ function upload(host: RemoteHost, enter: string, files: Files, options: UploadOp
 }
 
 async function digestOf(file: string): Promise<string> {
-  if (!existsSync(file)) return 'none';
+  if (!lstatSync(file, { throwIfNoEntry: false })?.isFile()) return 'none';
   const hash = createHash('sha256');
   for await (const chunk of createReadStream(file)) hash.update(chunk);
   return hash.digest('hex');

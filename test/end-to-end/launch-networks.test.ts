@@ -64,6 +64,8 @@ describeOnHosts('murmur launch over OpenSSH', () => {
         ),
       ]);
 
+    context.expect((await start('status').ended).stderr).toContain('cannot connect to each other');
+
     await start('key', 'swarm.key').ended;
     const relay = start('relay', '--listen=0.0.0.0:4001', '--key=swarm.key');
     await until(() => relay.stdout.includes('listening'));

@@ -1,7 +1,7 @@
 /** @module-tag root */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readdir, readFile, rm, symlink } from 'node:fs/promises';
+import { mkdir, readdir, readFile, readlink, rm, symlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { PYTHON } from '../run/python.ts';
@@ -158,6 +158,8 @@ describeOnHosts('murmur launch on lab machines', () => {
   test('fetches what a script saves in an ignored folder or above its own, and keeps what it cannot fetch', async () => {
     const saving = `fs.mkdirSync('../results', { recursive: true });
       for (const file of ['checkpoints/model', '../results/model']) fs.writeFileSync(file, file);
+      fs.symlinkSync(fs.realpathSync('checkpoints/model'), 'checkpoints/best');
+      fs.symlinkSync('/etc', 'outside');
       if (swarm.shard === 1) fs.writeFileSync('../line\\nbreak', 'kept');`;
     await write({
       'saving/loop.mjs': noisyLoop({ condition: 'swarm.steps < 9' }) + saving,
@@ -167,6 +169,8 @@ describeOnHosts('murmur launch on lab machines', () => {
     const { status, stderr } = await launchIn('saving', '--copy', '--', 'node', 'loop.mjs');
     const run = workplace.path(`saving/runs/${await readdir(workplace.path('saving/runs'))}`);
     expect(await readFile(`${run}/hosts/0/checkpoints/model`, 'utf8')).toBe('checkpoints/model');
+    expect(await readlink(`${run}/hosts/0/checkpoints/best`)).toBe('model');
+    expect(await readFile(`${run}/hosts/0/outside.symlink`, 'utf8')).toBe('/etc\n');
     expect(await readFile(`${run}/hosts/0-parent/results/model`, 'utf8')).toBe('../results/model');
     expect([status, stderr]).toEqual([1, expect.stringContaining('remains on root@10.0.0.3:2222')]);
     expect((await cluster.leftOn('second')).join()).toContain('line\nbreak');

@@ -111,8 +111,8 @@ async function run(): Promise<void> {
   const { signal } = stopping;
   if (!reserveSpace()) throw new Error(`the disk of ${process.cwd()} is full`);
   Object.assign(process.env, JSON.parse(readFileSync(FILES.variables, 'utf8')));
-  const { cwd, sources, warning } = await prepareProgram(job, signal);
-  if (warning !== null && !signal.aborted) write({ type: 'notice', text: warning });
+  const { cwd, sources, warnings } = await prepareProgram(job, signal);
+  for (const warning of signal.aborted ? [] : warnings) write({ type: 'notice', text: `warning: ${warning}` });
   const lacksPackage = job.program.kind === 'trainer' && job.program.murmur === null && findPackage() === undefined;
   const ports = await reservePorts(job, readStarts()?.[0]?.port);
   const { maxRestarts, copies } = job;

@@ -3,6 +3,7 @@ import { existsSync, lstatSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, join, relative, resolve, sep } from 'node:path';
 import { configError } from '../../../src/support/errors.ts';
+import { formatList } from '../../../src/support/format.ts';
 import { localModules } from '../../script/local-modules.ts';
 import { checkScript, sourceDigest, workdirOf } from './check-script.ts';
 import { FILES, type Job, pathFromHome, type ReadyHost, type ScriptProgram } from './protocol.ts';
@@ -11,7 +12,7 @@ import { isEnvironment, unpackWorkingCopy } from './working-copy.ts';
 
 export interface PreparedProgram extends Pick<ReadyHost, 'sources'> {
   readonly cwd: string;
-  readonly warning: string | null;
+  readonly warnings: readonly string[];
 }
 
 /** Unpacks the working copy, and sets the variables that the peers inherit. Throws CONFIG_INVALID. */
@@ -20,20 +21,24 @@ export async function prepareProgram(job: Job, signal: AbortSignal): Promise<Pre
   if (program.kind === 'trainer') {
     if (copies) unpackWorkingCopy(null);
     requireInputs(job);
-    return { cwd: process.cwd(), sources: {}, warning: null };
+    return { cwd: process.cwd(), sources: {}, warnings: [] };
   }
   const workdir = workdirOf(program, host);
-  const cwd = copies ? unpackWorkingCopy(workdir) : workdir;
+  const kept = copies ? unpackWorkingCopy(workdir) : [];
+  const cwd = copies ? resolve(FILES.work) : workdir;
   const bin = dirname(checkScript(program.command, cwd, host));
   if (isEnvironment(dirname(bin))) process.env['PATH'] = bin + delimiter + process.env['PATH'];
   const place = { command: program.command, cwd, host, signal };
-  if (!copies) return { cwd, sources: await importedSources(program, place), warning: null };
+  if (!copies) return { cwd, sources: await importedSources(program, place), warnings: [] };
   // Otherwise, `uv run` would install the copy into the host's own environment.
   const isLinked = lstatSync(join(cwd, '.venv'), { throwIfNoEntry: false })?.isSymbolicLink();
   if (isLinked || process.env['UV_PROJECT_ENVIRONMENT']) process.env['UV_NO_SYNC'] = '1';
   const isChecked = !runsPython(program.command) || (await importFromCopy(place, workdir));
-  const warning = isChecked ? null : `warning: cannot check which modules Python imports on ${host}`;
-  return { cwd, sources: digestsOf(filesByName(program, cwd)), warning };
+  const warnings = [
+    ...(isChecked ? [] : [`cannot check which modules Python imports on ${host}`]),
+    ...(kept.length === 0 ? [] : [`${host} keeps its own ${formatList(kept)}, which the script has changed there`]),
+  ];
+  return { cwd, sources: digestsOf(filesByName(program, cwd)), warnings };
 }
 
 function requireInputs({ host, inputs }: Job): void {

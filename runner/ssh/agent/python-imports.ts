@@ -27,8 +27,8 @@ import importlib.metadata, importlib.util, json, os, re, site, sysconfig
 request = json.loads(sys.argv[1])
 folders = [sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")]
 folders = tuple(os.path.realpath(each) + os.sep for each in [*folders, *site.getsitepackages(), site.getusersitepackages()])
-local = set()
-normalized = lambda name: re.sub(r"[-_.]+", "-", name or "").lower()
+normalized = lambda name: re.sub(r"[-_.]+", "_", name or "").lower()
+local = {normalized(request["project"])}
 for each in importlib.metadata.distributions():
     is_project = request["project"] and normalized(each.metadata["Name"]) == normalized(request["project"])
     if is_project or '"dir_info"' in (each.read_text("direct_url.json") or ""):

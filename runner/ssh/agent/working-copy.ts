@@ -9,7 +9,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { namesIn } from '../../local/file-stamps.ts';
 import { unpackArchive } from './archive.ts';
 import { FILES } from './protocol.ts';
@@ -23,28 +23,39 @@ export function isEnvironment(folder: string): boolean {
   );
 }
 
-/** Unpacks the launcher's working folder, and links the environments of the host's own. What a run has saved there stays. */
-export function unpackWorkingCopy(workdir: string | null): string {
+/**
+ * Unpacks the launcher's working folder in place of an earlier copy, and links the environments of the host's own. What a
+ * run has saved there stays. Returns the names of those files that the archive has too.
+ */
+export function unpackWorkingCopy(workdir: string | null): string[] {
   // A restarted agent finds the copy of the first one.
-  if (!existsSync(FILES.copy)) return resolve(FILES.work);
+  if (!existsSync(FILES.copy)) return [];
   const saved = new Set(savedFiles());
   writeJson(FILES.kept, [...saved]);
-  const copied = unpackArchive(FILES.copy, FILES.work, (path) => saved.has(path));
-  const times = Object.fromEntries(copied.map((path) => [path, lstatSync(path).ctimeMs]));
-  writeJson(FILES.copied, { ...copiedTimes(), ...times });
-  // The launcher takes the files that have changed after this one for the results.
-  const markedAtMs = lstatSync(FILES.copied).mtimeMs;
-  const deadlineMs = performance.now() + COARSEST_TIMESTAMP_MS;
-  for (const path of saved) {
-    do chmodSync(path, lstatSync(path).mode);
-    while (lstatSync(path).ctimeMs <= markedAtMs && performance.now() < deadlineMs);
+  for (const path of Object.keys(copiedTimes())) {
+    if (!saved.has(path) && lstatSync(path, { throwIfNoEntry: false })?.isFile()) rmSync(path);
   }
+  const conflicts: string[] = [];
+  const keeps = (path: string) => saved.has(path) && conflicts.push(relative(FILES.work, path)) > 0;
+  const copied = unpackArchive(FILES.copy, FILES.work, keeps);
   for (const path of workdir === null ? [] : namesIn(workdir).map((name) => join(workdir, name))) {
     const link = join(FILES.work, basename(path));
     if (isEnvironment(path) && !lstatSync(link, { throwIfNoEntry: false })) symlinkSync(path, link);
   }
+  writeJson(FILES.copied, Object.fromEntries(copied.map((path) => [path, lstatSync(path).ctimeMs])));
+  touchAfterCopy(saved);
   for (const file of [FILES.kept, FILES.copy]) rmSync(file);
-  return resolve(FILES.work);
+  return conflicts;
+}
+
+/** The launcher takes the files that have changed after `FILES.copied` for the results. */
+function touchAfterCopy(paths: Iterable<string>): void {
+  const markedAtMs = lstatSync(FILES.copied).mtimeMs;
+  const deadlineMs = performance.now() + COARSEST_TIMESTAMP_MS;
+  for (const path of paths) {
+    do chmodSync(path, lstatSync(path).mode);
+    while (lstatSync(path).ctimeMs <= markedAtMs && performance.now() < deadlineMs);
+  }
 }
 
 /** Returns the files that have been created or changed in the copy. */

@@ -74,6 +74,12 @@ test.each([
   expect(await importedVersion()).toBe('sent');
 });
 
+test('so is one that was copied into the environment by hand', async () => {
+  write({ 'copy/src/mylab/__init__.py': 'VERSION = "sent"', 'copy/setup.py': 'setup(name="mylab")' });
+  write({ 'mylab/__init__.py': 'VERSION = "old"' }, site);
+  expect(await importedVersion()).toBe('sent');
+});
+
 test.each(['.', 'src'])('a library keeps its place before a folder of the same name in %s', async (folder) => {
   write({ [`copy/${folder}/mylab/__init__.py`]: 'VERSION = "folder"', [`copy/${folder}/model.py`]: '' });
   write({ 'copy/pyproject.toml': '[project]\nname = "other"' });

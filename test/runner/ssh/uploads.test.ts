@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import {
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -72,11 +73,13 @@ test('an unpacking that was cut short neither keeps old code nor replaces saved 
     const loader = `--import=${pathToFileURL(createRequire(import.meta.url).resolve('tsx'))}`;
     return spawnSync(process.execPath, [loader, '--input-type=module', '--eval', script], { cwd: root }).status;
   };
-  expect(unpack({ 'from/a.py': 'first', 'from/model': 'initial' })).toBe(0);
+  expect(unpack({ 'from/a.py': 'first', 'from/model': 'initial', 'from/deleted.py': '' })).toBe(0);
+  rmSync(join(root, 'from/deleted.py'));
   // A folder is in the way of the last file.
   write({ 'work/model': 'saved', 'work/z.py/obstacle': '' });
   expect(unpack({ 'from/a.py': 'second', 'from/z.py': '' })).toBe(1);
   rmSync(join(root, 'work/z.py'), { recursive: true });
   expect(unpack({ 'from/a.py': 'third' })).toBe(0);
   expect(['a.py', 'model'].map((name) => readFileSync(join(root, 'work', name), 'utf8'))).toEqual(['third', 'saved']);
+  expect(readdirSync(join(root, 'work'))).toEqual(['a.py', 'model', 'z.py']);
 });
