@@ -14,7 +14,7 @@ const waiting = [
 
 /** Tests of real sockets, processes and timers. */
 const onRealTime = [
-  'test/{api,bin,end-to-end,examples,interop,readme,soak}/**/*.test.ts',
+  'test/{api,bin,end-to-end,examples,interop,launch-campaign,readme,soak}/**/*.test.ts',
   'test/contract/network/*.test.ts',
   'test/protocols/transports/libp2p/*.test.ts',
   'test/protocols/snapshot/transfer-over-libp2p.test.ts',
