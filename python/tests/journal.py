@@ -19,7 +19,7 @@ def cpu_seconds_of_process_tree():
 
 
 class Journal:
-    """Deselects the tests that have passed or are left out, and records each test that ends."""
+    """Deselects the tests that have passed or are excluded, and records each test that ends."""
 
     def __init__(self, path, is_worker):
         self._path, self._is_worker = path, is_worker

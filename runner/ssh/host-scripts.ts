@@ -97,7 +97,7 @@ export function restartScript(folder: string, journal: string, mirrored: number,
 
 /**
  * What a launcher can ask of a host. `stop` stops its agent. `abort` does so unless a peer of this host has begun to
- * train. `dismiss` tells the agent that the run is over, so that no peer waits for the others.
+ * train. `dismiss` notifies the agent that the run is over, so that no peer waits for the others.
  */
 export type HostRequest = 'stop' | 'abort' | 'dismiss';
 
