@@ -17,6 +17,7 @@ const { values } = parseArgs({
     replicas: { type: 'string' },
     data: { type: 'string' },
     'local-rank': { type: 'string' },
+    'local-size': { type: 'string' },
     threads: { type: 'string' },
     shard: { type: 'string', multiple: true },
     listen: { type: 'string', multiple: true },
