@@ -9,23 +9,29 @@ import { WASM, type WasmBackend } from './wasm-backend.ts';
 
 type Arguments = Parameters<KernelFunc>[0];
 
-let recording: Recording | null = null;
+/**
+ * The recording in progress is kept on the backend. Two copies of this package may share one TensorFlow.js, and a step
+ * that one of them records may then call the kernels of the other.
+ */
+const RECORDING = Symbol.for('murmuration.recording');
+type RecordedBackend = WasmBackend & { [RECORDING]?: Recording | undefined };
 
 /** Wraps every `wasm` kernel so that its calls can be recorded. Call it once, after all kernels are registered. */
 export function watchKernels(): void {
   for (const kernel of getKernelsForBackend(WASM)) {
     const { kernelName, kernelFunc } = kernel;
     const watched: KernelFunc = (args) => {
-      const listener = recording;
-      if (listener === null) return kernelFunc(args);
+      const backend = args.backend as RecordedBackend;
+      const recording = backend[RECORDING];
+      if (recording === undefined) return kernelFunc(args);
       // Do not record the kernels that this kernel calls internally.
-      recording = null;
+      backend[RECORDING] = undefined;
       try {
         const outputs = kernelFunc(args);
-        listener.called(kernelFunc, args, outputs);
+        recording.called(kernelFunc, args, outputs);
         return outputs;
       } finally {
-        recording = listener;
+        backend[RECORDING] = recording;
       }
     };
     unregisterKernel(kernelName, WASM);
@@ -50,7 +56,7 @@ interface Call {
  * much as small kernels do. A trace is valid for all minibatches of one size, unless a layer is random.
  */
 export class Recording {
-  readonly #backend: WasmBackend;
+  readonly #backend: RecordedBackend;
   readonly #calls: Call[] = [];
   /** Tensor numbers by data ID and shape. */
   readonly #numbers = new WeakMap<object, Map<string, number>>();
@@ -71,11 +77,11 @@ export class Recording {
   /** Runs `work` and records its kernel calls. `given` lists the tensors that change from step to step. */
   during<T>(given: readonly TensorInfo[], work: () => T): T {
     this.#given = given.map((tensor) => this.#register(tensor));
-    recording = this;
+    this.#backend[RECORDING] = this;
     try {
       return work();
     } finally {
-      recording = null;
+      this.#backend[RECORDING] = undefined;
     }
   }
 
