@@ -56,17 +56,17 @@ export class ScenarioRuns {
   }
 
   async run(scenario: Partial<ScenarioDefinition>, options: Api.RunOptions = {}) {
-    const warnings: { index: number | undefined; code: string }[] = [];
+    const codes: string[] = [];
     const definition = { name: 'test', mode: 'simulated', peers: 2, limits: { epochs: 2 }, ...scenario } as const;
     const summary = await api.run(definition, {
       out: join(this.folder, 'runs'),
       ...options,
       onEvent(event) {
-        if (event.type === 'warning') warnings.push({ index: event.index, code: event.code });
+        if (event.type === 'warning') codes.push(event.code);
         options.onEvent?.(event);
       },
     });
-    return { ...summary, warnings, codes: warnings.map(({ code }) => code), file: summary.peers[0]!.file! };
+    return { ...summary, codes, file: summary.peers[0]!.file! };
   }
 }
 

@@ -77,6 +77,8 @@ export interface DataSpec extends DataFields {
   readonly paths?: readonly string[] | undefined;
   /** The preprocessing of the model that the run starts from. */
   readonly reference?: Reference | undefined;
+  /** See `HoldoutOptions`. Defaults to true. */
+  readonly holdsOut?: boolean;
 }
 
 /** The context that a source needs to open a data set. */

@@ -47,6 +47,8 @@ export interface Dataset {
   readonly numericTarget?: NumberColumn;
   readonly train: Split;
   readonly test: Split;
+  /** Whether the data has no test split, so that `test` is a held-out part of it. */
+  readonly isHeldOut?: boolean;
   /**
    * The samples used to calibrate batch norm statistics if the training samples are private. The default is `train`.
    */

@@ -9,30 +9,33 @@ import { type FileSource, findFiles } from './discovery/find-files.ts';
 import { augmented } from './images/augment.ts';
 import { type OpenData, openPrivateData } from './private-data.ts';
 import { type Reference, withSavedClasses } from './reference.ts';
+import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts';
 
 /**
  * Loads the data set that a manifest specifies. If there is no path, files are read from `cacheFolder`, which
  * `fetchDataset` fills.
  *
+ * @param runSeed Generates the data, or selects its held-out samples unless `data.reference` has done so.
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
 export async function loadDataset(
   data: DataSpec,
-  seed: number,
+  runSeed: number,
   { disk, cacheFolder }: { disk: Disk; cacheFolder: string },
 ): Promise<Dataset> {
   const source = dataSourceOf(data.kind);
+  const saved = data.reference;
+  const seed = source.files === null ? runSeed : (saved?.preparation.holdout?.seed ?? runSeed);
   const open: OpenData = (fields, { path, field, ...others }) => {
     const place = path ?? join(cacheFolder, data.kind);
     const search = { sources: [source].filter(hasFiles), others: fileSources(), field };
     return source.open(fields, { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others });
   };
-  const saved = data.reference;
   const reference = saved === undefined || saved.isAssumed ? null : saved;
   if (reference !== null) requireSameInput(source, reference);
-  const all = { path: data.path, field: 'data.path', holdsOut: true, reference };
+  const all = { path: data.path, field: 'data.path', holdsOut: data.holdsOut ?? true, reference };
   const opened = data.shards === 'own' ? await openPrivateData(data, source, open, reference) : await open(data, all);
-  const dataset = saved === undefined ? opened : withSavedClasses(opened, saved);
+  const dataset = withHoldoutRecord(saved === undefined ? opened : withSavedClasses(opened, saved), seed, saved);
   return data.augment ? augmented(dataset) : dataset;
 }
 
@@ -51,6 +54,7 @@ function requireSameInput({ name, inputs = ['pictures'] }: DataSource, { prepara
  * @param place the name of a generated data set, or a file or folder
  * @param field the flag or scenario field that `place` came from, for error messages
  * @param model the model's preprocessing, which gives a text its tokens and context, and images their class order
+ * @param holdsOut see `HoldoutOptions`
  * @throws DATA_MISSING if no complete data set is found, CONFIG_INVALID if the samples cannot be scaled without the
  * training data, DATA_CORRUPT
  */
@@ -60,6 +64,7 @@ export async function loadTestSet(
   disk: Disk,
   field: string,
   model?: Reference,
+  holdsOut = true,
 ): Promise<Dataset> {
   const kinds = await kindsAt(place, disk, field);
   const [source] = kinds.map(dataSourceOf) as [DataSource];
@@ -67,7 +72,8 @@ export async function loadTestSet(
   const counts = { train: trainCountForEvaluation(source), test: null };
   const isText = source.name === 'text' && model?.preparation.input.kind === 'text';
   const reference = model && { ...model, isAssumed: !isText, isEvaluated: true };
-  const load = (kind: string) => loadDataset({ kind, path, ...counts, reference }, seed, { disk, cacheFolder: '' });
+  const load = (kind: string) =>
+    loadDataset({ kind, path, ...counts, reference, holdsOut }, seed, { disk, cacheFolder: '' });
   const dataset = await firstReadable(kinds, load);
   if (['table', 'numbers'].includes(dataset.preparation?.input.kind ?? '')) {
     const problem = `${place} holds tabular or numeric data, which can only be scaled with the training statistics`;
@@ -75,6 +81,29 @@ export async function loadTestSet(
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
   return dataset;
+}
+
+/** Returns whether a model was trained on the data at a path, apart from the samples that its run held out. */
+export async function isTrainingData(place: string, disk: Disk, model: Reference): Promise<boolean> {
+  const { holdout, input } = model.preparation;
+  if (holdout === undefined) return false;
+  const fields = {
+    path: place,
+    train: 1,
+    // The windows of a text are spread over its held-out part, so their number decides which come first.
+    test: input.kind === 'text' ? holdout.samples : Math.min(HASHED_SAMPLES, holdout.samples),
+    reference: { ...model, isEvaluated: true },
+    ...(input.kind === 'table' && { target: input.target }),
+  };
+  try {
+    const load = (kind: string) => loadDataset({ ...fields, kind }, holdout.seed, { disk, cacheFolder: '' });
+    const { isHeldOut = false, preparation } = await firstReadable(await kindsAt(place, disk, '--data'), load);
+    return isHeldOut && preparation?.holdout?.digest === holdout.digest;
+  } catch (error) {
+    // The training data could be read in this way.
+    if (isFailure(error)) return false;
+    throw error;
+  }
 }
 
 /**

@@ -23,6 +23,15 @@ const textSchema = z.strictObject({ kind: z.literal('text'), tokens: tokensSchem
 
 const scaleSchema = z.strictObject({ mean: z.number(), deviation: z.number().positive() });
 
+/** Identifies the samples that a run has held out of data without a test split. */
+const holdoutSchema = z.strictObject({
+  /** The seed that has selected them. */
+  seed: z.int().min(0),
+  samples: z.int().min(0),
+  /** A hash of the first few. */
+  digest: z.string().max(64),
+});
+
 /** The preprocessing of a model's inputs and the names of its outputs. This is all that inference on raw data needs. */
 export const preparationSchema = z.strictObject({
   input: z.discriminatedUnion('kind', [imageInputSchema, textSchema, tablePreparationSchema, numbersPreparationSchema]),
@@ -32,6 +41,7 @@ export const preparationSchema = z.strictObject({
    * For regression: the model predicts (value - mean) / deviation for each output. Empty or omitted for other tasks.
    */
   scale: z.array(scaleSchema).max(65_536).optional(),
+  holdout: holdoutSchema.optional(),
 });
 
 export type Preparation = z.infer<typeof preparationSchema>;

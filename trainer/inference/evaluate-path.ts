@@ -5,7 +5,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import type { BackendName } from '../compute/compute.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { findImageColumn } from '../data/images/image-metadata.ts';
-import { loadTestSet } from '../data/load.ts';
+import { isTrainingData, loadTestSet } from '../data/load.ts';
 import { openRecords } from '../data/records/open-records.ts';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
@@ -41,14 +41,15 @@ export type TaskEvaluation = Evaluation & { readonly task: TaskName };
 
 /**
  * Evaluates a model on the data at a path. Tables, numeric arrays and single tables of images are scored row by row.
- * Other data sets are scored on their test split.
+ * Other data sets are scored on their test split, or else in full. Of the model's own training data, only the held-out part is scored.
  */
 export async function evaluatePath(container: Container, init: EvaluateInit): Promise<TaskEvaluation> {
   const usage = usageOf(container);
   const { kind } = usage.preparation.input;
   const isTabular = container.usage !== undefined && (kind === 'table' || kind === 'numbers');
   const isByRow = isTabular || (kind === 'pictures' && (await hasImageColumn(init.path)));
-  return isByRow ? evaluateRows(container, usage, init) : evaluateTestSet(container, init);
+  const isTrainedOn = await isTrainingData(init.path, nodeDisk, referenceOf(container));
+  return isByRow ? evaluateRows(container, usage, init, isTrainedOn) : evaluateTestSet(container, init, isTrainedOn);
 }
 
 /** Whether the path is a Parquet or JSON Lines file of images. */
@@ -58,10 +59,20 @@ async function hasImageColumn(path: string): Promise<boolean> {
   return records !== null && findImageColumn(records) !== undefined;
 }
 
-async function evaluateTestSet(container: Container, init: EvaluateInit): Promise<TaskEvaluation> {
-  const dataset = await loadTestSet(init.path, init.seed, nodeDisk, '--data', referenceOf(container));
+async function evaluateTestSet(
+  container: Container,
+  init: EvaluateInit,
+  isTrainedOn: boolean,
+): Promise<TaskEvaluation> {
+  const dataset = await loadTestSet(init.path, init.seed, nodeDisk, '--data', referenceOf(container), isTrainedOn);
   const score = await scoreContainer(container, { dataset, openCompute: init.openCompute });
-  const warnings = [...(dataset.warnings ?? []), ...decodingWarnings(container.usage, dataset)];
+  const warnings = [
+    ...(isTrainedOn
+      ? ['the model was trained on this data, so only the samples that its run held out are scored']
+      : []),
+    ...(dataset.warnings ?? []),
+    ...decodingWarnings(container.usage, dataset),
+  ];
   init.onRemarks({ notes: [], warnings });
   return { ...score, data: storedDataKind(dataset.name), task: dataset.task, ...(warnings.length > 0 && { warnings }) };
 }
@@ -81,8 +92,12 @@ async function evaluateRows(
   container: Container,
   { task, preparation: { input } }: Usage,
   { path, openCompute, onRemarks }: EvaluateInit,
+  isTrainedOn: boolean,
 ): Promise<TaskEvaluation> {
-  const { scored, notes, warnings, loss, backend, ...scores } = await predict(container, path, openCompute, () => {});
+  const predicted = await predict(container, path, openCompute, () => {});
+  const { scored, notes, warnings: ofValues, loss, backend, ...scores } = predicted;
+  const leak = 'the model was trained on most of these rows, so the score is too high; pass other data';
+  const warnings = isTrainedOn ? [leak, ...ofValues] : ofValues;
   onRemarks({ notes, warnings });
   if (loss === undefined) {
     const problem = 'no sample has a valid target for this model';

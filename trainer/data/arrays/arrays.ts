@@ -49,7 +49,7 @@ async function openArrays(
           test: await readPart(pairs.test, 'test', fields),
           notes: [],
         };
-  const all = { notes: [...pairs.notes, ...notes] };
+  const all = { notes: [...pairs.notes, ...notes], isHeldOut: pairs.test === null && holdout.holdsOut };
   const targets =
     reference === null || reference.hasNewHead
       ? arrayTargets([train.targets, test.targets], fields.task)

@@ -77,6 +77,7 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
     ...classificationFields(classes.length),
     preparation: { ...preparation, input: { ...preparation.input, ...rendering } },
     notes: skipped.notes,
+    isHeldOut: listed.test === null && context.holdsOut,
     train: new ImageSplit(used.train, reader, form, inspected.train.opened),
     test: new ImageSplit(used.test, reader, form, inspected.test.opened),
   });

@@ -14,6 +14,8 @@ import { type LabeledRows, targetColumn } from './table-target.ts';
 export interface TrainAndTest {
   readonly train: LabeledRows;
   readonly test: LabeledRows;
+  /** See `Dataset`. */
+  readonly isHeldOut: boolean;
   readonly notes: readonly string[];
 }
 
@@ -67,7 +69,11 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
     usedSamples(part, fields[part], length, parts[part].table.file);
     if (length === 0) throw tooFew(part, parts[part].table.file, name);
   }
-  return { ...parts, notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes] };
+  return {
+    ...parts,
+    isHeldOut: holdsOut,
+    notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes],
+  };
 }
 
 /** A file with an image column is read as a table only if `data.target` is set and there are other input columns. */

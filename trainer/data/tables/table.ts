@@ -35,7 +35,7 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   const sharedInput = reference?.preparation.input;
   const known = reference?.hasNewHead ? null : reference;
   const name = fields.target ?? (sharedInput?.kind === 'table' ? sharedInput.target : undefined);
-  const { train, test, notes } = await readTrainAndTest({ ...fields, target: name }, context);
+  const { train, test, notes, isHeldOut } = await readTrainAndTest({ ...fields, target: name }, context);
   // A table that is preprocessed like another one may omit the columns that are dropped there.
   const names = train.table.columns.map((column) => column.name);
   const types = resolveColumnTypes(names, sharedInput?.kind === 'table' && known !== null ? {} : fields.columns);
@@ -45,7 +45,8 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   const dropped = new Set(names.filter((_, at) => types.get(at) === 'drop'));
   const side =
     target.classes === null || sharedInput?.kind === 'table' ? null : imageSide(pixelColumns(train, dropped));
-  if (side !== null) return imageDataset({ train, test, notes: [...notes, ...merged] }, target, side, dropped);
+  if (side !== null)
+    return { ...imageDataset({ train, test, notes: [...notes, ...merged] }, target, side, dropped), isHeldOut };
   if (sharedInput?.kind === 'pictures') throw notImages(train, reference!);
 
   const prepared =
@@ -75,6 +76,7 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     },
     notes: [...notes, ...merged, ...prepared.notes],
     warnings,
+    isHeldOut,
     ...(numeric !== null && { numericTarget: numeric }),
     columns: prepared.summaries.toSpliced(train.table.columns.indexOf(train.column), 0, summary),
     train: rowSplit(train, writeTrain, target, limit),
@@ -135,7 +137,7 @@ function distinctFiles(train: LabeledRows, test: LabeledRows): LabeledRows[] {
 }
 
 function imageDataset(
-  { train, test, notes }: TrainAndTest,
+  { train, test, notes }: Omit<TrainAndTest, 'isHeldOut'>,
   target: Target,
   side: number,
   dropped: ReadonlySet<string>,

@@ -51,11 +51,13 @@ export class LongPassage {
  * Returns the training text and the held-out text.
  *
  * @param maxBytes texts up to this size are read into memory
+ * @param holdsOut see `HoldoutOptions`
  * @throws DATA_CORRUPT if the encoding is not supported
  */
-export function passagesOf({ train, heldOut }: TextFiles, maxBytes: number): [Passage, Passage] {
+export function passagesOf({ train, heldOut }: TextFiles, maxBytes: number, holdsOut: boolean): [Passage, Passage] {
   if (heldOut !== null) return [wholeOf(train, maxBytes), wholeOf(heldOut, maxBytes)];
   const all = wholeOf(train, maxBytes);
+  if (!holdsOut) return [all, all];
   if (typeof all === 'string') {
     const place = Math.floor(TRAINING_SHARE * all.length);
     // Do not split a surrogate pair.

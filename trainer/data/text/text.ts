@@ -65,7 +65,7 @@ export const text: DataSource = {
   open: openText,
 };
 
-async function openText(fields: DataFields, { place, disk, reference }: SourceContext): Promise<Dataset> {
+async function openText(fields: DataFields, { place, disk, reference, holdsOut }: SourceContext): Promise<Dataset> {
   const input = reference?.field === 'start' || reference?.hasSavedInputs ? reference.preparation.input : null;
   const saved = input?.kind === 'text' ? input.tokens : null;
   const { tokens: requested = 'characters', context = saved ? reference!.sampleShape[0]! : DEFAULT_CONTEXT } = fields;
@@ -77,7 +77,7 @@ async function openText(fields: DataFields, { place, disk, reference }: SourceCo
   const isSimple = saved === null ? requested === 'characters' || requested === 'bytes' : saved.kind !== 'tokenizer';
   const maxBytes = isSimple ? MAX_IN_MEMORY_BYTES : MAX_TOKENIZED_BYTES;
   const found = await findText(disk, place, 'data.path', fields.target);
-  const passages = passagesOf(found, maxBytes);
+  const passages = passagesOf(found, maxBytes, holdsOut);
   const own = (name: string) => tokensOf(name, passages, place, disk);
   const tokens =
     saved === null
@@ -94,6 +94,7 @@ async function openText(fields: DataFields, { place, disk, reference }: SourceCo
     outputShape: [context, tokenizer.vocabulary],
     preparation: { input: { kind: 'text', tokens }, outputs: null },
     notes: found.notes,
+    isHeldOut: found.heldOut === null && holdsOut,
     train: windows('train', passages[0]),
     test: windows('test', passages[1]),
   });
