@@ -1,4 +1,4 @@
-import { PRUNE_FROM, REFRESHES } from '../../src/compression/schedule.ts';
+import { ALTERNATE_TO, PRUNE_FROM, REFRESHES } from '../../src/compression/schedule.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Members } from '../membership/members.ts';
 
@@ -32,6 +32,30 @@ export class CompressionSchedule {
     const { limits } = this.#config;
     if (earlyStart === null || swarmSamples < earlyStart) return Math.min(1, swarmSamples / limits.samples);
     return Math.max(PRUNE_FROM, earlyStart / limits.samples) + (swarmSamples - earlyStart) / this.samples;
+  }
+
+  /**
+   * Returns the sample count at which the replicas are next due to be complete. If the run goes on after an early start,
+   * a replica has missed the target. The end then moves to twice as many samples, so that private fine-tuning stays short.
+   */
+  end(swarmSamples: number): number {
+    const { limits } = this.#config;
+    // The peers need some time to vote.
+    const votingSamples = (1 - ALTERNATE_TO) * this.samples;
+    let end = this.#firstEnd;
+    while (end < limits.samples && swarmSamples > end + votingSamples) end = Math.min(limits.samples, 2 * end);
+    return end;
+  }
+
+  /** Returns by how many samples `end` has moved. */
+  extension(swarmSamples: number): number {
+    return this.end(swarmSamples) - this.#firstEnd;
+  }
+
+  get #firstEnd(): number {
+    const { earlyStart } = this;
+    if (earlyStart === null) return this.#config.limits.samples;
+    return Math.max(1, earlyStart + (1 - this.progress(earlyStart)) * this.samples);
   }
 
   /** Adopts the earliest start of any peer, so that the masks agree. */

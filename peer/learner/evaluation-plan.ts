@@ -75,7 +75,7 @@ export class EvaluationPlan {
   }
 
   isDue(swarmSamples: number, members: Members): boolean {
-    if (swarmSamples >= this.#nextSamples) return true;
+    if (swarmSamples >= this.#nextSamples || this.#hasCompressionEnded(swarmSamples)) return true;
     const eager = swarmSamples - this.#lastSamples >= EAGER_SHARE * evaluationInterval(this.#config, swarmSamples);
     if (!eager || this.#counts(this.confirmedAtSamples, swarmSamples, FRESH_INTERVALS)) return false;
     return some(members.all(), (member) => this.#confirms(member, swarmSamples, FRESH_INTERVALS));
@@ -169,6 +169,12 @@ export class EvaluationPlan {
     const isUnconfirmed = ({ live, status }: Member) => live && (status?.confirmedAtSamples ?? null) === null;
     const isVetoed = this.#isUnanimous && (this.confirmedAtSamples === null || some(members.all(), isUnconfirmed));
     return !isVetoed && own + confirming > 1 - own + without;
+  }
+
+  /** The replicas are at their best when an early compression schedule ends, so all peers evaluate then. */
+  #hasCompressionEnded(swarmSamples: number): boolean {
+    const end = this.#compression.end(swarmSamples);
+    return this.#lastSamples < end && end <= swarmSamples && end < this.#config.limits.samples;
   }
 
   /** An untrusted peer gets no veto. */

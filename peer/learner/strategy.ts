@@ -25,8 +25,6 @@ export interface Strategy extends PublishingPolicy {
   readonly isAdjustable: boolean;
   /** Exchange settings that the strategy overrides. */
   readonly fixed: Partial<ExchangeConfig>;
-  /** Strategies with the same value here produce identical steps for a given seed, regardless of timing. */
-  readonly learnsAs?: string;
   /** Returns the pinned plan: a function from the swarm's sample count to a round's settings. */
   settings(config: SwarmConfig): (swarmSamples: number) => ExchangeSetting;
   /** Set this if the strategy exchanges weights with its own protocol. */

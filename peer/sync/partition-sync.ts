@@ -259,8 +259,7 @@ export class PartitionSync {
     schedule.update(progress(), { passSteps: localSteps * passRounds, skew: this.fairness.skew });
     replica.isPrivate = schedule.isPrivate;
     weights.phase = schedule;
-    // Other peers may publish their fine-tuning now too, so it is averaged.
-    if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(1 / schedule.equals);
+    if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(schedule.fineTuningShare);
   }
 
   /** See `SyncConditions`. A streaming loop collects updates as they arrive, so it misses none for long. */

@@ -29,6 +29,8 @@ export interface ReplicaSize {
 export interface ReplicaProgress {
   readonly steps: number;
   readonly maxSteps: number;
+  /** The steps that the run has added to the schedule after its end. They postpone the private phase. */
+  readonly extraSteps?: number;
   /** The swarm's steps per step of this peer. */
   readonly pace: number;
 }
@@ -45,6 +47,7 @@ export class ReplicaSchedule implements ReplicaPhase {
   isMixed = false;
   isDense = false;
   #stage: ReplicaStage = 'common';
+  #extraSteps = 0;
   readonly #node: SwarmNode;
 
   constructor(node: SwarmNode) {
@@ -53,6 +56,15 @@ export class ReplicaSchedule implements ReplicaPhase {
 
   get isPrivate(): boolean {
     return this.#stage === 'private';
+  }
+
+  /**
+   * The share of its fine-tuning that a peer publishes when its private phase ends. If its replica is now the largest, it
+   * averages with its equals. Otherwise it publishes none, which would pull the dense weights toward its own replica.
+   */
+  get fineTuningShare(): number {
+    const equals = this.#partners().filter((member) => bitsOf(member) === this.size?.bitsPerWeight);
+    return this.#stage === 'common' ? 1 / (1 + equals.length) : 0;
   }
 
   /** Whether the peers train different replicas at the moment. Their updates then conflict even if their data is alike. */
@@ -77,29 +89,30 @@ export class ReplicaSchedule implements ReplicaPhase {
 
   /** If the private phase leaves nobody to sum this peer's steps with, the factor on them. Otherwise null. */
   get soloFactor(): number | null {
-    if (this.isPrivate) return 1;
     const peers = this.#node.split.contributing();
+    // A replica that fine-tunes again has had time to recover from pruning, so only the noise matters.
+    if (this.isPrivate) return this.#extraSteps > 0 ? 1 / peers : 1;
     // At their full length, the steps of one peer would bring back the noise that the swarm has averaged out.
     return this.publishers === 1 && peers > 1 ? 1 / peers : null;
   }
 
-  /** The number of peers whose replicas are as large as this one's, including it. */
-  get equals(): number {
-    return 1 + this.#partners().filter((member) => bitsOf(member) === this.size?.bitsPerWeight).length;
-  }
-
   /** Call before weights are handed out. `skew` is that of `LoopFairness`. */
-  update({ steps, maxSteps, pace }: ReplicaProgress, { passSteps, skew }: { passSteps: number; skew: number }): void {
+  update(
+    { steps, maxSteps, extraSteps = 0, pace }: ReplicaProgress,
+    { passSteps, skew }: { passSteps: number; skew: number },
+  ): void {
     // A very sparse replica needs all of its steps to recover from pruning.
     if (this.size === null || !regrows(this.size.density)) return;
     const own = this.size.bitsPerWeight;
     const partners = this.#partners();
     const largest = Math.max(own, ...partners.map(bitsOf));
-    const stepsLeft = ALTERNATE_TO * maxSteps - steps;
+    const stepsLeft = ALTERNATE_TO * maxSteps + extraSteps - steps;
     this.isMixed ||= partners.some((member) => bitsOf(member) !== own);
     const before = this.#stage;
     if (own === largest || steps < ALTERNATE_FROM * maxSteps) this.#stage = 'common';
-    else if (!this.isPrivate) this.#stage = stepsLeft <= 0 && skew <= MAX_PRIVATE_SKEW ? 'private' : 'distinct';
+    else if (!this.isPrivate || extraSteps > this.#extraSteps)
+      this.#stage = stepsLeft <= 0 && skew <= MAX_PRIVATE_SKEW ? 'private' : 'distinct';
+    this.#extraSteps = extraSteps;
     if (this.#stage !== before) this.#node.announce();
 
     // With odd multiples, peers whose passes differ in length are still in opposite phases for most of the time.

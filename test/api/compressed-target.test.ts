@@ -1,5 +1,7 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
+import type { RunEvent } from '../../runner/sinks/event-sink.ts';
+import { finalLines } from '../../runner/summary/final-lines.ts';
 import { api, compressionOf, ScenarioRuns } from './scenario-runs.ts';
 
 const runs = new ScenarioRuns();
@@ -34,6 +36,35 @@ test('a run whose pruned replica misses the target has not converged, although m
   const run = await runs.run({ peers: 3, data, compression, target: { value: 0.7 }, limits: { epochs: 20 } });
   expect(run.peers.map(({ accuracy }) => accuracy! >= 0.7)).toEqual([true, true, false]);
   expect(run.converged).toBe(false);
+  expect(new Map(finalLines(run, null)).get('target')).toMatch(/not reached by peer 2 \(density 0.01: [\d.]+ %\)$/);
+});
+
+test('while one replica misses the target, another publishes again and stays near the dense one', async () => {
+  const scores: Extract<RunEvent, { type: 'evaluation' }>[] = [];
+  const houses = runs.table('houses.csv', 1500, (random) => {
+    const x = Array.from({ length: 10 }, () => 2 * random.uniform() - 1);
+    const inputs = Object.fromEntries(x.map((value, at) => [`x${at}`, value]));
+    return { ...inputs, target: x[0]! + x[1]! - x[2]! + 2 * x[3]! * x[4]! + 2.5 * (random.uniform() - 0.5) };
+  });
+  await runs.run(
+    {
+      peers: 3,
+      data: houses,
+      model: api.network([10], ({ Dense }, x) => Dense(Dense(x, { units: 64, activation: 'relu' }), { units: 1 })),
+      training: { batchSize: 8, learningRate: 0.005, schedule: 'constant' },
+      compression: { enabled: true, density: [1, 0.7, 0.01], levels: [null, 32, 2] },
+      simulation: { links: { uplinkMbits: 0.2 }, step: { ms: 100 } },
+      target: { value: 0.55 },
+      limits: { samples: 30_000 },
+    },
+    { onEvent: (event) => event.type === 'evaluation' && scores.push(event) },
+  );
+  const [dense, pruned] = [0, 1].map((peer) => {
+    const late = scores.filter(({ index, swarmSamples }) => index === peer && swarmSamples > 15_000);
+    return { sent: late.at(-1)!.bytesSent - late[0]!.bytesSent, worst: Math.max(...late.map(({ loss }) => loss!)) };
+  });
+  expect(pruned!.sent).toBeGreaterThan(0.5 * dense!.sent);
+  expect(pruned!.worst).toBeLessThan(1.3 * dense!.worst);
 });
 
 test('a run that ends before its pruning says so', async () => {

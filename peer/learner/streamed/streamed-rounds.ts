@@ -58,7 +58,12 @@ export class StreamedRounds implements Rounds {
       const samples = engine.node.metrics.swarm.samples();
       const stepSamples = config.peers * config.batchSize;
       const scheduled = compression.earlyStart === null ? samples : compression.progress(samples) * compression.samples;
-      return { steps: scheduled / stepSamples, maxSteps: Math.ceil(compression.samples / stepSamples), pace: 1 };
+      return {
+        steps: scheduled / stepSamples,
+        maxSteps: Math.ceil(compression.samples / stepSamples),
+        extraSteps: compression.extension(samples) / stepSamples,
+        pace: 1,
+      };
     };
     const partitions = new PartitionSync(
       { network, clock, engine, replica, weights, supervise, progress },
