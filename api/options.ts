@@ -38,6 +38,7 @@ const shapes = {
     external: strings,
     seeds: integer(1, 1_000),
     lengths: z.array(z.number().gt(0)),
+    maxMinutes: integer(1, 10_080),
     baseline: strings.min(1),
     fresh: z.boolean(),
     links: strings,

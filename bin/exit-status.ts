@@ -1,10 +1,12 @@
 import { CommanderError } from 'commander';
 import pc from 'picocolors';
 import { redactInvitations } from '../runner/invitation/invitation.ts';
-import { finalLines, type SummaryLine } from '../runner/summary/final-lines.ts';
+import { finalLines } from '../runner/summary/final-lines.ts';
 import { ownLoopDetailLines, ownLoopResultLines } from '../runner/summary/own-loop-lines.ts';
 import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
 import type { Summary } from '../runner/summary/summary.ts';
+import type { SummaryLine } from '../runner/summary/summary-line.ts';
+import { warningLines } from '../runner/summary/warning-lines.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 
@@ -72,7 +74,13 @@ export function printSummary({ summary, control, reportFile, replicas }: Measure
 /** Like `printSummary`, for a user's own training loop. */
 export function printOwnLoopSummary(summary: OwnLoopSummary, reportFile: string, json: boolean): number {
   if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
-  else printLines([...ownLoopResultLines(summary), ['report', reportFile], ...ownLoopDetailLines(summary)]);
+  else
+    printLines([
+      ...warningLines(summary.warningMessages),
+      ...ownLoopResultLines(summary),
+      ['report', reportFile],
+      ...ownLoopDetailLines(summary),
+    ]);
   return summary.converged === false ? exitStatus.notReached : exitStatus.reached;
 }
 

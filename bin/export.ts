@@ -63,4 +63,7 @@ export const exportCommand = new Command('export')
       await writeFileAt(join(out, 'model.json'), Buffer.from(json));
     }
     process.stdout.write(`exported ${printable(name)} to ${printable(out)}\n`);
+    if (usage.task === 'regression') return;
+    const isBinary = usage.task === 'labels' || modelSpecOf(topology).outputShape.join() === '1';
+    process.stdout.write(`its outputs are logits; apply a ${isBinary ? 'sigmoid' : 'softmax'} to get probabilities\n`);
   });

@@ -23,6 +23,8 @@ function whole(flag: string, least: number, most: number): (text: string) => num
 export const parseSeed = whole('--seed', 0, 2 ** 32 - 1);
 /** More than 1,000 seeds would not usefully narrow a confidence interval. */
 export const parseSeeds = whole('--seeds', 1, 1_000);
+/** The limit is a week. */
+export const parseMinutes = whole('--max-minutes', 1, 10_080);
 /** The limit is the size of the whole search space. */
 export const parseTrials = whole('--trials', 1, MAX_TRIALS);
 export const parsePeers = whole('--peers', 1, MAX_PEERS);

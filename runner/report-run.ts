@@ -58,6 +58,7 @@ export async function reportRun(
   const folder = out instanceof RunFolder ? out : await RunFolder.create(out, folderName(manifest, startedAtMs));
   const sinks = runSinks({ folder, metrics, view: null });
   sinks.event({ atMs: startedAtMs, peer: 'runner', type: 'run-started', manifest: manifestDigest(manifest) });
+  for (const line of runnerLines) if (line.type === 'run-warning') sinks.event(line);
   for (const event of events) sinks.event(event);
   noteExits(metrics, runnerLines);
   await sinks.end();

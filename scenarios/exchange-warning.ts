@@ -15,7 +15,7 @@ export function exchangeWarning({ exchange, peers, data }: Manifest): string | n
     lookahead === 'recent' || peers > RESIDUAL_PEERS || data.labelsPerPeer !== null || data.dirichlet !== undefined;
   if (typeof lookahead === 'number' ? lookahead >= factor : !isRecent) return null;
   return (
-    `warning: the trellis strategy with exchange.lookahead=${lookahead} can end far below one peer alone, above all ` +
+    `the trellis strategy with exchange.lookahead=${lookahead} can end far below one peer alone, above all ` +
     `with few local steps and a low density. Set exchange.lookahead=${Math.ceil(factor)}, or remove the exchange settings.`
   );
 }

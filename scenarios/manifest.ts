@@ -104,13 +104,19 @@ function exchangeOf({ exchange: { untrusted, ...exchange } }: Scenario): Manifes
   return { ...exchange, ...fixed, ...(untrusted && { untrusted }) };
 }
 
+export interface DataRemarks {
+  /** What the readers have guessed or skipped, and their warnings. */
+  readonly notes: readonly string[];
+  /** See `easyTargetWarning`. */
+  readonly targetWarning: string | null;
+}
+
 /**
- * Opens a run's data as its peers will, so that errors are reported before any peer starts. Returns notes and warnings
- * about the data and the target. Throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID.
+ * Opens a run's data as its peers will, so that errors are reported before any peer starts. Throws DATA_MISSING, DATA_CORRUPT, CONFIG_INVALID.
  *
  * @param startFile the result of `startFileOf` for the run
  */
-export async function requireData(manifest: Manifest, startFile: Uint8Array | null = null): Promise<readonly string[]> {
+export async function requireData(manifest: Manifest, startFile: Uint8Array | null = null): Promise<DataRemarks> {
   const { data, seed, model, peers, task, target } = manifest;
   const notes = new Set<string>();
   const { labelsPerPeer, dirichlet, shards } = data;
@@ -130,6 +136,5 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
     // A shared test set comes last, and it alone decides when the target is reached.
     targetWarning = easyTargetWarning(target, trainedTask, dataset);
   }
-  if (targetWarning !== null) notes.add(targetWarning);
-  return [...notes];
+  return { notes: [...notes], targetWarning };
 }

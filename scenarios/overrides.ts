@@ -55,7 +55,7 @@ function parseOverrideIn(schema: z.ZodType, text: string): Override {
   const value = text.slice(equals + 1).trim();
   // A file name may contain a comma, so only brackets make a list of paths.
   if (node && path === 'data.path' && !/^(null|\[.*\])$/.test(value)) return { path: path.split('.'), value };
-  if (node) return { path: path.split('.'), value: typed(node, value) };
+  if (node) return { path: path.split('.'), value: isJsonList(node, value) ? jsonOf(path, value) : typed(node, value) };
   // The key of a record is everything after the field, because a column's name may contain dots.
   const record = [...fields].find(
     ([field, { additionalProperties }]) => additionalProperties && path.startsWith(`${field}.`),
@@ -100,6 +100,21 @@ function leaves(node: SchemaNode, prefix: string): Map<string, SchemaNode> {
     else found.set(prefix + key, child);
   }
   return found;
+}
+
+/** A list of objects, lists or quoted strings cannot be split at its commas. */
+function isJsonList(node: SchemaNode, text: string): boolean {
+  return typesOf(node).includes('array') && /^(\[\s*["[{]|\{)/.test(text);
+}
+
+function jsonOf(field: string, text: string): unknown {
+  try {
+    return [JSON.parse(text)].flat();
+  } catch (error) {
+    const problem = `is not valid JSON (${(error as Error).message})`;
+    const hint = 'put keys and strings in double quotes, and the whole assignment in single quotes';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  }
 }
 
 /** Converts the text to null, a boolean, a number or a list if the field accepts that type. */

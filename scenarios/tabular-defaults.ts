@@ -4,7 +4,6 @@ import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { dataSpecOf, openAt, openScenarioData, privateDataFolders } from './data.ts';
 import { withSavedModel } from './data-defaults.ts';
 import { expandShorthands, resolveScenario, type Scenario, type ScenarioDefinition } from './define-scenario.ts';
-import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
 import type { ModelSource } from './schema.ts';
 
@@ -60,15 +59,8 @@ const MAX_SEARCHED_INPUTS = 32;
 const SOFTMAX_ITERATIONS = 60;
 const SOFTMAX_MOMENTUM = 0.85;
 
-/**
- * Like `resolveScenario`, but also resolves what depends on the data: `limits.epochs`, and the defaults for tables and
- * numeric arrays. Throws any error from opening the data.
- */
+/** Like `resolveScenario`, but also resolves the defaults for tables and numeric arrays. Throws any error from opening the data. */
 export async function resolveScenarioForData(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
-  return withEpochsAsSamples(await withTabularDefaults(given, workingFolder), workingFolder);
-}
-
-async function withTabularDefaults(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
   const general = resolveScenario(await withSavedModel(given, workingFolder));
   const definition = expandShorthands(given);
   const { data, task } = general;

@@ -35,7 +35,7 @@ export function easyTargetWarning({ metric, value }: Target, task: Task, dataset
         ? 'Raise target.value, or remove it to train until limits.samples'
         : `A lower ${metric} is better: lower target.value, or remove it to train until limits.samples`;
     return (
-      `warning: the target (${metric} ${formatScore(value, metric)}) may end the run before the model has learned anything: ` +
+      `the target (${metric} ${formatScore(value, metric)}) may end the run before the model has learned anything: ` +
       `always predicting ${prediction} already gives ${formatScore(baseline, metric)} on the ${split === 'test' ? 'test' : 'training'} set. ${fix}.`
     );
   }

@@ -9,7 +9,6 @@ export const allReduce: Strategy = {
   ...dense,
   isCollective: true,
   createCoordinator: reducingBy('ring'),
-  learnsAs: 'all-reduce',
   fixed: { ...dense.fixed, topology: 'direct' },
   // The reduction sums fixed-point integers.
   createPublisher: (components) => new PartitionPublisher(components, allEntries(components, denseInt32Codec)),
@@ -21,7 +20,6 @@ export const parameterServer: Strategy = { ...allReduce, createCoordinator: redu
 /** Local SGD: each peer trains alone for several steps, and then all peers average their models. */
 export const localSgd: Strategy = {
   ...allReduce,
-  learnsAs: 'local-sgd',
   fixed: { ...allReduce.fixed, localSteps: 16 },
   settings:
     ({ exchange }) =>
@@ -36,7 +34,6 @@ const OUTER_MOMENTUM = 0.9;
 /** DiLoCo: local SGD with an outer optimizer, which applies Nesterov momentum to the averaged update. */
 export const diLoCo: Strategy = {
   ...localSgd,
-  learnsAs: 'diloco',
   fixed: { ...localSgd.fixed, localSteps: 50 },
   createCoordinator: reducingBy('ring', nesterovOuterStep),
 };

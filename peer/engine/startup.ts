@@ -66,9 +66,13 @@ export async function startUp(components: StartupComponents, init: StartupInit):
     );
     [shard.known] = await Promise.all([agreed, replica.prepare?.()]);
   }
-  const [{ backend, shardSamples, testSamples }] = await Promise.all([startReplica(components, init), joined]);
+  const [{ backend, shardSamples, classCounts, testSamples }] = await Promise.all([
+    startReplica(components, init),
+    joined,
+  ]);
   const parameters = config.totalParameters;
-  reporter.emit({ type: 'ready', shard: shard.number, parameters, backend, shardSamples, testSamples });
+  const data = { shardSamples, ...(classCounts && { classCounts }), testSamples };
+  reporter.emit({ type: 'ready', shard: shard.number, parameters, backend, ...data });
   const ready = (isCaughtUp: boolean) => {
     if (isCaughtUp) catchUp.onFeedsCaughtUp();
     init.onReady?.();

@@ -192,6 +192,8 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly backend: string;
       readonly parameters: number;
       readonly shardSamples: number;
+      /** The samples of the shard's most frequent classes. Omitted if one data set is split evenly. */
+      readonly classCounts?: Readonly<Record<string, number>> | undefined;
       /** Null in events from older versions. */
       readonly testSamples: number | null;
     }

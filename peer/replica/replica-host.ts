@@ -16,6 +16,8 @@ export interface ArrivedFrame {
 export interface LearnerInfo {
   readonly backend: string;
   readonly shardSamples: number;
+  /** The number of samples of the shard's most frequent classes, by name. */
+  readonly classCounts?: Readonly<Record<string, number>> | undefined;
   /** Whether this peer's steps count in proportion to `shardSamples`, as in FedAvg. By default all peers count alike. */
   readonly countsBySize?: boolean;
   readonly testSamples: number;

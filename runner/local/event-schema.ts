@@ -135,6 +135,7 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
     backend: z.enum([...backendNames, ...ownLoopBackends]),
     parameters: total,
     shardSamples: total,
+    classCounts: counts.optional(),
     testSamples: total.nullable().default(null),
   }),
   event('member', {

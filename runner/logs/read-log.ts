@@ -16,6 +16,13 @@ const runnerLineSchema = z.discriminatedUnion('type', [
   z.object({ peer: z.literal('runner'), type: z.literal('run-ended'), atMs: z.number() }),
   z.object({
     peer: z.literal('runner'),
+    type: z.literal('run-warning'),
+    atMs: z.number(),
+    code: z.string().max(100),
+    message: z.string(),
+  }),
+  z.object({
+    peer: z.literal('runner'),
     type: z.literal('peer-exited'),
     atMs: z.number(),
     index,

@@ -82,7 +82,7 @@ function line({ x, y }: Frame, { points, color, dash, strong, hasDots }: Curve):
 }
 
 /** A horizontal line at the target, and a vertical line where the target was reached. */
-function guides({ x, y }: Frame, target: CurvesInit['target'], reachedAt: number | null): Plot.Markish[] {
+export function guides({ x, y }: Frame, target: CurvesInit['target'], reachedAt: number | null): Plot.Markish[] {
   const marks: Plot.Markish[] = [];
   if (reachedAt !== null) {
     const place = { x: [x(reachedAt)], frameAnchor: 'bottom', textAnchor: 'end', dx: -5, dy: -6 } as const;

@@ -1,11 +1,12 @@
 import { formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
-import type { SummaryLine } from '../summary/final-lines.ts';
 import { formatLogged } from '../summary/logged-values.ts';
 import { ownLoopDetailLines, ownLoopResultLines } from '../summary/own-loop-lines.ts';
 import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
+import type { SummaryLine } from '../summary/summary-line.ts';
+import { warningLines } from '../summary/warning-lines.ts';
 import type { Figure } from './figure.ts';
 import type { OwnLoopPlots } from './finished-run.ts';
-import { definitionList, escapeHtml, figureSection, page } from './page.ts';
+import { definitionList, escapeHtml, figureSection, foldedFigures, page, warningList } from './page.ts';
 import { peerTable } from './peer-table.ts';
 import { loggedFigures } from './plots/logged.ts';
 import { memoryFigures } from './plots/memory.ts';
@@ -27,20 +28,25 @@ export function renderOwnLoopReport(run: OwnLoopPlots, remarks: readonly string[
     `${summary.scenario}: training report`,
     `<h1>${escapeHtml(summary.scenario)}${verdict(summary)}</h1>
 <p>${escapeHtml(ownLoopDescription(summary))}</p>
+${warningList(warningLines(summary.warningMessages).map(([, text]) => text))}
 ${definitionList('facts results', ownLoopResultLines(summary))}
 ${definitionList('facts', [...ownLoopDetailLines(summary), ...notes])}
-${ownLoopFigures(run).map(figureSection).join('\n')}
+${loggedFigures(run).map(figureSection).join('\n')}
 ${workSection(summary.peers)}
 <h2>Peers</h2>
-${peerTable(summary.peers, [{ title: 'steps', of: ({ samples }) => samples, format: formatCount }])}`,
+${peerTable(summary.peers, [{ title: 'steps', of: ({ samples }) => samples, format: formatCount }])}
+${foldedFigures('Diagnostic charts', diagnosticFigures(run))}`,
   );
 }
 
 /** All plots of the run, in the order in which they are shown. */
 export function ownLoopFigures(run: OwnLoopPlots): Figure[] {
+  return [...loggedFigures(run), ...diagnosticFigures(run)];
+}
+
+function diagnosticFigures(run: OwnLoopPlots): Figure[] {
   const isTuned = run.metrics.peers.some(({ settings }) => settings.points.length > 0);
   return [
-    ...loggedFigures(run),
     ...trafficFigures(run),
     ageFigure(run),
     ...(isTuned ? [settingsFigure(run)] : []),

@@ -32,15 +32,27 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return `<div class="wide"><table>${content}</table></div>`;
 }
 
-/** Renders a titled figure at both widths. The style sheet shows the one that fits the screen. */
+/** Renders a titled figure at both widths, or nothing if it is empty. The style sheet shows the one that fits the screen. */
 export function figureSection(figure: Figure): string {
   const drawings = [wide, narrow].map((size) => renderFigure(figure, size));
-  const body = drawings.includes(null)
-    ? '<p>Nothing was measured.</p>'
-    : `<figure><ul class="legend">${figure.legend.map(legendItem).join('')}</ul>
-<div class="wide-only">${drawings[0]}</div><div class="narrow-only">${drawings[1]}</div></figure>`;
+  if (drawings.includes(null)) return '';
   return `<section><h2>${escapeHtml(figure.title)}</h2>
-${body}</section>`;
+<figure><ul class="legend">${figure.legend.map(legendItem).join('')}</ul>
+<div class="wide-only">${drawings[0]}</div><div class="narrow-only">${drawings[1]}</div></figure></section>`;
+}
+
+/** Folds figures away under one title, and names the empty ones. */
+export function foldedFigures(title: string, figures: readonly Figure[]): string {
+  const sections = figures.map(figureSection);
+  const empty = figures.filter((_, index) => sections[index] === '').map((figure) => figure.title);
+  const note = empty.length === 0 ? '' : `<p>${escapeHtml(`Nothing was measured for: ${empty.join('; ')}.`)}</p>`;
+  return `<details><summary>${escapeHtml(title)}</summary>\n${sections.join('\n')}\n${note}</details>`;
+}
+
+/** Renders the warnings with which a page opens, or nothing if there are none. */
+export function warningList(warnings: readonly string[]): string {
+  const items = warnings.map((text) => `<li><strong>Warning:</strong> ${escapeHtml(text)}</li>`);
+  return items.length === 0 ? '' : `<ul class="warnings">${items.join('')}</ul>`;
 }
 
 function legendItem({ label, color, dash }: LegendItem): string {

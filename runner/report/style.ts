@@ -13,6 +13,9 @@ h1 { font-size: 1.7rem; line-height: 1.2; margin: 0 0 0.25rem; }
 h2 { font-size: 1.05rem; margin: 2.25rem 0 0.6rem; }
 p { margin: 0 0 1rem; color: var(--soft); }
 .good { color: var(--good); } .bad { color: var(--bad); }
+.warnings { margin: 1.25rem 0; padding: 0.75rem 1rem; list-style: none; background: var(--card); overflow-wrap: anywhere;
+  border: 1px solid var(--line); border-left: 4px solid var(--bad); border-radius: 8px; }
+.warnings li + li { margin-top: 0.4rem; } .warnings strong { color: var(--bad); }
 .facts { display: grid; grid-template-columns: max-content 1fr; gap: 0.3rem 1.25rem; margin: 1.25rem 0 0; }
 .facts dt { color: var(--soft); } .facts dd { margin: 0; overflow-wrap: anywhere; }
 .results { padding: 1rem; background: var(--card); border: 1px solid var(--line); border-radius: 8px; }
@@ -48,7 +51,7 @@ code { font: 0.8rem ui-monospace, 'DejaVu Sans Mono', monospace; overflow-wrap: 
   table { font-size: 0.55rem; } th, td { padding: 0.2rem; }
   * { print-color-adjust: exact; }
 }
-details { margin-top: 2.25rem; } summary { cursor: pointer; font-weight: 600; }
+details { margin-top: 2.25rem; } details > p { margin-top: 1.5rem; } summary { cursor: pointer; font-weight: 600; }
 pre { overflow-x: auto; padding: 1rem; background: var(--card); border: 1px solid var(--line); border-radius: 8px;
   font: 0.78rem/1.45 ui-monospace, 'DejaVu Sans Mono', monospace; }
 `;

@@ -2,29 +2,24 @@ import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
-import type { Trace } from '../../protocols/transports/simulated/trace.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
 import { type Coding, START_MS } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import { isFailure } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
-import { type Fault, inject } from './faults.ts';
+import { type FaultPlan, runUnderFaults } from './run-under-faults.ts';
 import { sharedStatuses } from './shared-statuses.ts';
 import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
 import { type PeerWatch, VirtualPeer } from './virtual-peer.ts';
 import type { VirtualTrainers } from './virtual-trainers.ts';
 
-export interface VirtualSwarmInit {
-  readonly config: SwarmConfig;
+export interface VirtualSwarmInit extends FaultPlan {
   readonly link: LinkSettings | Links;
   readonly model: ComputeModel;
   /** Defaults to `free`. */
   readonly coding?: Coding | undefined;
-  readonly faults?: readonly Fault[];
   /** See `PeerInit`. */
   readonly logBytes?: number;
   readonly checkpointSeconds?: number;
@@ -32,10 +27,6 @@ export interface VirtualSwarmInit {
   readonly onEvent?: (event: PeerEvent) => void;
   /** Whether the result includes all events, whose number is quadratic in the number of peers. Defaults to true. */
   readonly keepsEvents?: boolean;
-  /** Called with the index of each fault when it is injected. */
-  readonly onFault?: (index: number) => void;
-  /** Called with a text description of every event, connection and message. */
-  readonly trace?: Trace | undefined;
   /** Defaults to a new clock that starts at `START_MS`. */
   readonly clock?: VirtualClock;
   /** The virtual time after which the simulation throws TIMED_OUT. Unlimited by default. */
@@ -89,42 +80,16 @@ export async function runVirtualPeers(trainers: VirtualTrainers, init: VirtualSw
     return new VirtualPeer(parts, { ...init, index, keepsCheckpoints, drawIncarnation, emit });
   });
   init.accompany?.(peers, clock, hub);
-  for (const peer of peers) if (peer.index < config.peers) peer.start();
-  for (const [index, fault] of faults.entries()) {
-    clock.after(fault.atMs, () => {
-      init.onFault?.(index);
-      init.trace?.('fault', JSON.stringify(fault));
-      inject(fault, peers, hub);
-    });
-  }
-  // Wait for the last fault first, because it may start another peer.
-  const last = Math.max(0, ...faults.map(({ atMs }) => atMs));
-  const injected = new Promise<void>((resolve) => clock.after(last, resolve));
-  const ended = injected.then(() => finishersOf(peers.filter(({ life }) => life !== null)));
-  const finishers = await clock.run(Promise.race([ended, rejectOnAbort(init.signal)]), init.limitMs);
+  const finishers = await clock.run(
+    Promise.race([runUnderFaults(peers, { clock, hub }, init), rejectOnAbort(init.signal)]),
+    init.limitMs,
+  );
   return {
     events,
     reports: finishers.map(({ report }) => report),
     survivors: finishers.map(({ peer }) => peer.name),
     replicas: finishers.map(({ peer }) => peer.values()),
   };
-}
-
-/** Waits for all peers. A peer that diverges drops out, as in a real run. The run fails only if all peers diverge. */
-async function finishersOf(peers: readonly VirtualPeer[]): Promise<{ peer: VirtualPeer; report: PeerReport }[]> {
-  const divergences: unknown[] = [];
-  const outcomes = peers.map(async (peer) => {
-    try {
-      return [{ peer, report: await peer.life! }];
-    } catch (error) {
-      if (!isFailure(error, 'TRAINING_DIVERGED')) throw error;
-      divergences.push(error);
-      return [];
-    }
-  });
-  const finishers = (await Promise.all(outcomes)).flat();
-  if (finishers.length === 0 && divergences.length > 0) throw divergences[0];
-  return finishers;
 }
 
 /** Formats an event for the trace, omitting the long payloads of progress and final reports. */

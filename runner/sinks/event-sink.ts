@@ -13,6 +13,8 @@ export type RunnerEvent = { readonly atMs: number; readonly peer: 'runner' } & (
   | { readonly type: 'invalid-line'; readonly index: number }
   /** A fault was injected into a simulation. */
   | { readonly type: 'happened'; readonly happening: object }
+  /** A problem with the run as a whole, such as settings that it ignores. */
+  | { readonly type: 'run-warning'; readonly code: string; readonly message: string }
   | { readonly type: 'run-ended'; readonly ending: 'finished' | 'overdue' | 'interrupted' | 'failed' }
 );
 

@@ -70,9 +70,9 @@ export class LiveView implements EventSink {
     };
   }
 
-  /** Prints a permanent line above the table. */
+  /** Prints a permanent line in place of the table, which is then drawn again below it. */
   print(line: string): void {
-    writeStyled(this.#output, `${this.#toTop()}${this.#output.isTTY ? '\x1b[2K' : ''}${printable(line)}\n`);
+    writeStyled(this.#output, `${this.#toTop()}${this.#output.isTTY ? '\x1b[J' : ''}${printable(line)}\n`);
     this.#drawnLines = 0;
   }
 
@@ -117,10 +117,9 @@ export function progressLines(
 ): string[] {
   const { metric, value } = manifest.target;
   const score = spread(metrics.peers.flatMap((peer) => peer[metric] ?? []))?.median ?? null;
-  const samples = metrics.peers.reduce(
-    (total, { report, progress }) => total + ((report ?? progress)?.samples ?? 0),
-    0,
-  );
+  const reported = metrics.peers.reduce((sum, { report, progress }) => sum + ((report ?? progress)?.samples ?? 0), 0);
+  // An evaluation may be more recent than the peers' progress.
+  const samples = Math.max(reported, ...metrics.peers.map((peer) => peer.evaluations.points.at(-1)?.swarmSamples ?? 0));
   const swarm = [
     `${formatSeconds(elapsedSeconds)}`,
     `${formatCount(samples)} of ${formatCount(manifest.limits.samples)} samples`,

@@ -10,9 +10,10 @@ const PRINTED_CODES: readonly string[] = [
   'BATCH_NORM_NON_IID',
   'BATCH_NORM_SPLIT',
   'DEVICE_MEMORY_LOW',
+  'CUT_OFF',
 ];
 
-/** Prints peer warnings, at most once per code and peer. A message that several peers report is printed once. */
+/** Prints the runner's warnings, and those of the peers at most once per code and peer. A message that several peers report is printed once. */
 export class PeerWarnings implements EventSink {
   readonly #print: (line: string) => void;
   readonly #seen = new Set<string>();
@@ -23,6 +24,7 @@ export class PeerWarnings implements EventSink {
   }
 
   event(event: RunEvent): void {
+    if (event.type === 'run-warning') this.#print(`warning: ${event.message}`);
     if (isRunnerEvent(event) || event.type !== 'warning' || event.index === undefined) return;
     const key = `${event.index} ${event.code}`;
     if (!PRINTED_CODES.includes(event.code) || this.#seen.has(key) || this.#messages.has(event.message)) return;

@@ -79,7 +79,7 @@ interface PeerFigure {
 
 /** The columns between a peer's number and its state. */
 const figuresOf = (metric: MetricName): readonly PeerFigure[] => [
-  { title: 'round', of: ({ report, progress }) => report?.rounds ?? progress?.round ?? null, format: formatCount },
+  { title: 'round', of: ({ report, progress }) => report?.rounds ?? (progress?.round || null), format: formatCount },
   { title: 'samples/s', of: (peer) => samplesPerSecond(peer), format: formatCount, minColumns: 90 },
   { title: 'train loss', of: (peer) => trainingLoss(peer), format: (loss) => formatScore(loss, 'loss') },
   { title: metric, of: (peer) => peer[metric], format: (score) => formatScore(score, metric) },

@@ -12,6 +12,7 @@ import type { MetricName } from '../../src/metrics.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Totals, withEarlierTotals } from './earlier-processes.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
+import { RunWarnings } from './run-warnings.ts';
 
 /** `appliedShareWhileRunning` ignores this first fraction of `limits.samples`, while peers are still connecting. */
 const WATCHED_FROM = 0.05;
@@ -61,9 +62,6 @@ export interface ProcessEnd {
   readonly signal: string | null;
 }
 
-/** More than there are, but a log from elsewhere may contain any text. */
-const MAX_WARNING_CODES = 64;
-
 /** The state of one peer, accumulated from its events. */
 export interface PeerMetrics {
   readonly index: number;
@@ -77,6 +75,9 @@ export interface PeerMetrics {
   earlier: Totals | null;
   backend: string | null;
   parameters: number | null;
+  /** See the `ready` event. */
+  shardSamples: number | null;
+  classCounts: Readonly<Record<string, number>> | undefined;
   progress: Progress | null;
   /** Scores of the latest evaluation. Null before the first one, or if the task lacks the metric. */
   accuracy: number | null;
@@ -109,15 +110,14 @@ export class RunMetrics implements EventSink {
   /** The moment when more than half of the peers had seen the swarm's median score reach the target. */
   converged: Convergence | null = null;
   /** When a peer first saw the dense weights of a compressed run reach the target. */
-  compressingAtMs: number | null = null;
+  denseConverged: Omit<Convergence, 'bytesSent'> | null = null;
   /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
   trainingFromMs: number | null = null;
   trainingToMs: number | null = null;
   /** When the last of the first peers had loaded, and when the last peer had its final model. */
   loadedAtMs: number | null = null;
   finishedAtMs: number | null = null;
-  /** The codes of the warnings that any peer has given. */
-  readonly warnings = new Set<string>();
+  readonly warnings = new RunWarnings();
   #finishing = false;
   /** The lowest fraction of other peers' updates that any peer had applied during the run. */
   appliedShareWhileRunning: number | null = null;
@@ -142,6 +142,7 @@ export class RunMetrics implements EventSink {
 
   event(event: RunEvent): void {
     if (event.type === 'peer-exited') this.exited(event.index, event);
+    else if (event.type === 'run-warning') this.warnings.add(event);
     else if (!isRunnerEvent(event) && event.index !== undefined) this.add(event.index, event);
   }
 
@@ -165,6 +166,8 @@ export class RunMetrics implements EventSink {
         peer.shard ??= event.shard;
         peer.backend = event.backend;
         peer.parameters = event.parameters;
+        peer.shardSamples = event.shardSamples;
+        peer.classCounts = event.classCounts;
         break;
       case 'started':
         this.trainingFromMs ??= event.atMs;
@@ -192,7 +195,7 @@ export class RunMetrics implements EventSink {
         break;
       }
       case 'compressing':
-        this.compressingAtMs = Math.min(event.atMs, this.compressingAtMs ?? event.atMs);
+        if (this.denseConverged === null || event.atMs < this.denseConverged.atMs) this.denseConverged = event;
         break;
       case 'converged':
         this.#addConvergence(peer, event);
@@ -203,7 +206,7 @@ export class RunMetrics implements EventSink {
         peer.trainingToMs = event.atMs;
         break;
       case 'warning':
-        if (this.warnings.size < MAX_WARNING_CODES) this.warnings.add(event.code);
+        this.warnings.add(event, index);
         // The peer has stopped permanently. A simulated peer has no process exit that would show this.
         if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
         if (event.code === 'TARGET_LOST') this.#resume(peer);
@@ -288,6 +291,8 @@ function newPeer(index: number): PeerMetrics {
     earlier: null,
     backend: null,
     parameters: null,
+    shardSamples: null,
+    classCounts: undefined,
     progress: null,
     accuracy: null,
     loss: null,

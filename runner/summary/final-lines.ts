@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path';
-import type { MetricName } from '../../src/metrics.ts';
+import { type MetricName, reaches } from '../../src/metrics.ts';
 import {
   formatBytes,
   formatCount,
@@ -9,11 +9,12 @@ import {
   formatSeconds,
 } from '../../src/support/format.ts';
 import type { ProcessEnd } from '../sinks/run-metrics.ts';
+import { dataLines } from './data-shares.ts';
 import type { PeerEnding } from './endings.ts';
 import { replicaLines } from './replica-lines.ts';
-import type { PeerSummary, Spread, Summary } from './summary.ts';
-
-export type SummaryLine = [label: string, text: string];
+import { type PeerSummary, representativePeers, type Spread, type Summary } from './summary.ts';
+import type { SummaryLine } from './summary-line.ts';
+import { warningLines } from './warning-lines.ts';
 
 /** Where the output files of a run are. */
 export interface OutputPaths {
@@ -22,9 +23,10 @@ export interface OutputPaths {
   readonly reportFile?: string | undefined;
 }
 
-/** The summary that is printed after a run: first the main results, then the details. */
+/** The summary that is printed after a run: its warnings, the main results, and the details. */
 export function finalLines(summary: Summary, control: Summary | null, paths: OutputPaths = {}): SummaryLine[] {
-  return [...resultLines(summary, paths), ...detailLines(summary, control)];
+  const warnings = warningLines(summary.warningMessages);
+  return [...warnings, ...resultLines(summary, paths), ...detailLines(summary, control), ...dataLines(summary.peers)];
 }
 
 /** The main results of a run: score, time, bytes and output files. */
@@ -38,6 +40,7 @@ export function resultLines(summary: Summary, { modelFolder, reportFile }: Outpu
   lines.push(...replicaLines(summary.peers, metric), ...targetLines(summary), ['bytes sent', bytesText(summary.bytes)]);
   const model = modelText(summary.peers, modelFolder);
   if (model !== null) lines.push(['model', model]);
+  lines.push(...cutOffLines(summary.peers));
   const unfinished = summary.peers.flatMap(({ isCompressed, shard }, index) =>
     isCompressed === false ? formatPeer(index, shard) : [],
   );
@@ -90,10 +93,30 @@ function targetLines(summary: Summary): SummaryLine[] {
   const timeText = (seconds: number | null) =>
     `${formatSeconds(seconds)}${mode === 'simulated' ? ' of virtual time' : ''} to ${goal}`;
   const lines: SummaryLine[] = [
-    converged ? ['time to target', timeText(timeToTargetSeconds)] : ['target', `${goal} not reached`],
+    converged
+      ? ['time to target', timeText(timeToTargetSeconds)]
+      : ['target', `${goal} not reached${missingReplicasText(summary)}`],
   ];
   if (timeToDenseTargetSeconds !== undefined) lines.push(['before compression', timeText(timeToDenseTargetSeconds)]);
   return lines;
+}
+
+/** Names the compressed replicas that have missed the target. */
+function missingReplicasText({ peers, target }: Summary): string {
+  const missing = representativePeers(peers).flatMap((peer) => {
+    const { replica, shard, ending, [target.metric]: score } = peer;
+    if (replica === undefined || ending !== 'finished' || score === null) return [];
+    if (reaches({ loss: score, [target.metric]: score }, target)) return [];
+    return `${formatPeer(peers.indexOf(peer), shard)} (${replica}: ${formatScore(score, target.metric)})`;
+  });
+  return missing.length === 0 ? '' : ` by ${formatList(missing)}`;
+}
+
+export function cutOffLines(peers: readonly PeerSummary[]): SummaryLine[] {
+  const names = peers.flatMap(({ cutOff, shard }, index) => (cutOff ? formatPeer(index, shard) : []));
+  if (names.length === 0) return [];
+  const models = names.length === 1 ? 'its model is' : 'their models are';
+  return [['cut off', `${formatList(names)} ended without the majority in reach, so ${models} not a shared result`]];
 }
 
 export function bytesText({ sentToTarget, wireSent }: Summary['bytes']): string {
@@ -101,10 +124,9 @@ export function bytesText({ sentToTarget, wireSent }: Summary['bytes']): string 
   return sentToTarget === null ? total : `${total} (${formatBytes(sentToTarget)} to reach the target)`;
 }
 
-/** The path and size of one model file, preferably of a peer that finished the run. Null if no peer saved one. */
+/** The path and size of one model file, preferably of a peer that finished with the majority. Null if no peer saved one. */
 function modelText(peers: readonly PeerSummary[], folder: string | undefined): string | null {
-  const saved = peers.filter(({ file }) => file !== null);
-  const peer = saved.find(({ ending }) => ending === 'finished') ?? saved[0];
+  const [peer] = representativePeers(peers.filter(({ file }) => file !== null));
   if (peer?.file == null) return null;
   const path = folder === undefined ? peer.file : join(folder, basename(peer.file));
   return peer.replicaBytes === null ? path : `${path} (${formatBytes(peer.replicaBytes)})`;

@@ -1,10 +1,11 @@
-import { formatCount, formatList, formatQuantity, formatSeconds } from '../../src/support/format.ts';
-import { bytesText, exchangeLines, type SummaryLine } from './final-lines.ts';
+import { formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
+import { bytesText, cutOffLines, exchangeLines } from './final-lines.ts';
 import { formatLogged, goalText } from './logged-values.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
 import { ownLoopReplicaLines } from './replica-lines.ts';
 import { simulationLines } from './simulation-lines.ts';
 import type { Spread } from './summary.ts';
+import type { SummaryLine } from './summary-line.ts';
 
 /** The main results of a user's own training loop: logged values, time and bytes. */
 export function ownLoopResultLines(summary: OwnLoopSummary): SummaryLine[] {
@@ -23,7 +24,7 @@ export function ownLoopResultLines(summary: OwnLoopSummary): SummaryLine[] {
       `${formatSeconds(trainingSeconds)} for ${formatQuantity(steps, 'step')} of all peers`,
     ]);
   }
-  return [...lines, ['bytes sent', bytesText(bytes)]];
+  return [...lines, ['bytes sent', bytesText(bytes)], ...cutOffLines(peers)];
 }
 
 export function ownLoopDetailLines(summary: OwnLoopSummary): SummaryLine[] {
@@ -31,7 +32,6 @@ export function ownLoopDetailLines(summary: OwnLoopSummary): SummaryLine[] {
   if (summary.converged) lines.push(['steps to target', `${formatCount(summary.samplesToTarget)} of all peers`]);
   lines.push(...exchangeLines(summary));
   if (summary.fingerprint !== null) lines.push(['fingerprint', summary.fingerprint]);
-  if (summary.warnings.length > 0) lines.push(['warnings', formatList(summary.warnings)]);
   return lines;
 }
 

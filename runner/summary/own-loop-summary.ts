@@ -14,6 +14,8 @@ type SharedKey =
   | 'bytes'
   | 'fingerprintsEqual'
   | 'vectorsEqual'
+  | 'warnings'
+  | 'warningMessages'
   | 'peers';
 
 /**
@@ -37,8 +39,6 @@ export interface OwnLoopSummary extends Pick<Summary, SharedKey> {
   readonly finalScore: Spread | null;
   /** The fingerprint of the final weights, if all peers that finished have the same one. */
   readonly fingerprint: string | null;
-  /** The codes of the warnings that any peer has given, such as `SAME_BATCHES`. */
-  readonly warnings: readonly string[];
   /** Present if the run was simulated. All its times are then virtual. */
   readonly simulation?: SimulatedSetup;
 }
@@ -78,7 +78,8 @@ export function summarizeOwnLoop({ run, digest, metrics, target, reached }: OwnL
     bytes: { ...byteTotals(metrics, run.peers, () => run.parameters), sentToTarget: reached?.swarmBytesSent ?? null },
     ...agreement(peers),
     fingerprint: fingerprints.length === 1 ? fingerprints[0]! : null,
-    warnings: [...metrics.warnings].sort(),
+    warnings: metrics.warnings.codes(),
+    warningMessages: metrics.warnings.list(),
     peers: peers.map((peer) => peerSummary(peer, metrics)),
   };
 }

@@ -1,7 +1,7 @@
 import type { Coding, ScriptSimulation, Simulation } from '../../scenarios/simulation.ts';
 import { formatList, formatSeconds } from '../../src/support/format.ts';
-import type { SummaryLine } from './final-lines.ts';
 import { formatLogged } from './logged-values.ts';
+import type { SummaryLine } from './summary-line.ts';
 
 /** What a script's simulation has assumed. */
 export type SimulatedSetup = ScriptSimulation & { readonly seed: number; readonly step: { readonly ms: number } };
@@ -35,6 +35,10 @@ export function simulationLines({ seed, links, step, coding, faults }: Simulated
 export function describeFaults(faults: Simulation['faults']): string {
   const more = faults.length > LISTED_FAULTS ? [`${faults.length - LISTED_FAULTS} more`] : [];
   return formatList([...faults.slice(0, LISTED_FAULTS).map(describeFault), ...more]);
+}
+
+export function skippedFaultsText(faults: Simulation['faults']): string {
+  return `the run ended before ${faults.length === 1 ? 'this fault' : 'these faults'}: ${describeFaults(faults)}`;
 }
 
 export function describeFault(fault: Simulation['faults'][number]): string {

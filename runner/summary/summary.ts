@@ -4,9 +4,11 @@ import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { trainableLayout } from '../../src/variable-layout.ts';
+import { budgetOf, describeBudget } from '../../trainer/compression/model/budget.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../sinks/run-metrics.ts';
+import type { RunWarning } from '../sinks/run-warnings.ts';
 import { agreement, endingOf, type PeerEnding, updatesIn } from './endings.ts';
 import { addWireBytes, type WireBytes, wireBytes } from './wire-bytes.ts';
 
@@ -30,12 +32,17 @@ export interface PeerSummary {
   readonly ending: PeerEnding | null;
   /** Whether the peer ended with the updates of every peer that had not exited. */
   readonly complete: boolean | null;
+  /** Set if the peer ended without a majority of the swarm in reach, so that its model is not a shared result. */
+  readonly cutOff?: true;
   /** The exit code or signal of the process, if the runner observed it. */
   readonly exit: ProcessEnd | null;
   /** The number of updates applied by the end of the run, over all origins. */
   readonly updates: number | null;
   readonly rounds: number | null;
   readonly samples: number | null;
+  /** The size of the peer's shard, and of its most frequent classes if the split is uneven. Omitted for an own loop. */
+  readonly shardSamples?: number;
+  readonly classCounts?: Readonly<Record<string, number>>;
   /** The peer's fraction of the samples of all peers. */
   readonly workShare: number | null;
   /** What held the peer back in most rounds, or does now. Null with a pinned plan. */
@@ -50,6 +57,8 @@ export interface PeerSummary {
   readonly file: string | null;
   /** The size of the model file. */
   readonly replicaBytes: number | null;
+  /** How the peer compresses its replica, such as `density 0.5, 16 levels`. Omitted for a dense one, and for an own loop. */
+  readonly replica?: string;
   /** False if the run ended before the model file had its density or size. Omitted for a dense model. */
   readonly isCompressed?: boolean;
   /** What an own loop has logged after `finish`, if anything. */
@@ -87,6 +96,10 @@ export interface Summary {
   readonly manifest: string;
   readonly backend: string | null;
   readonly target: Manifest['target'];
+  /** The codes of the run's warnings, such as `CUT_OFF`. */
+  readonly warnings: readonly string[];
+  /** Those warnings with their messages and peers. */
+  readonly warningMessages: readonly RunWarning[];
   /** Null if the run has no target. */
   readonly converged: boolean | null;
   /**
@@ -100,7 +113,7 @@ export interface Summary {
   readonly timeToDenseTargetSeconds?: number;
   /** The throughput of all peers together, from the first round to the last. Loading and shutdown are excluded. */
   readonly samplesPerSecond: number | null;
-  /** The score of the shared weights on the whole test set, in the target's metric, across the peers that finished. */
+  /** The score of the shared weights on the whole test set, in the target's metric, across the peers that finished with the majority. */
   readonly finalScore: Spread | null;
   /** Like `finalScore`, but always the accuracy. Null if the task has no accuracy. */
   readonly finalAccuracy: Spread | null;
@@ -146,9 +159,9 @@ export function summarize(
   startedAtMs: number,
   mode: Scenario['mode'] = 'real',
 ): Summary {
-  const { converged, compressingAtMs } = metrics;
-  const stayed = metrics.peers.filter((peer) => endingOf(peer) === 'finished');
-  const reports = (stayed.length > 0 ? stayed : metrics.peers).flatMap(({ report }) => report ?? []);
+  const { converged, denseConverged } = metrics;
+  const peers = metrics.peers.map((peer) => trainerPeerSummary(manifest, peer, metrics));
+  const reports = representativePeers(peers).flatMap((peer) => metrics.peers[peers.indexOf(peer)]!.report ?? []);
   const { isShared } = strategyOf(manifest.exchange);
   // A dense exchange would not send frozen weights either.
   const { layout } = modelSpecOf(manifest.model.topology);
@@ -161,10 +174,12 @@ export function summarize(
     manifest: manifestDigest(manifest),
     backend: backendsOf(metrics),
     target: manifest.target,
+    warnings: metrics.warnings.codes(),
+    warningMessages: metrics.warnings.list(),
     converged: manifest.target.value === null ? null : converged !== null,
     timeToTargetSeconds: converged && (converged.atMs - startedAtMs) / 1000,
     samplesToTarget: converged?.swarmSamples ?? null,
-    ...(compressingAtMs !== null && { timeToDenseTargetSeconds: (compressingAtMs - startedAtMs) / 1000 }),
+    ...(denseConverged && { timeToDenseTargetSeconds: (denseConverged.atMs - startedAtMs) / 1000 }),
     samplesPerSecond: samplesPerSecond(metrics),
     finalScore: spread(reports.flatMap((report) => report[manifest.target.metric] ?? [])),
     finalAccuracy: spread(reports.flatMap((report) => report.accuracy ?? [])),
@@ -174,7 +189,24 @@ export function summarize(
     bytes: byteTotals(metrics, manifest.peers, (parameters) => parameters - frozen),
     ...(isShared ? agreement(metrics.peers) : { fingerprintsEqual: null, vectorsEqual: null }),
     appliedShareWhileRunning: metrics.appliedShareWhileRunning,
-    peers: metrics.peers.map((peer) => peerSummary(peer, metrics)),
+    peers,
+  };
+}
+
+/** Returns the peers whose models are the run's result: those that have finished with the majority, if there are any. */
+export function representativePeers(peers: readonly PeerSummary[]): readonly PeerSummary[] {
+  const finished = peers.filter(({ ending }) => ending === 'finished');
+  return [finished.filter(({ cutOff }) => !cutOff), finished].find(({ length }) => length > 0) ?? peers;
+}
+
+function trainerPeerSummary(manifest: Manifest, peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
+  const { shard, index, shardSamples, classCounts } = peer;
+  const replica = describeBudget(budgetOf(manifest, shard ?? index));
+  return {
+    ...peerSummary(peer, metrics),
+    ...(shardSamples !== null && { shardSamples }),
+    ...(classCounts && { classCounts }),
+    ...(replica !== null && { replica }),
   };
 }
 
@@ -220,6 +252,7 @@ export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary
     starts: peer.starts,
     ending: endingOf(peer),
     complete: report?.complete ?? null,
+    ...(report?.cutOff && { cutOff: true }),
     exit: peer.exit,
     updates: report && updatesIn(report),
     rounds: report?.rounds ?? progress?.round ?? null,

@@ -1,6 +1,7 @@
 import { privateDataFolders } from '../../scenarios/data.ts';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
+import { ignoredSimulationWarning } from '../../scenarios/ignored-settings.ts';
 import { manifestOf, peersCounted, requireData, START_FILE } from '../../scenarios/manifest.ts';
 import { machinesOf, START_MS } from '../../scenarios/simulation.ts';
 import { startFileOf } from '../../scenarios/start.ts';
@@ -24,6 +25,7 @@ import { runSinks } from '../sinks/sinks.ts';
 import { type Summary, summarize } from '../summary/summary.ts';
 import { type PeerPlace, runSwarm, type SwarmEnding } from './local-swarm.ts';
 import type { SimulatedSwarmComponents } from './simulator/simulate-swarm.ts';
+import type { TrainerThreadPool } from './simulator/thread-pool.ts';
 
 export interface ScenarioComponents {
   readonly clock: Clock;
@@ -36,6 +38,8 @@ export interface ScenarioComponents {
   readonly warn?: ((line: string) => void) | undefined;
   /** The host of each peer process. By default, all run on this host. */
   readonly places?: readonly PeerPlace[];
+  /** The threads that several simulations share. By default, each starts its own. */
+  readonly threads?: TrainerThreadPool;
 }
 
 export interface ScenarioPaths {
@@ -88,12 +92,15 @@ export async function runScenario(
   // Download the data once, so that the peers do not each download it.
   const { progress, interrupt } = components;
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));
-  const notes = interrupt.aborted ? [] : await requireData(manifest, state.startFile);
-  for (const note of notes) progress.write(`data: ${printable(note)}\n`);
-  const warning = exchangeWarning(manifest);
-  if (warning !== null) progress.write(`${warning}\n`);
+  const data = interrupt.aborted ? null : await requireData(manifest, state.startFile);
+  for (const note of data?.notes ?? []) progress.write(`data: ${printable(note)}\n`);
+  const warnings = {
+    SETTINGS_IGNORED: scenario.mode === 'real' ? ignoredSimulationWarning(scenario) : null,
+    TARGET_EASY: data?.targetWarning ?? null,
+    EXCHANGE_UNSTABLE: exchangeWarning(manifest),
+  };
   const folder = await RunFolder.create(paths.out, folderName(manifest, nowMs));
-  const { ending, summary } = await runInto(folder, components, state);
+  const { ending, summary } = await runInto(folder, components, state, warnings);
   const control = ending.kind === 'finished' ? await runControl(components, state, summary, folder, paths) : null;
   const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
   // Imported after the run, because the charting library would delay the peers' start.
@@ -139,7 +146,13 @@ interface Ended {
   readonly missing: MurmurError | null;
 }
 
-async function runInto(folder: RunFolder, components: ScenarioComponents, state: RunState): Promise<Ended> {
+/** @param warnings The message of each code, or null if it does not apply. */
+async function runInto(
+  folder: RunFolder,
+  components: ScenarioComponents,
+  state: RunState,
+  warnings: Readonly<Record<string, string | null>> = {},
+): Promise<Ended> {
   const { progress, clock } = components;
   const { scenario, manifest, startFile, metrics, startedAtMs, time } = state;
   const view = new LiveView(progress, clock, { manifest, metrics, startedAtMs, time: time ?? clock });
@@ -154,6 +167,8 @@ async function runInto(folder: RunFolder, components: ScenarioComponents, state:
     if (startFile !== null) await folder.write(START_FILE, startFile);
     const manifestFile = await folder.writeJson('manifest.json', withStoredNames(manifest));
     emit({ atMs: startedAtMs, peer: 'runner', type: 'run-started', manifest: manifestDigest(manifest) });
+    for (const [code, message] of Object.entries(warnings))
+      if (message !== null) emit({ atMs: startedAtMs, peer: 'runner', type: 'run-warning', code, message });
     ending = await (time === null
       ? runSwarm(
           { ...components, emit },

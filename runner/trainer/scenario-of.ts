@@ -1,5 +1,6 @@
 import { withDataPath } from '../../scenarios/data-defaults.ts';
 import type { Scenario, ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import { withEpochsAsSamples } from '../../scenarios/epochs.ts';
 import { loadScenario } from '../../scenarios/load.ts';
 import { applyOverrides, type Override, parseOverride } from '../../scenarios/overrides.ts';
 import { hasCommand } from '../../scenarios/script-scenario.ts';
@@ -21,6 +22,14 @@ export type ScenarioOverrides = { readonly [Field in (typeof DIRECT_FIELDS)[numb
  * CONFIG_INVALID, and any error from opening a table.
  */
 export async function scenarioOf(source: ScenarioDefinition | string, given: ScenarioOverrides): Promise<Scenario> {
+  return withEpochsAsSamples(await scenarioWithEpochs(source, given), process.cwd());
+}
+
+/** Like `scenarioOf`, but does not convert `limits.epochs` to samples. */
+export async function scenarioWithEpochs(
+  source: ScenarioDefinition | string,
+  given: ScenarioOverrides,
+): Promise<Scenario> {
   const direct = DIRECT_FIELDS.filter((field) => given[field] !== undefined).map(
     (field): Override => ({ path: [field], value: given[field] }),
   );

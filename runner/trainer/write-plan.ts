@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
+import { ignoredSimulationWarning } from '../../scenarios/ignored-settings.ts';
 import { manifestOf, requireData } from '../../scenarios/manifest.ts';
 import { startFileOf } from '../../scenarios/start.ts';
 import { withStoredNames } from '../../src/former-names.ts';
@@ -17,10 +18,13 @@ export async function planRun(
 ): Promise<{ manifest: Manifest; weights: Uint8Array | null; notes: readonly string[] }> {
   const weights = await startFileOf(scenario, process.cwd(), warn);
   const manifest = await manifestOf(scenario, process.cwd(), weights);
-  const warning = exchangeWarning(manifest);
-  if (warning !== null) warn(warning);
+  const ignored = ignoredSimulationWarning(scenario);
+  for (const warning of [ignored, exchangeWarning(manifest)]) if (warning !== null) warn(`warning: ${warning}`);
   // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
-  if (!isDownloaded(manifest.data)) return { manifest, weights, notes: await requireData(manifest, weights) };
+  if (!isDownloaded(manifest.data)) {
+    const { notes, targetWarning } = await requireData(manifest, weights);
+    return { manifest, weights, notes: targetWarning === null ? notes : [...notes, `warning: ${targetWarning}`] };
+  }
   requireReachableSizes(manifest, undefined);
   return { manifest, weights, notes: [] };
 }

@@ -89,6 +89,7 @@ const ofRunner: Bodies<RunnerEvent> = {
   'peer-started': { index: 0, pid: 1 },
   'invalid-line': { index: 0 },
   happened: { happening: { kind: 'crash', peer: 1 } },
+  'run-warning': { code: 'SETTINGS_IGNORED', message: 'real peers ignore simulation.faults' },
   'peer-exited': { index: 0, code: 0, signal: null },
   'run-ended': { ending: 'finished' },
 };

@@ -24,7 +24,7 @@ const summaryKeys = [
     'bytes',
     'fingerprintsEqual',
   ],
-  ...['vectorsEqual', 'appliedShareWhileRunning', 'peers'],
+  ...['vectorsEqual', 'appliedShareWhileRunning', 'peers', 'warnings', 'warningMessages'],
 ];
 const peerKeys = [
   'complete',
@@ -39,6 +39,7 @@ const peerKeys = [
   'computeSeconds',
   ...['codecSeconds', 'blockedSeconds', 'bytesSent', 'bytesReceived', 'sentByKind', 'memory', 'peakRssBytes'],
   ...['connections', 'feeds', 'appliedShare', 'updateAgeSeconds', 'workShare', 'limit'],
+  'shardSamples',
 ];
 const SMALL_PARAMETERS = 784 * 24 + 24 + 24 * 10 + 10;
 

@@ -11,6 +11,10 @@ const script: ScenarioDefinition = {
 };
 
 describe('--set', () => {
+  test('says how to quote a list that is not JSON', () => {
+    expect(() => parseOverride('simulation.faults=[{kind:part}]')).toThrow(/not valid JSON.*double quotes/);
+  });
+
   test.each<[string, unknown]>([
     ['target.value=0.85', 0.85],
     ['task.classWeights=balanced', 'balanced'],
@@ -21,6 +25,17 @@ describe('--set', () => {
     ['exchange.warmup=0.5,0.1', [0.5, 0.1]],
     ['exchange.warmup=[0.5, 0.1]', [0.5, 0.1]],
     ['exchange.warmup=', []],
+    ['simulation.faults=[{"kind":"part","atMs":200,"peers":[0,1]}]', [{ kind: 'part', atMs: 200, peers: [0, 1] }]],
+    ['simulation.faults={"kind":"crash","atMs":1,"peer":0}', [{ kind: 'crash', atMs: 1, peer: 0 }]],
+    [
+      'simulation.links.latencyMs=[[0,5],[5,0]]',
+      [
+        [0, 5],
+        [5, 0],
+      ],
+    ],
+    ['data.classes=["a,b","c"]', ['a,b', 'c']],
+    ['data.classes=[1,2]', ['1', '2']],
     ['data.path=/a=b', '/a=b'],
     ['data.path=12', '12'],
     ['data.path=null', null],

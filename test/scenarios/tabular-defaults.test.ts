@@ -99,8 +99,8 @@ describe('the defaults for tables', () => {
 
 describe('a target', () => {
   async function warnings(path: string, target: ScenarioDefinition['target']) {
-    const notes = await requireData(await manifestOf(await resolved(path, { target }), folder));
-    return notes.filter((note) => note.startsWith('warning: the target'));
+    const { targetWarning } = await requireData(await manifestOf(await resolved(path, { target }), folder));
+    return targetWarning === null ? [] : [targetWarning];
   }
 
   test.each<[string, ScenarioDefinition['target'], RegExp]>([

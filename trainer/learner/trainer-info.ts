@@ -11,6 +11,8 @@ import { countsBySize } from './peer-shard.ts';
 /** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
 const MAX_BATCH_NORM_SKEW = 0.25;
 
+const MAX_COUNTED_CLASSES = 32;
+
 const BATCH_NORM_WARNING = {
   code: 'BATCH_NORM_NON_IID',
   message:
@@ -31,6 +33,7 @@ export function describeTrainer(
   return {
     backend: compute.backend,
     shardSamples: indices.length,
+    classCounts: classCountsOf(dataset, manifest, indices),
     ...(countsBySize(manifest) && { countsBySize: true }),
     testSamples: dataset.test.count,
     dataDigest: dataset.digest,
@@ -40,6 +43,19 @@ export function describeTrainer(
       ...splitWarnings(compute, manifest),
     ],
   };
+}
+
+function classCountsOf(
+  { train: { labels }, preparation }: Dataset,
+  { data }: Manifest,
+  indices: Uint32Array,
+): Record<string, number> | undefined {
+  const isEven = data.shards !== 'own' && !(data.labelsPerPeer ?? data.dirichlet ?? data.sizes);
+  if (labels === null || isEven) return undefined;
+  const counts = new Map<number, number>();
+  for (const index of indices) counts.set(labels[index]!, (counts.get(labels[index]!) ?? 0) + 1);
+  const frequent = [...counts].sort(([, a], [, b]) => b - a).slice(0, MAX_COUNTED_CLASSES);
+  return Object.fromEntries(frequent.map(([label, count]) => [preparation?.outputs?.[label] ?? label, count]));
 }
 
 function isSkewed(

@@ -16,6 +16,7 @@ export class BlockingCalls {
   readonly #counters = createCounters();
   readonly #outcomes = new Map<number, Outcome>();
   #asked = 0;
+  #taken = 0;
   #ended: Error | null = null;
 
   /** @param body the module of a worker thread that runs `answerCalls` */
@@ -31,6 +32,11 @@ export class BlockingCalls {
       // A worker would inherit --input-type, which Node rejects for a module loaded from a file.
       ...(process.execArgv.some((flag) => flag.startsWith('--input-type')) && { execArgv: [] }),
     });
+  }
+
+  /** Whether the answers to all calls have been retrieved. */
+  get isIdle(): boolean {
+    return this.#taken === this.#asked && this.#ended === null;
   }
 
   /** Sends a call and returns its ID, with which the answer can be retrieved once. */
@@ -74,6 +80,7 @@ export class BlockingCalls {
   #take(id: number): unknown {
     const outcome = this.#outcomes.get(id)!;
     this.#outcomes.delete(id);
+    this.#taken++;
     return unwrapOutcome(outcome);
   }
 }

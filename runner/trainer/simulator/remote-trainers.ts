@@ -1,15 +1,16 @@
 import { availableParallelism } from 'node:os';
 import type { RoundRunnerInit } from '../../../peer/learner/whole/round-runner.ts';
 import type { Clock } from '../../../src/support/clock.ts';
-import { isGpu } from '../../../trainer/compute/compute.ts';
+import { hasDeviceMemory, isGpu } from '../../../trainer/compute/compute.ts';
 import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import type { VirtualTrainer } from '../../simulator/virtual-replica.ts';
 import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
-import { BlockingCalls } from './blocking-calls.ts';
+import type { BlockingCalls } from './blocking-calls.ts';
 import { RemoteTrainer } from './remote-trainer.ts';
+import { TrainerThreadPool } from './thread-pool.ts';
 import type { TrainerCall, TrainersLoad } from './trainers-thread.ts';
 
 /** The number of threads is limited because each holds its own copy of the data set. */
@@ -39,17 +40,21 @@ export class RemoteTrainers implements VirtualTrainers {
     forgotten.push(number),
   );
   #created = 0;
+  /** Null if the threads end with this simulation. */
+  #pool: TrainerThreadPool | null = null;
 
   /** Loads the data, backend and initial weights in every thread. Must be called first. */
-  async load(manifest: Manifest): Promise<void> {
+  async load(manifest: Manifest, pool?: TrainerThreadPool): Promise<void> {
+    // Only the end of a thread frees the weights that its trainers keep on a device.
+    if (manifest.backend === null || !hasDeviceMemory(manifest.backend)) this.#pool = pool ?? null;
+    const source = this.#pool ?? new TrainerThreadPool();
     const isOnGpu = manifest.backend !== null && isGpu(manifest.backend);
     const processors = availableParallelism();
     const threads = isOnGpu ? 1 : Math.min(processors, usefulThreads(manifest));
     // Divide the CPUs, or the native kernels of every thread would use all of them.
     const argument: TrainersLoad = { manifest, kernelThreads: Math.floor(processors / threads) };
-    const body = new URL('./start-thread.js', import.meta.url);
     const showOtherGpus = setTensorFlowEnvironment();
-    this.#hosts = Array.from({ length: threads }, () => ({ calls: new BlockingCalls(body), forgotten: [] }));
+    this.#hosts = Array.from({ length: threads }, () => ({ calls: source.take(), forgotten: [] }));
     await Promise.all(
       this.#hosts.map(({ calls }) => calls.eventualAnswerTo(calls.ask({ method: 'load', argument, dueMs: 0 }))),
     ).finally(showOtherGpus);
@@ -91,8 +96,8 @@ export class RemoteTrainers implements VirtualTrainers {
     await calls.eventualAnswerTo(calls.ask({ method: 'saveCodeCache', argument: undefined, dueMs: 0 }));
   }
 
-  /** Terminates the threads. Must always be called, because they keep the process alive. */
+  /** Terminates the threads, or returns them to their pool. Must always be called, because they keep the process alive. */
   async stop(): Promise<void> {
-    await Promise.all(this.#hosts.map(({ calls }) => calls.stop()));
+    await Promise.all(this.#hosts.map(({ calls }) => this.#pool?.release(calls) ?? calls.stop()));
   }
 }

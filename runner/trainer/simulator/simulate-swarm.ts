@@ -10,9 +10,11 @@ import { virtualLinks } from '../../simulator/virtual-links.ts';
 import { peerIndex } from '../../simulator/virtual-peer.ts';
 import { runVirtualPeers } from '../../simulator/virtual-swarm.ts';
 import type { RunEvent } from '../../sinks/event-sink.ts';
+import { skippedFaultsText } from '../../summary/simulation-lines.ts';
 import type { SwarmEnding } from '../local-swarm.ts';
 import { GRACE_MS } from '../run-deadline.ts';
 import { RemoteTrainers } from './remote-trainers.ts';
+import type { TrainerThreadPool } from './thread-pool.ts';
 
 export interface SimulatedSwarmComponents {
   /** Called with every event. */
@@ -22,6 +24,7 @@ export interface SimulatedSwarmComponents {
   /** Receives the effective simulation settings and each peer's model. */
   readonly folder: RunFolder;
   readonly interrupt: AbortSignal;
+  readonly threads?: TrainerThreadPool | undefined;
   /** Prints a line for the user. */
   print(line: string): void;
 }
@@ -46,7 +49,7 @@ export async function simulateSwarm(
 }
 
 async function simulate(
-  { time, folder, interrupt, print, emit }: SimulatedSwarmComponents,
+  { time, folder, interrupt, print, emit, threads }: SimulatedSwarmComponents,
   manifest: Manifest,
   simulation: Simulation,
 ): Promise<void> {
@@ -54,7 +57,7 @@ async function simulate(
   const trainers = new RemoteTrainers();
   const modelFiles = new Map<string, Uint8Array>();
   try {
-    await trainers.load(manifest);
+    await trainers.load(manifest, threads);
     const { ms, spread, slowness } = simulation.step;
     const stepMs = ms === 'measured' ? await trainers.measureStepMs() : ms;
     if (ms === 'measured') {
@@ -66,6 +69,11 @@ async function simulate(
     await folder.write('simulation.json', `${JSON.stringify(settings, null, 2)}\n`);
     const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
     const startMs = time.nowMs();
+    const skipped = new Set(simulation.faults);
+    const warn = (code: string, message: string) =>
+      emit({ atMs: time.nowMs(), peer: 'runner', type: 'run-warning', code, message });
+    const lose = (index: number) =>
+      emit({ atMs: time.nowMs(), peer: 'runner', type: 'peer-exited', index, code: null, signal: null });
     const { survivors, replicas } = await runVirtualPeers(trainers, {
       config: swarmConfigOf(manifest),
       faults,
@@ -90,12 +98,19 @@ async function simulate(
       onEvent: (event) => emit({ index: peerIndex(event.peer), ...event }),
       onFault: (index) => {
         const { atMs: _, ...happening } = simulation.faults[index]!;
+        skipped.delete(simulation.faults[index]!);
         emit({ atMs: time.nowMs(), peer: 'runner', type: 'happened', happening });
+        if (happening.kind === 'crash') lose(happening.peer);
+      },
+      onJoinFailure: (peer) => {
+        warn('JOIN_FAILED', `peer ${peer} was started by a fault, but found no other peer, and stopped`);
+        lose(peer);
       },
       ...(simulation.trace
         ? { trace: (peer, what) => folder.trace(traceLine(time.nowMs() - startMs, peer, what)) }
         : {}),
     });
+    if (skipped.size > 0) warn('FAULTS_SKIPPED', skippedFaultsText([...skipped]));
     await trainers.saveCodeCache();
     for (const [k, values] of replicas.entries()) {
       await folder.tryWrite(`replicas/${survivors[k]}.int32`, new Uint8Array(values.buffer));

@@ -81,6 +81,11 @@ let nowMs = 0;
 
 /** Loads the components that all trainers in this thread share. They hold no per-peer state. */
 async function load({ manifest: given, kernelThreads }: TrainersLoad): Promise<void> {
+  // The thread may have served another run.
+  for (const compute of new Set(sites.splice(0).map((site) => site.compute))) compute.dispose();
+  hosted.clear();
+  learners.clear();
+  nowMs = 0;
   manifest = given;
   useKernelThreads(kernelThreads);
   const { seed, model, evaluation } = manifest;

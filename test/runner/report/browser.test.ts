@@ -38,6 +38,8 @@ describe.skipIf(browser === null)(name, () => {
     const page = await BrowserPage.open(browser!, url, width);
     try {
       type Drawing = { title: string; marks: number; width: number; fontPx: number };
+      expect(await page.evaluate<Drawing[]>(DRAWINGS)).toMatchObject([{ title: 'Accuracy vs. time' }]);
+      await page.evaluate("document.querySelector('details summary').click()");
       const drawings = await page.evaluate<Drawing[]>(DRAWINGS);
       expect(drawings).toHaveLength(10);
       expect(new Set(drawings.map(({ title }) => title)).size).toBe(10);

@@ -5,6 +5,7 @@ import { renderReport } from '../../../runner/report/report.ts';
 import { sampleRun } from './sample-run.ts';
 
 const parsed = (html: string) => parseHTML(html).document;
+const emptyCharts = (html: string) => /Nothing was measured for: (.*)\.<\/p>/.exec(html)![1]!.split('; ');
 
 describe('the report', () => {
   test('has plots with one line per peer and the target, a peer table, and the summary', async () => {
@@ -29,7 +30,8 @@ describe('the report', () => {
     ]);
     const titles = (charts: ReturnType<typeof drawn>) => charts.map((chart) => chart.getAttribute('aria-label'));
     expect(titles(drawn('.narrow-only'))).toEqual(titles(drawn('.wide-only')));
-    const [work, peers] = [...document.querySelectorAll('tbody')].map((body) => [...body.querySelectorAll('tr')]);
+    const [data, work, peers] = [...document.querySelectorAll('tbody')].map((body) => [...body.querySelectorAll('tr')]);
+    expect(data!.map((row) => row.children[1]!.textContent)).toEqual(Array(4).fill('2,000'));
     expect(work!.map((row) => row.children[1]!.textContent)).toEqual(Array(4).fill('25.00 %'));
     expect(peers!.length).toBe(4);
     expect(document.querySelector('h1')!.textContent).toContain('reached its target in 23.6 s');
@@ -99,7 +101,8 @@ describe('the report', () => {
     const peers = run.summary.peers.map((peer) => ({ ...peer, sentByKind: null }));
     const summary = { ...run.summary, peers, converged: false, timeToTargetSeconds: null };
     const html = renderReport({ ...run, summary });
-    expect(html.match(/Nothing was measured/g)).toHaveLength(10);
+    expect(html).not.toContain('class="chart');
+    expect(emptyCharts(html)).toHaveLength(9);
     expect(html).toContain('missed its target');
   });
 
@@ -122,7 +125,7 @@ describe('the report', () => {
     }
     const peers = run.summary.peers.map((peer) => ({ ...peer, sentByKind: null }));
     const html = renderReport({ ...run, summary: { ...run.summary, peers } });
-    expect(html.match(/Nothing was measured/g)).toHaveLength(4);
+    expect(emptyCharts(html)).toHaveLength(4);
   });
 
   test('gives every peer its own color', async () => {
@@ -137,8 +140,8 @@ describe('the report', () => {
       (chart) => chart.querySelectorAll('g[aria-label="line"] path').length,
     );
     expect(paths).toEqual([4, 4, 4, 4, 0, 0, 8, 4, 3, 9]);
-    const rows = [...document.querySelectorAll('tbody tr')].map((row) => row.firstChild!.textContent);
+    const rows = [...document.querySelectorAll('body > div tbody tr')].map((row) => row.firstChild!.textContent);
     expect(rows).toEqual(['64 peers', 'median', 'min', 'max']);
-    expect(document.querySelectorAll('tbody')[1]!.textContent).toContain('97.10 %');
+    expect(document.querySelectorAll('tbody')[2]!.textContent).toContain('97.10 %');
   });
 });

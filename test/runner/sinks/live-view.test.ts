@@ -131,7 +131,7 @@ describe('live progress', () => {
     view.start();
     await clock.run(sleep(clock, 300));
     view.print('so it is');
-    expect(written.at(-1)).toBe('\x1b[6A\x1b[2Kso it is\n');
+    expect(written.at(-1)).toBe('\x1b[6A\x1b[Jso it is\n');
     view.end();
     expect(written.at(-1)).not.toContain('\x1b[6A');
   });

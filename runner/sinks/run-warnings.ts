@@ -1,0 +1,35 @@
+/** More than there are, but a log from elsewhere may contain any text. */
+const MAX_WARNINGS = 64;
+
+/** Each of these names another problem in every message. Other codes repeat one problem. */
+const LISTING_CODES: readonly string[] = ['DATA_VALUES'];
+
+/** A warning that a run has given at least once. */
+export interface RunWarning {
+  readonly code: string;
+  /** The first message with that code. */
+  readonly message: string;
+  /** The numbers of the peers that gave it. Empty if it concerns the run as a whole. */
+  readonly peers: readonly number[];
+}
+
+/** Collects the warnings of a run, in the order of their first occurrence. */
+export class RunWarnings {
+  readonly #warnings = new Map<string, Omit<RunWarning, 'peers'> & { readonly peers: Set<number> }>();
+
+  add({ code, message }: Omit<RunWarning, 'peers'>, peer?: number): void {
+    const key = LISTING_CODES.includes(code) ? message : code;
+    if (!this.#warnings.has(key) && this.#warnings.size < MAX_WARNINGS)
+      this.#warnings.set(key, { code, message, peers: new Set() });
+    if (peer !== undefined) this.#warnings.get(key)?.peers.add(peer);
+  }
+
+  list(): RunWarning[] {
+    return [...this.#warnings.values()].map((each) => ({ ...each, peers: [...each.peers].sort((a, b) => a - b) }));
+  }
+
+  /** Returns the distinct codes, in alphabetical order. */
+  codes(): string[] {
+    return [...new Set(this.list().map(({ code }) => code))].sort();
+  }
+}
