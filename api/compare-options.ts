@@ -2,14 +2,16 @@ import type { ScenarioOptions } from './run-options.ts';
 
 /** The options of `compare`. They correspond to the flags of `murmur compare`. */
 export interface CompareOptions extends ScenarioOptions {
-  /** The exchange strategies to compare, such as `['partial', 'dense']`. The default is all that exchange updates. */
+  /** The exchange strategies to compare, such as `['partial', 'dense']`. The default is `one-machine` and all that exchange updates. */
   readonly strategies?: readonly string[] | undefined;
   /** Python baselines to include, such as `['ddp', 'hivemind']`. They need the mode `real` or `hosts`. */
   readonly external?: readonly string[] | undefined;
-  /** The number of runs per strategy. All strategies use the same seeds. The default is 10, and 1 for a script. */
+  /** The number of seeds per system. By default, seeds are added until the verdict is clear, up to 10. */
   readonly seeds?: number | undefined;
-  /** Compares complete runs of these lengths, which replace `{length}` in a script's command, or a scenario's limit. */
+  /** The lengths to run instead of searching. They replace `{length}` in a script's command, or a scenario's limit. */
   readonly lengths?: readonly number[] | undefined;
+  /** The time per setting after which no seed is added. The default is 30. */
+  readonly maxMinutes?: number | undefined;
   /** For a script, a separate command for one machine. */
   readonly baseline?: readonly string[] | undefined;
   /** Whether to train again instead of reusing finished runs. */

@@ -26,9 +26,9 @@ export async function compareSources(sources: readonly unknown[], options: Compa
 }
 
 /** Returns the flags of `murmur compare` that correspond to the options. */
-function argumentsOf({ set = [], baseline, ...rest }: CompareOptions): string[] {
+function argumentsOf({ set = [], baseline, maxMinutes, ...rest }: CompareOptions): string[] {
   const flags = [
-    ...Object.entries({ ...rest, baseline: baseline && join([...baseline]) }),
+    ...Object.entries({ ...rest, 'max-minutes': maxMinutes, baseline: baseline && join([...baseline]) }),
     ...set.map((text) => ['set', text]),
   ];
   return flags.flatMap(([name, value]) => {

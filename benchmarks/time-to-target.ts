@@ -53,7 +53,7 @@ export const timeToTarget: Benchmark = {
         const modes = Object.keys(MODES).filter((mode) => isMissing(mode) && (mode !== 'real' || REAL.includes(name)));
         if (modes.length === 0) continue;
         const { settings, row } = await search(compare, name, SYSTEMS[name]![1]);
-        // Even with a schedule of its own, a run needs more than half of the samples that the search took.
+        // Another seed rarely needs less than half of the samples.
         const lengths = LENGTHS.filter((length) => length > (row.samples ?? SCENARIO.samples) / 2);
         for (const mode of modes) {
           const command = [...compare, ...flagsOf(name, settings), `--lengths=${lengths}`, ...MODES[mode]!];

@@ -1,10 +1,6 @@
 import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import {
-  exchangingStrategies,
-  type TrainerCompareOptions,
-  trainerWorkload,
-} from '../runner/trainer/compare/workload.ts';
+import { type TrainerCompareOptions, trainerWorkload } from '../runner/trainer/compare/workload.ts';
 import { besideScenario } from '../scenarios/script-scenario.ts';
 import { systemClock } from '../src/support/system-clock.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
@@ -22,7 +18,6 @@ export const compareCommand = takesOverrides(
         '<name|file...>',
         'built-in scenarios (see murmur list) or their files, or -- and the command of a training script',
       ),
-    exchangingStrategies,
   ),
 )
   .option('--tune', "tune each strategy's learning rate first, with the same number of runs for each")

@@ -3,12 +3,16 @@ import { split } from 'shlex';
 import { runComparison } from '../runner/compare/compare.ts';
 import type { ComparedWorkload, Run } from '../runner/compare/comparison.ts';
 import { tableOf } from '../runner/compare/findings.ts';
+import { DEFAULT_MINUTES } from '../runner/compare/more-seeds.ts';
+import type { Section } from '../runner/compare/page.ts';
+import { MAX_SEEDS } from '../runner/compare/remedies.ts';
 import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../runner/script/compare/workload.ts';
 import type { ProgressOutput } from '../runner/sinks/live-view.ts';
 import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import { configError } from '../src/support/errors.ts';
+import { printable } from '../src/support/printable.ts';
 import { exitStatus } from './exit-status.ts';
-import { parseLengths, parseList, parsePeers, parseSeed, parseSeeds, parseStepTime } from './flags.ts';
+import { parseLengths, parseList, parseMinutes, parsePeers, parseSeed, parseSeeds, parseStepTime } from './flags.ts';
 import { columns, printNotice } from './output.ts';
 import { targetOption } from './report.ts';
 import { withScriptComponents } from './script/execute.ts';
@@ -19,7 +23,7 @@ export interface CompareFlags extends ScriptCompareOptions {
 }
 
 /** Adds the flags that both packages have. */
-export function takesComparison(command: Command, strategies: readonly string[] = [OWN_STRATEGY]): Command {
+export function takesComparison(command: Command): Command {
   return takesSimulation(
     command
       .option('--peers <n>', 'number of peers; for a script also a list, such as 2,4,8', (text) =>
@@ -30,7 +34,7 @@ export function takesComparison(command: Command, strategies: readonly string[] 
       .addOption(new Option('--step <time>').argParser(parseStepTime).conflicts('steps').hideHelp())
       .option(
         '--lengths <list>',
-        "compare complete runs of these lengths, which replace {length} in a script's command, or a scenario's limit",
+        "lengths to run instead of searching; they replace {length} in a script's command, or a scenario's limit",
         parseLengths,
       )
       .option(
@@ -40,14 +44,15 @@ export function takesComparison(command: Command, strategies: readonly string[] 
       )
       .option('--fresh', 'train again instead of reusing finished runs')
       .option('--seed <n>', 'the first seed', parseSeed)
+      .option('--seeds <n>', `seeds per system (default: until the verdict is clear, at most ${MAX_SEEDS})`, parseSeeds)
       .option(
-        '--seeds <n>',
-        'runs per system, all with the same seeds (default: 1 for a script, otherwise 10)',
-        parseSeeds,
+        '--max-minutes <n>',
+        `time per setting after which no seed is added (default: ${DEFAULT_MINUTES})`,
+        parseMinutes,
       )
       .option(
         '--strategies <names>',
-        `strategies to compare, or one-machine; a script has only ${OWN_STRATEGY} (default: ${strategies.join(', ')})`,
+        `strategies to compare, or one-machine; a script has only ${OWN_STRATEGY} (default: the scenario's and one-machine first, then all others)`,
         parseList,
       )
       .option('--external <names>', 'Python baselines for the built-in trainer, such as ddp,hivemind', parseList)
@@ -90,23 +95,25 @@ export async function compareAndPrint<R extends Run>(
   workload: ComparedWorkload<R>,
   json: boolean,
 ): Promise<number> {
-  const outcome = await runComparison(components, workload, process.argv.slice(2));
+  const { progress } = components;
+  const onFirstResult = (section: Section, pageFile: string) =>
+    progress.write(`${sectionText(section)}\npage  ${pageFile}\n\nThe baselines follow; press Ctrl+C to skip them.\n`);
+  const outcome = await runComparison({ ...components, onFirstResult }, workload, process.argv.slice(2));
   if (outcome === null) {
     printNotice('interrupted; run the same command again to resume');
     return exitStatus.failed;
   }
-  for (const { comparison, findings } of outcome.sections) {
-    const table = columns(tableOf(comparison, findings), ['system']);
-    const warnings = findings.warnings.map((warning) => `Warning: ${warning}`);
-    components.progress.write(
-      `\n${[comparison.title, ...table, '', findings.verdict, '', ...warnings, ...findings.notes].join('\n')}\n`,
-    );
-  }
-  components.progress.write(`\npage  ${outcome.pageFile}\n`);
+  progress.write(`${outcome.sections.map(sectionText).join('')}\npage  ${outcome.pageFile}\n`);
   if (json) process.stdout.write(`${JSON.stringify(outcome.json)}\n`);
   return outcome.results.some(({ rows }) => rows.some(({ reached }) => reached > 0))
     ? exitStatus.reached
     : exitStatus.notReached;
+}
+
+function sectionText({ comparison, findings }: Section): string {
+  const table = columns(tableOf(comparison, findings), ['system']);
+  const warnings = findings.warnings.map((warning) => `Warning: ${printable(warning)}`);
+  return `\n${[comparison.title, ...table, '', findings.verdict, '', ...warnings, ...findings.notes].join('\n')}\n`;
 }
 
 function parseBaseline(text: string): string[] {

@@ -1,18 +1,21 @@
 import { join, split } from 'shlex';
 import type { Doubt } from './comparison.ts';
-import { LENGTH_PLACEHOLDER, lengthIndexIn } from './lengths.ts';
+import { hasPlaceholder, LENGTH_PLACEHOLDER, lengthIndexIn } from './lengths.ts';
 
-/** Returns the command line of `murmur` with these arguments, in which some flags are added or replaced. */
-export function commandWith(args: readonly string[], flags: Doubt['flags']): string {
+/** Returns the command line of `murmur` with these arguments, in which some flags are added, replaced or removed. */
+export function commandWith(args: readonly string[], flags: Doubt['flags'], needsPlaceholder = false): string {
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const isReplaced = (word = '') => word.startsWith('--') && word !== '--set' && word.slice(2) in flags;
   const isValue = (before = '') => isReplaced(before) && flags[before.slice(2)] !== true;
   const kept = args
     .slice(0, end)
     .filter((word, index) => word !== '--fresh' && !isReplaced(word.split('=')[0]) && !isValue(args[index - 1]));
-  const added = Object.entries(flags).flatMap(([name, value]) => (value === true ? `--${name}` : [`--${name}`, value]));
+  const added = Object.entries(flags).flatMap(([name, value]) => {
+    if (typeof value === 'string') return [`--${name}`, value];
+    return value ? `--${name}` : [];
+  });
   const script = args.slice(end);
-  if (!('lengths' in flags)) return join(['murmur', ...kept, ...added, ...script]);
+  if (!needsPlaceholder) return join(['murmur', ...kept, ...added, ...script]);
   const options = kept
     .flatMap((word) => /^(--baseline)=(.*)$/s.exec(word)?.slice(1) ?? word)
     .map((word, index, words) => (words[index - 1] === '--baseline' ? baselineWithPlaceholder(word) : word));
@@ -24,7 +27,7 @@ function baselineWithPlaceholder(command: string): string {
 }
 
 function withPlaceholder(script: readonly string[]): readonly string[] {
-  if (script.some((word) => word.includes(LENGTH_PLACEHOLDER))) return script;
+  if (hasPlaceholder(script)) return script;
   const index = lengthIndexIn(script);
   return index < 0
     ? [...script, '--epochs', LENGTH_PLACEHOLDER]

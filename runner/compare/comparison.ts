@@ -1,5 +1,6 @@
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
 import type { Point } from '../report/curves.ts';
+import type { RunWarning } from '../sinks/run-warnings.ts';
 import type { Progress } from './progress.ts';
 
 /** When a target was reached, in seconds. Scores are sparse and noisy, so the true time is only known to be in a range. */
@@ -23,6 +24,8 @@ export interface ReplicaResult extends Crossing {
   readonly finalScore: number | null;
   /** The standard deviation of that score. */
   readonly finalNoise: number;
+  /** The size of the final model's file, if one was saved. */
+  readonly fileBytes: number | null;
   readonly byTime: readonly Point[];
   readonly byBytes: readonly Point[];
 }
@@ -38,8 +41,13 @@ export interface Run {
   readonly learningRates: readonly Point[];
   readonly samplesPerStep: number;
   readonly samplesPerSecond: number | null;
-  /** The codes of the peers' warnings. */
-  readonly warnings: readonly string[];
+  readonly warningMessages: readonly Pick<RunWarning, 'code' | 'message'>[];
+  /** The real time that the run took when it was measured. */
+  readonly tookMs: number;
+  /** Set if a time limit has ended the run, so that a longer one would not train more. */
+  readonly isCutShort?: boolean;
+  /** For a scenario that has run as written, the length after which its dense weights met the target. */
+  readonly neededLength?: number | null;
 }
 
 export interface Trial {
@@ -48,18 +56,38 @@ export interface Trial {
   readonly length: number | null;
 }
 
-/** One way to train a workload, such as one machine, a swarm or a strategy. */
-export interface System<R extends Run = Run> {
+/** The lengths that a search may try, in the unit of `--lengths`. */
+export interface LengthRange {
+  readonly shortest: number;
+  readonly isWhole: boolean;
+  /** The length with which the workload runs as written. A script with a placeholder has none. */
+  readonly own: number | null;
+}
+
+/** Trains a workload in one way. */
+export interface Runner<R extends Run = Run> {
   readonly name: string;
-  /** Whether it is the one machine that the others have to beat. */
-  readonly isBaseline: boolean;
+  readonly range: LengthRange;
   /** Trains, unless the run is cached. Returns null if interrupted. */
   run(trial: Trial, label: string): Promise<R | null>;
 }
 
-export interface MeasuredSystem<R extends Run = Run> extends Omit<System, 'run'> {
-  /** The runs of each seed, from the shortest. */
+/** One machine, a swarm or a strategy. */
+export interface System<R extends Run = Run> {
+  readonly name: string;
+  /** Whether it is the one machine that the others have to beat. */
+  readonly isBaseline: boolean;
+  /** Whether it runs only after the others have their verdict. */
+  readonly isDeferred?: boolean;
+  /** A swarm trains all kinds of replica at once, but one machine needs a runner for each. */
+  readonly runners: readonly Runner<R>[];
+}
+
+export interface MeasuredSystem<R extends Run = Run> extends Pick<System, 'name' | 'isBaseline'> {
+  /** The runs of each seed. Those of one runner are ordered by length. */
   readonly seeds: readonly (readonly (R & Trial)[])[];
+  /** The runs of the workload as written, from which the searches have started. */
+  readonly firstRuns: readonly R[];
 }
 
 /** Something other than speed that can explain a result. */
@@ -68,8 +96,10 @@ export interface Doubt {
   readonly reason: string;
   /** What the user has to change before running the command again, if anything. */
   readonly advice?: string;
-  /** The flags that would settle it. See `commandWith`. */
-  readonly flags: Readonly<Record<string, string | true>>;
+  /** The flags that would settle it. False removes a flag. */
+  readonly flags: Readonly<Record<string, string | boolean>>;
+  /** Whether the script has to take `{length}`, so that its lengths can be searched. */
+  readonly needsPlaceholder?: boolean;
   /** The system whose result is in doubt. Defaults to all. */
   readonly system?: string;
   /** Whether it can only make that system look faster than it is. */
@@ -93,25 +123,33 @@ export interface Setting<R extends Run = Run, Json = object> {
   readonly firstSeed: number;
   /** What the runs' samples count. */
   readonly unit: 'samples' | 'steps';
-  /** The workload's own length, in the unit of `--lengths`. */
-  readonly length: number;
+  /** What a length counts. Only a script knows that of its own. */
+  readonly lengthUnit: 'epochs' | 'samples' | null;
   /** That of a script, which takes its length as an argument. */
   readonly command?: readonly string[];
   readonly systems: readonly System<R>[];
-  /** What settles a comparison whose scores are too far apart. */
-  readonly moreScores: Pick<Doubt, 'advice' | 'flags'>;
   review(systems: readonly MeasuredSystem<R>[]): Review<Json>;
+}
+
+/** Which runs a comparison makes. */
+export interface TrialPlan {
+  /** Null to add seeds until the verdict is clear. */
+  readonly seeds: number | null;
+  /** In ascending order. Only complete runs count, unless the list is empty. */
+  readonly lengths: readonly number[] | 'searched';
+  /** The real time in one setting after which no more seeds are added. */
+  readonly maxMinutes: number;
+  /** Whether seeds are also added to a clear verdict, until its times are precise. */
+  readonly refines: boolean;
+  /** Whether a replica's remaining seeds are skipped once it has too many misses for a mean. */
+  readonly skipsHopeless: boolean;
 }
 
 /** What an adapter makes of a scenario of the trainer, or of a script. */
 export interface ComparedWorkload<R extends Run = Run, Json = object> {
   /** It holds the runs, `compare.json` and `compare.html`. */
   readonly folder: string;
-  readonly seeds: number;
-  /** In ascending order. If there are any, only complete runs count. */
-  readonly lengths: readonly number[];
-  /** Whether a system's remaining seeds are skipped once it has too many misses for a mean. */
-  readonly skipsHopeless: boolean;
+  readonly plan: TrialPlan;
   /** The number of systems in all settings together. */
   readonly systems: number;
   /** Prepares each setting in turn, and releases it afterward. */
@@ -120,7 +158,9 @@ export interface ComparedWorkload<R extends Run = Run, Json = object> {
 
 /** The runs of one setting. */
 export interface Comparison<Json = object> extends Omit<Setting, 'systems' | 'review' | 'firstSeed'>, Review<Json> {
-  readonly lengths: readonly number[];
+  readonly plan: TrialPlan;
+  /** Whether the runs have used up `maxMinutes`. */
+  readonly isOutOfTime: boolean;
   readonly systems: readonly MeasuredSystem[];
 }
 
@@ -129,6 +169,7 @@ export interface GridOptions {
   readonly seed?: number | undefined;
   readonly seeds?: number | undefined;
   readonly lengths?: readonly number[] | undefined;
+  readonly maxMinutes?: number | undefined;
   readonly links?: readonly string[] | undefined;
   readonly steps?: readonly string[] | undefined;
   readonly strategies?: readonly string[] | undefined;

@@ -1,6 +1,7 @@
 import type { Comparison, Doubt } from './comparison.ts';
 import { extrapolatedSeconds } from './crossing.ts';
-import { finerLengths, longerLengths, ownLengths } from './lengths.ts';
+import { countsCompleteRuns } from './lengths.ts';
+import { missRemedy, seedRemedy } from './remedies.ts';
 import { costOf, type Row, type SeedResult } from './rows.ts';
 import { scheduleDoubt } from './schedules.ts';
 import { trimmedMean } from './trimmed-mean.ts';
@@ -9,12 +10,22 @@ import { trimmedMean } from './trimmed-mean.ts';
 const MIN_SPEED_UP = 1.1;
 /** Without a confidence interval, each seed needs this speed-up, which is more than seeds usually differ. */
 const CLEAR_SPEED_UP = 1.25;
-const MIN_SUGGESTED_SEEDS = 5;
+/** A search leaves a time's range narrower than this factor, unless the run is one of the shortest that are possible. */
+const SEARCHED_RANGE = 1.35;
+/** With fewer seeds, a confidence interval is too wide to say anything, so a range spans the seeds instead. */
+const MIN_SEEDS_FOR_INTERVAL = 3;
 
 export interface SpeedUp {
   readonly factor: number;
   /** Whether the other system has missed the target, so that it needs longer than it has trained. */
   readonly isLowerBound: boolean;
+}
+
+/** The speed-ups that the runs leave possible. */
+export interface SpeedUpRange {
+  readonly low: number;
+  /** Null if there is no upper bound. */
+  readonly high: number | null;
 }
 
 /** Whether one row is faster than another. That is only known if there are no doubts. */
@@ -31,21 +42,42 @@ export function speedUpOf(row: Row, other: Row): SpeedUp | null {
   return { factor: mean / row.seconds.mean, isLowerBound: other.seconds === null };
 }
 
-/** Compares two rows seed by seed. The answer has to hold wherever in their ranges the true times are. */
-export function contrast(comparison: Comparison, row: Row, other: Row): Contrast {
+export function speedUpRangeOf(comparison: Comparison, row: Row, other: Row): SpeedUpRange {
+  const pairs = pairsOf(comparison, row, other);
+  const [worst, best] = [pairs.map(worstRatio), pairs.map(bestRatio)];
+  const interval = (ratios: readonly number[]) =>
+    ratios.length >= MIN_SEEDS_FOR_INTERVAL ? trimmedMean(ratios.map(Math.log)) : null;
+  const low = Math.exp(interval(worst)?.low ?? Math.log(Math.min(...worst)));
+  const high = Math.exp(interval(best)?.high ?? Math.log(Math.max(...best)));
+  return { low: low || 0, high: Number.isFinite(high) ? high : null };
+}
+
+/** Returns the speed-up of one row over another with each seed. A miss counts with the time that it has trained. */
+export function measuredRatios(comparison: Comparison, row: Row, other: Row): number[] {
+  const secondsOf = ({ seconds, earliest }: SeedResult) => seconds ?? earliest;
+  return pairsOf(comparison, row, other).map(([own, theirs]) => secondsOf(theirs) / secondsOf(own));
+}
+
+function pairsOf({ target }: Comparison, row: Row, other: Row): Pair[] {
   const bounded = (result: SeedResult) =>
     result.seconds !== null || result.isNoisy || result.run.length !== null
       ? result
-      : { ...result, earliest: Math.max(result.earliest, extrapolatedSeconds(result.byTime, comparison.target)) };
-  const pairs = row.results.flatMap((own) =>
+      : { ...result, earliest: Math.max(result.earliest, extrapolatedSeconds(result.byTime, target)) };
+  return row.results.flatMap((own) =>
     other.results.filter(({ run }) => run.seed === own.run.seed).map((each): Pair => [bounded(own), bounded(each)]),
   );
+}
+
+/** Compares two rows seed by seed. The answer has to hold wherever in their ranges the true times are. */
+export function contrast(comparison: Comparison, row: Row, other: Row): Contrast {
+  const pairs = pairsOf(comparison, row, other);
   const isFaster = showGain(pairs.map(worstRatio));
   const isDecided = isFaster || showNoGain(pairs.map(bestRatio));
   const applies = ({ system = row.system.name, onlyFlatters }: Doubt) =>
     system === row.system.name && (isFaster || !isDecided || !onlyFlatters);
-  const schedule =
-    comparison.lengths.length === 0 ? scheduleDoubt(comparison, row, other, isDecided && !isFaster) : null;
+  const schedule = countsCompleteRuns(comparison)
+    ? null
+    : scheduleDoubt(comparison, row, other, isDecided && !isFaster);
   const doubts = [...comparison.doubts.filter(applies), ...(schedule ? [schedule] : [])];
   return { isFaster, doubts: isDecided || doubts.length > 0 ? doubts : [whyUndecided(comparison, row, other, pairs)] };
 }
@@ -68,45 +100,40 @@ function showNoGain(ratios: readonly number[]): boolean {
 }
 
 function whyUndecided(comparison: Comparison, row: Row, other: Row, pairs: readonly Pair[]): Doubt {
-  const { target, lengths, moreScores } = comparison;
+  const { target, plan, command } = comparison;
   const missing = [row, other].find(({ seconds }) => seconds === null);
   if (missing !== undefined) {
     const reason = `the training of ${missing.name} ends before the target, and too soon to compare`;
-    return { code: 'RUN_TOO_SHORT', reason, flags: longerLengths(comparison) };
+    return { code: 'RUN_TOO_SHORT', reason, ...missRemedy(comparison) };
   }
   const isOpen = (pair: Pair) =>
     (worstRatio(pair) < MIN_SPEED_UP && !(bestRatio(pair) < MIN_SPEED_UP)) ||
     (worstRatio(pair) < CLEAR_SPEED_UP && measuredRatio(pair) >= CLEAR_SPEED_UP);
-  const open = pairs.filter(isOpen);
+  const isCoarse = ({ earliest, latest }: SeedResult) =>
+    plan.lengths !== 'searched' || latest > SEARCHED_RANGE * earliest;
+  const open = pairs.filter((pair) => isOpen(pair) && pair.some(isCoarse));
+  const names = `${row.name} and ${other.name}`;
   if (2 * open.length <= pairs.length) {
-    const flags = { seeds: `${Math.max(MIN_SUGGESTED_SEEDS, 2 * pairs.length)}` };
-    return {
-      code: 'SEED_SPREAD',
-      reason: `the spread of seeds can explain the difference between ${row.name} and ${other.name}`,
-      flags,
-    };
+    const reason = `the spread of seeds can explain the difference between ${names}`;
+    return { code: 'SEED_SPREAD', reason, ...seedRemedy(comparison, pairs.length) };
   }
-  const range = rangeText(Math.min(...open.map(worstRatio)), Math.max(...open.map(bestRatio)));
-  const effect = `the speed-up of ${row.name} over ${other.name} may be ${range}`;
   if (open.flat().some(({ isNoisy }) => isNoisy)) {
+    const reason = `${target.metric} is too noisy to compare ${names}`;
     const advice = 'log a validation score under that name, also after finish';
-    return {
-      code: 'SCORES_NOISY',
-      reason: `${target.metric} is so noisy that ${effect}`,
-      advice,
-      flags: lengths.length > 0 ? {} : ownLengths(comparison),
-    };
+    return { code: 'SCORES_NOISY', reason, advice, flags: {}, needsPlaceholder: !countsCompleteRuns(comparison) };
   }
-  if (lengths.length > 0)
-    return {
-      code: 'LENGTHS_SPARSE',
-      reason: `with other lengths, ${effect}`,
-      flags: finerLengths(comparison, open.flat()),
-    };
-  return { code: 'SCORES_SPARSE', reason: `the scores are so far apart that ${effect}`, ...moreScores };
-}
-
-function rangeText(low: number, high: number): string {
-  if (!Number.isFinite(high)) return low > 0 ? `as low as ${low.toFixed(1)}` : 'anything';
-  return `anywhere from ${low.toFixed(1)} to ${high.toFixed(1)}`;
+  if (!countsCompleteRuns(comparison)) {
+    const reason = `the scores are too far apart to compare ${names}`;
+    return { code: 'SCORES_SPARSE', reason, advice: `log ${target.metric} more often`, flags: {} };
+  }
+  const reason = `the lengths are too far apart to compare ${names}`;
+  if (plan.lengths !== 'searched') return { code: 'LENGTHS_SPARSE', reason, flags: { lengths: false } };
+  if (command !== undefined)
+    return { code: 'LENGTHS_SPARSE', reason, advice: "count the script's length in steps", flags: {} };
+  return {
+    code: 'TARGET_TRIVIAL',
+    reason: 'a few steps reach the target',
+    advice: 'choose a harder target',
+    flags: {},
+  };
 }

@@ -1,12 +1,14 @@
-import { formatBytes, formatCount, formatList, formatQuantity, formatSeconds } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatList, formatSeconds } from '../../src/support/format.ts';
 import { formatLogged } from '../summary/logged-values.ts';
 import { rangeText } from '../summary/simulation-lines.ts';
+import { isRoutine } from '../summary/warning-lines.ts';
 import type { Comparison } from './comparison.ts';
-import { type SpeedUp, speedUpOf } from './contrast.ts';
-import { costOf, type Row, rowsOf } from './rows.ts';
+import { contrast, type SpeedUp, type SpeedUpRange, speedUpOf, speedUpRangeOf } from './contrast.ts';
+import { countsCompleteRuns } from './lengths.ts';
+import { baselineOf, costOf, type Row, rowsOf } from './rows.ts';
 import { scheduleWarning } from './schedules.ts';
 import { type Estimate, trimmedMean } from './trimmed-mean.ts';
-import { type Verdict, verdictOf } from './verdict.ts';
+import { outcomeOf, speedUpRangeText, type Verdict, verdictOf } from './verdict.ts';
 
 /** The results of one kind of replica of one system. A cost is null if too many seeds have missed the target. */
 export interface RowResult {
@@ -20,17 +22,25 @@ export interface RowResult {
   readonly seconds: Estimate | null;
   /** Null without one machine that has the same kind of replica. */
   readonly speedUp: SpeedUp | null;
+  /** The speed-ups that the seeds and lengths leave possible. Null without such a machine, and for that machine itself. */
+  readonly speedUpRange: SpeedUpRange | null;
+  /** The verdict on this row alone, against that machine. Null in the same cases. */
+  readonly outcome: 'pays' | 'does-not-pay' | 'cannot-tell' | null;
   /** The shortest length that has met the target, for each seed that has one. */
   readonly lengths: readonly number[];
   readonly bytes: number | null;
   readonly samples: number | null;
   readonly finalScore: number | null;
+  /** The size of the model file, if one was saved. */
+  readonly fileBytes: number | null;
 }
 
 /** The keys of `compare.json` that all workloads have. */
 export interface Findings extends Verdict {
   /** The table, with one row per system and kind of replica. */
   readonly rows: readonly RowResult[];
+  /** What the rows' lengths count. Null for a script. */
+  readonly lengthUnit: Comparison['lengthUnit'];
   /** What may distort the results, including the peers' own warnings. */
   readonly warnings: readonly string[];
   /** Sentences on the method. */
@@ -39,32 +49,39 @@ export interface Findings extends Verdict {
 
 export function findingsOf(comparison: Comparison, args: readonly string[]): Findings {
   const rows = rowsOf(comparison);
-  const baseline = rows.find(({ system }) => system.isBaseline);
-  const warnings = comparison.systems.flatMap(({ name, seeds }) => {
-    const codes = [...new Set(seeds.flat().flatMap((run) => run.warnings))];
-    return codes.length === 0 ? [] : `With ${name}, peers warned of ${formatList(codes)}; see the runs' folders.`;
-  });
-  const seeds = Math.max(...rows.map(({ results }) => results.length));
+  const seeds = rangeText(rows.map(({ results }) => results.length));
   const notes = [
-    comparison.lengths.length > 0
+    countsCompleteRuns(comparison)
       ? 'Each time is that of the shortest complete run that meets the target, with join and finish.'
       : 'Times count from the first step.',
-    seeds === 1
-      ? 'There was one seed; pass --seeds for more.'
-      : `Figures are means of ${formatQuantity(seeds, 'seed')}.`,
+    seeds === '1' ? 'There was one seed; pass --seeds for more.' : `Figures are means of ${seeds} seeds.`,
   ];
   const verdict = verdictOf(comparison, args);
-  const schedule = verdict.outcome === 'pays' ? scheduleWarning(baseline!, rows) : null;
+  const schedule = verdict.outcome === 'pays' ? scheduleWarning(rows[0]!, rows) : null;
   return {
     ...verdict,
-    rows: rows.map((row) => resultOf(row, baseline)),
-    warnings: [...new Set(comparison.warnings), ...(schedule === null ? [] : [schedule]), ...warnings],
+    rows: rows.map((row) => resultOf(comparison, row, baselineOf(row, rows))),
+    lengthUnit: comparison.lengthUnit,
+    warnings: [...new Set(comparison.warnings), ...(schedule === null ? [] : [schedule]), ...runWarnings(rows)],
     notes: [...notes, ...comparison.notes],
   };
 }
 
-function resultOf(row: Row, baseline: Row | undefined): RowResult {
+/** Returns the warnings of the runs that the times come from. Runs that a search has discarded are often far too short. */
+function runWarnings(rows: readonly Row[]): string[] {
+  const byCode = new Map<string, { readonly message: string; readonly systems: Set<string> }>();
+  for (const { system, results } of rows) {
+    for (const { code, message } of results.flatMap(({ run }) => run.warningMessages)) {
+      if (!isRoutine(code) && !byCode.has(code)) byCode.set(code, { message, systems: new Set() });
+      byCode.get(code)?.systems.add(system.name);
+    }
+  }
+  return [...byCode].map(([code, { message, systems }]) => `With ${formatList([...systems])}, ${message} (${code}).`);
+}
+
+function resultOf(comparison: Comparison, row: Row, baseline: Row | undefined): RowResult {
   const { name, system, replica, results, seconds } = row;
+  const rival = baseline === row ? undefined : baseline;
   const reached = results.filter((result) => result.seconds !== null);
   return {
     name,
@@ -74,15 +91,23 @@ function resultOf(row: Row, baseline: Row | undefined): RowResult {
     reached: reached.length,
     seconds,
     speedUp: baseline ? speedUpOf(row, baseline) : null,
+    speedUpRange: rival ? speedUpRangeOf(comparison, row, rival) : null,
+    outcome: rival ? outcomeOf(contrast(comparison, row, rival)) : null,
     lengths: reached.flatMap(({ run }) => run.length ?? []),
     bytes: costOf(results, ({ bytes }) => bytes)?.mean ?? null,
     samples: costOf(results, ({ samples }) => samples)?.mean ?? null,
     finalScore: trimmedMean(results.flatMap(({ finalScore }) => finalScore ?? []))?.mean ?? null,
+    fileBytes: trimmedMean(results.flatMap(({ fileBytes }) => fileBytes ?? []))?.mean ?? null,
   };
 }
 
-/** Returns the table with its header. Empty columns are dropped, and so is a speed-up that cannot be trusted. */
-export function tableOf({ target, unit }: Comparison, { rows, outcome }: Findings): string[][] {
+/** Returns the table with its header. Empty columns are dropped, and a speed-up that is in doubt is shown as a range. */
+export function tableOf({ target, unit, lengthUnit }: Comparison, { rows, outcome }: Findings): string[][] {
+  const speedUpText = ({ speedUp, speedUpRange, outcome: own }: RowResult) => {
+    if ((own ?? outcome) === 'cannot-tell') return speedUpRange && speedUpRangeText(speedUpRange);
+    return speedUp && `${speedUp.isLowerBound ? '> ' : ''}${speedUp.factor.toFixed(2)}`;
+  };
+  const isCompressed = rows.some(({ replica }) => replica !== null);
   const columns: [title: string, cellOf: (row: RowResult) => string | null][] = [
     ['system', ({ name }) => name],
     ['time to target', ({ seconds }) => (seconds ? formatSeconds(seconds.mean) : 'not reached')],
@@ -91,14 +116,14 @@ export function tableOf({ target, unit }: Comparison, { rows, outcome }: Finding
       ({ seconds }) =>
         seconds?.low == null ? null : `${formatSeconds(seconds.low)} to ${formatSeconds(seconds.high)}`,
     ],
+    ['speed-up', speedUpText],
     [
-      'speed-up',
-      ({ speedUp }) =>
-        speedUp && outcome !== 'cannot-tell' ? `${speedUp.isLowerBound ? '> ' : ''}${speedUp.factor.toFixed(2)}` : null,
+      lengthUnit ? `length (${lengthUnit})` : 'length',
+      ({ lengths }) => (lengths.length > 0 ? rangeText(lengths) : null),
     ],
-    ['length', ({ lengths }) => (lengths.length > 0 ? rangeText(lengths) : null)],
     ['reached', ({ reached, seeds }) => `${reached} of ${seeds}`],
     [`final ${target.metric}`, ({ finalScore }) => formatLogged(finalScore)],
+    ['model file', ({ fileBytes }) => (isCompressed && fileBytes ? formatBytes(fileBytes) : null)],
     ['sent', ({ bytes }) => (bytes === null ? null : formatBytes(bytes))],
     [unit, ({ samples }) => (samples === null ? null : formatCount(samples))],
   ];

@@ -5,11 +5,13 @@ import { peerColors } from '../report/colors.ts';
 import { curvesFigure, type Point } from '../report/curves.ts';
 import type { Figure } from '../report/figure.ts';
 import { overPeers } from '../report/over-peers.ts';
-import { escapeHtml, figureSection, page, table } from '../report/page.ts';
+import { escapeHtml, figureSection, foldedFigures, page, table, warningList } from '../report/page.ts';
+import { sizeFigure } from '../report/plots/file-size.ts';
 import { bytes, type Quantity, rate, runTime, samples, steps } from '../report/quantity.ts';
 import { spread } from '../summary/summary.ts';
 import type { Comparison } from './comparison.ts';
 import { type Findings, tableOf } from './findings.ts';
+import { countsCompleteRuns } from './lengths.ts';
 import { costOf, type Row, rowsOf, type SeedResult } from './rows.ts';
 
 const SENT = bytes('bytes sent by all peers');
@@ -29,19 +31,21 @@ export function comparisonPage(sections: readonly Section[]): string {
 function sectionOf({ comparison, findings }: Section): string {
   const { verdict, command, warnings, notes } = findings;
   const [head, ...rows] = tableOf(comparison, findings);
+  const { results, details } = figuresOf(comparison, findings);
   return [
     `<h1>${escapeHtml(comparison.title)}</h1>`,
     `<p><strong>${escapeHtml(command === null ? verdict : verdict.slice(0, -command.length))}</strong></p>`,
     ...(command === null ? [] : [`<p><code>${escapeHtml(command)}</code></p>`]),
-    ...warnings.map((warning) => `<p><strong>Warning:</strong> ${escapeHtml(warning)}</p>`),
+    warningList(warnings),
     table(head!, rows),
-    `<p>${escapeHtml(notes.join(' '))}</p>`,
-    ...figuresOf(comparison).map(figureSection),
+    `<p><br>${escapeHtml(notes.join(' '))}</p>`,
+    ...results.map(figureSection),
+    foldedFigures('Bytes and efficiency', details),
   ].join('\n');
 }
 
-function figuresOf(comparison: Comparison): Figure[] {
-  const { unit, lengths, target } = comparison;
+function figuresOf(comparison: Comparison, findings: Findings): Record<'results' | 'details', Figure[]> {
+  const { unit, target } = comparison;
   const metric = printable(target.metric);
   const rows = rowsOf(comparison);
   const colors = peerColors(rows.length);
@@ -62,35 +66,50 @@ function figuresOf(comparison: Comparison): Figure[] {
     };
     return barsFigure(title, x, rows.map(barOf));
   };
-  const median =
-    (key: 'byTime' | 'byBytes') =>
-    ({ results }: Row) => [
-      overPeers(
-        results.map((result) => result[key]),
-        (values) => spread(values)!.median,
+  const curves = (key: 'byTime' | 'byBytes', by: string, x: Quantity): Figure[] => {
+    if (!countsCompleteRuns(comparison)) {
+      const median = ({ results }: Row) =>
+        overPeers(
+          results.map((result) => result[key]),
+          (values) => spread(values)!.median,
+        );
+      return [scoresFigure(comparison, `Median ${metric} vs. ${by}`, x, (row) => [median(row)])];
+    }
+    if (rows.every(({ system }) => system.firstRuns.length === 0)) return [];
+    const firstCurves = ({ system, replica }: Row) =>
+      system.firstRuns.flatMap(({ replicas }) =>
+        replicas.filter((each) => each.replica === replica).map((each) => each[key]),
+      );
+    return [scoresFigure(comparison, `The scenario as written: ${metric} vs. ${by}`, x, firstCurves)];
+  };
+  const byLength = ({ results }: Row) => results.map((result) => result.byLength);
+  const sizes = findings.rows.map(({ name, fileBytes, finalScore }, index) => ({
+    label: name,
+    color: colors[index]!,
+    points: fileBytes && finalScore !== null ? [{ x: fileBytes, y: finalScore }] : [],
+  }));
+  const hasSizes = rows.some(({ replica }) => replica !== null) && sizes.some(({ points }) => points.length > 0);
+  return {
+    results: [
+      bars('Time to target', runTime, ({ seconds }) => seconds, formatSeconds),
+      ...curves('byTime', 'time', runTime),
+      ...(countsCompleteRuns(comparison)
+        ? [scoresFigure(comparison, `Complete runs: final ${metric} vs. time`, runTime, byLength, true)]
+        : []),
+      ...(hasSizes ? [sizeFigure({ name: metric, units: [[1, '']] }, target.value, sizes)] : []),
+    ],
+    details: [
+      ...curves('byBytes', 'bytes sent', SENT),
+      bars('Bytes sent to target', SENT, (result) => result.bytes, formatBytes),
+      bars(
+        `Statistical efficiency: ${unit} to target`,
+        { samples, steps }[unit],
+        (result) => result.samples,
+        formatCount,
       ),
-    ];
-  return [
-    bars('Time to target', runTime, ({ seconds }) => seconds, formatSeconds),
-    ...(lengths.length > 0
-      ? [
-          scoresFigure(comparison, `Final ${metric} vs. time`, runTime, ({ results }) =>
-            results.map(({ byLength }) => byLength),
-          ),
-        ]
-      : [
-          scoresFigure(comparison, `Median ${metric} vs. time`, runTime, median('byTime')),
-          scoresFigure(comparison, `Median ${metric} vs. bytes sent`, SENT, median('byBytes')),
-        ]),
-    bars('Bytes sent to target', SENT, (result) => result.bytes, formatBytes),
-    bars(
-      `Statistical efficiency: ${unit} to target`,
-      { samples, steps }[unit],
-      (result) => result.samples,
-      formatCount,
-    ),
-    bars(`Hardware efficiency: ${unit} per second`, rate(unit), ({ run }) => run.samplesPerSecond, formatCount),
-  ];
+      bars(`Hardware efficiency: ${unit} per second`, rate(unit), ({ run }) => run.samplesPerSecond, formatCount),
+    ],
+  };
 }
 
 function scoresFigure(
@@ -98,11 +117,11 @@ function scoresFigure(
   title: string,
   x: Quantity,
   curvesOf: (row: Row) => readonly (readonly Point[])[],
+  hasDots = false,
 ): Figure {
   const { metric, value } = comparison.target;
   const rows = rowsOf(comparison);
   const legend = peerColors(rows.length).map((color, index) => ({ label: rows[index]!.name, color }));
-  const hasDots = comparison.lengths.length > 0;
   const curves = rows.flatMap((row, index) =>
     curvesOf(row).map((points) => ({
       ...legend[index]!,

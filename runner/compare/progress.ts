@@ -1,4 +1,4 @@
-import { formatBytes, formatSeconds } from '../../src/support/format.ts';
+import { formatBytes, formatList, formatSeconds } from '../../src/support/format.ts';
 import type { ProgressOutput } from '../sinks/live-view.ts';
 import { formatLogged } from '../summary/logged-values.ts';
 
@@ -14,13 +14,18 @@ export class Progress {
     this.#output = output;
   }
 
-  /** Adds to the total. Runs that are skipped count as negative. */
-  expect(runs: number): void {
+  /** Sets how many runs are still to come, including the next one. */
+  expectRemaining(runs: number): void {
+    this.#expected = this.#finished + runs;
+  }
+
+  /** Adds to them. */
+  expectMore(runs: number): void {
     this.#expected += runs;
   }
 
-  /** @param source The run's duration in milliseconds, or why it took none. */
-  report(label: string, result: string, source: number | 'cached' | 'extrapolated'): void {
+  /** @param source The run's duration in milliseconds, unless it was reused. */
+  report(label: string, result: string, source: number | 'cached'): void {
     this.#finished++;
     if (typeof source === 'number') {
       this.#trained++;
@@ -28,7 +33,7 @@ export class Progress {
     }
     const leftMs = ((this.#expected - this.#finished) * this.#trainedMs) / this.#trained;
     const left = leftMs > 0 ? `, about ${formatSeconds(leftMs / 1000)} left` : '';
-    const origin = typeof source === 'number' ? '' : `, ${source === 'cached' ? 'reused from an earlier run' : source}`;
+    const origin = typeof source === 'number' ? '' : ', reused from an earlier run';
     this.#output.write(`${label}: ${result}${origin} (${this.#finished} of ${this.#expected}${left})\n`);
   }
 }
@@ -37,6 +42,7 @@ export function reachedText(seconds: number | null, bytes: number | null): strin
   return seconds === null ? 'missed the target' : `${formatSeconds(seconds)}, ${formatBytes(bytes)}`;
 }
 
-export function completedText(seconds: number, finalScore: number | null): string {
-  return `a final score of ${formatLogged(finalScore)} after ${formatSeconds(seconds)}`;
+export function completedText(seconds: number, finalScores: readonly (number | null)[]): string {
+  const scores = finalScores.length === 1 ? 'a final score' : 'final scores';
+  return `${scores} of ${formatList(finalScores.map(formatLogged))} after ${formatSeconds(seconds)}`;
 }

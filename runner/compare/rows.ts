@@ -13,24 +13,39 @@ export interface SeedResult<R extends Run = Run> extends ReplicaResult {
 }
 
 /** One kind of replica of one system. */
-export interface Row {
+export interface Row<R extends Run = Run> {
   readonly name: string;
-  readonly system: MeasuredSystem;
+  readonly system: MeasuredSystem<R>;
   readonly replica: string | null;
-  readonly results: readonly SeedResult[];
+  readonly results: readonly SeedResult<R>[];
   /** Null if too many seeds have missed the target. */
   readonly seconds: Estimate | null;
+  /** Whether it has so many misses that it gets no more seeds. */
+  readonly isHopeless: boolean;
 }
 
-export function rowsOf({ systems, target }: Pick<Comparison, 'systems' | 'target'>): Row[] {
+export function rowsOf<R extends Run>({
+  systems,
+  target,
+  plan,
+}: Pick<Comparison, 'target' | 'plan'> & { readonly systems: readonly MeasuredSystem<R>[] }): Row<R>[] {
   const areDense = systems.flatMap(replicasOf).every((replica) => replica === null);
   return systems.flatMap((system) =>
     replicasOf(system).map((replica) => {
-      const results = system.seeds.flatMap((runs) => resultOf(runs, target, replica) ?? []);
+      const all = system.seeds.flatMap((runs) => resultOf(runs, target, replica) ?? []);
+      // A trimmed mean tolerates one miss. Later runs only serve the system's other replicas.
+      const secondMiss = plan.skipsHopeless ? all.filter(({ seconds }) => seconds === null)[1] : undefined;
+      const results = secondMiss === undefined ? all : all.slice(0, all.indexOf(secondMiss) + 1);
       const name = areDense ? system.name : `${system.name} (${replica ?? 'dense'})`;
-      return { name, system, replica, results, seconds: costOf(results, ({ seconds }) => seconds) };
+      const seconds = costOf(results, (result) => result.seconds);
+      return { name, system, replica, results, seconds, isHopeless: secondMiss !== undefined };
     }),
   );
+}
+
+/** Returns the row of one machine with the same kind of replica, if there is one. */
+export function baselineOf({ replica }: Row, rows: readonly Row[]): Row | undefined {
+  return rows.find((row) => row.system.isBaseline && row.replica === replica);
 }
 
 /** Estimates a cost over the seeds. That of a miss is null, and counts as infinite. */

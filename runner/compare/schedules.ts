@@ -1,6 +1,5 @@
 import type { Comparison, Doubt, Run } from './comparison.ts';
 import { shortfallOf } from './crossing.ts';
-import { ownLengths } from './lengths.ts';
 import type { Row, SeedResult } from './rows.ts';
 
 /** Runs have one schedule if their learning rates, or else their steps, differ by less than this fraction of the peak. */
@@ -8,10 +7,10 @@ const TOLERANCE = 0.1;
 /** A rate that halves within this last fraction of the steps to the target has probably caused the crossing. */
 const SUDDEN_DECAY = 0.1;
 
-/** A score improves when the learning rate decays, so the schedule may decide when a run crosses the target. */
+/** A score improves when the learning rate decays, so the schedule may decide when a script without `{length}` crosses the target. */
 export function scheduleDoubt(comparison: Comparison, row: Row, other: Row, showsNoGain: boolean): Doubt | null {
   const [own, theirs] = [row.results[0]!, other.results[0]!];
-  const doubt = (reason: string) => ({ code: 'SCHEDULES_DIFFER', reason, flags: ownLengths(comparison) });
+  const doubt = (reason: string) => ({ code: 'SCHEDULES_DIFFER', reason, flags: {}, needsPlaceholder: true });
   const steps = `${Math.round(own.run.steps)} and ${Math.round(theirs.run.steps)} steps`;
   const names = `${row.name} and ${other.name}`;
   if (own.run.learningRates.length === 0 || theirs.run.learningRates.length === 0) {
@@ -43,7 +42,7 @@ export function scheduleWarning(baseline: Row, rows: readonly Row[]): string | n
   const [alone] = baseline.results;
   if (alone!.run.length !== null || !rows.some(({ results }) => crossesAfterDecay(alone!, results[0]!))) return null;
   const problem = `The learning rate of ${baseline.name} has decayed by the time that it reaches the target`;
-  return `${problem}, so the speed-up may be smaller with --lengths.`;
+  return `${problem}, so the speed-up may be smaller if the script takes {length}.`;
 }
 
 /** Whether one run reaches the target with less than half of the relative learning rate with which another does. */

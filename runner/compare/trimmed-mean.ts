@@ -6,12 +6,7 @@ export interface Estimate {
 }
 
 /** The minimum number of runs for dropping the fastest and the slowest. */
-const MIN_RUNS_TO_TRIM = 5;
-
-/** Whether further runs are pointless, because a trimmed mean of `all` runs tolerates only one miss. */
-export function isSettled(values: readonly number[], all: number): boolean {
-  return all >= MIN_RUNS_TO_TRIM && values.filter((value) => !Number.isFinite(value)).length > 1;
-}
+export const MIN_RUNS_TO_TRIM = 5;
 
 /**
  * The mean without the smallest and largest value, as in MLPerf Training. A miss counts as infinity, so one miss among
@@ -32,6 +27,12 @@ export function trimmedMean(values: readonly number[]): Estimate | null {
   const variance = winsorized.reduce((sum, value) => sum + (value - center) ** 2, 0) / (winsorized.length - 1);
   const margin = (studentT(kept.length - 1) * Math.sqrt(variance * winsorized.length)) / kept.length;
   return { mean, low: mean - margin, high: mean + margin };
+}
+
+/** The standard error of the plain mean. It needs two values. */
+export function standardError(values: readonly number[]): number {
+  const mean = meanOf(values);
+  return Math.sqrt(meanOf(values.map((value) => (value - mean) ** 2)) / (values.length - 1));
 }
 
 function meanOf(values: readonly number[]): number {

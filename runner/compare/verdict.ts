@@ -2,9 +2,10 @@ import { formatList, formatSeconds } from '../../src/support/format.ts';
 import { goalText } from '../summary/logged-values.ts';
 import { commandWith } from './command-line.ts';
 import type { Comparison, Doubt } from './comparison.ts';
-import { contrast, speedUpOf } from './contrast.ts';
-import { lengthsAdvice, longerLengths } from './lengths.ts';
-import { type Row, rowsOf } from './rows.ts';
+import { type Contrast, contrast, type SpeedUpRange, speedUpOf, speedUpRangeOf } from './contrast.ts';
+import { placeholderAdvice } from './lengths.ts';
+import { missRemedy } from './remedies.ts';
+import { baselineOf, type Row, rowsOf } from './rows.ts';
 
 /** The answer of a comparison. */
 export interface Verdict {
@@ -26,15 +27,46 @@ export function verdictOf(comparison: Comparison, args: readonly string[]): Verd
   if ('outcome' in answer) return { ...answer, reasons: [], command: null };
   const doubts = answer.filter(({ code }, index) => answer.findIndex((each) => each.code === code) === index);
   const flags: Doubt['flags'] = Object.assign({}, ...doubts.map((doubt) => doubt.flags));
-  const steps = [...doubts.map(({ advice }) => advice), lengthsAdvice(comparison, flags, args)].filter(Boolean);
-  const command = commandWith(args, flags);
+  const needsPlaceholder = doubts.some((doubt) => doubt.needsPlaceholder);
+  const steps = [
+    ...doubts.map(({ advice }) => advice),
+    needsPlaceholder && placeholderAdvice(comparison.command ?? [], args),
+  ].filter(Boolean);
+  const command = commandWith(args, flags, needsPlaceholder);
   const remedy = [...new Set(steps), `${steps.length > 0 ? 'then ' : ''}run: ${command}`].join('; ');
+  const reasons = doubts.map(({ reason }) => reason).join('. Also, ');
   return {
     outcome: 'cannot-tell',
-    verdict: `Cannot tell: ${doubts.map(({ reason }) => reason).join('. Also, ')}. To settle it, ${remedy}`,
+    verdict: [`Cannot tell: ${reasons}.`, ...rangeSentence(comparison), `To settle it, ${remedy}`].join(' '),
     reasons: doubts.map(({ code }) => code),
     command,
   };
+}
+
+export function outcomeOf({ isFaster, doubts }: Contrast): 'pays' | 'does-not-pay' | 'cannot-tell' {
+  if (doubts.length > 0) return 'cannot-tell';
+  return isFaster ? 'pays' : 'does-not-pay';
+}
+
+export function speedUpRangeText({ low, high }: SpeedUpRange): string | null {
+  if (high === null) return low > 0 ? `at least ${low.toFixed(2)}` : null;
+  return low > 0 ? `${low.toFixed(2)} to ${high.toFixed(2)}` : `at most ${high.toFixed(2)}`;
+}
+
+/** States the range of the speed-up of the fastest swarm, or of the fastest strategy over the next. */
+function rangeSentence(comparison: Comparison): string[] {
+  const rows = byTime(rowsOf(comparison));
+  for (const row of rows.filter(({ system }) => !system.isBaseline)) {
+    const other = baselineOf(row, rows) ?? rows.find((each) => each !== row && each.replica === row.replica);
+    const range = other && speedUpRangeText(speedUpRangeOf(comparison, row, other));
+    if (range) return [`As measured, the speed-up of ${row.name} over ${other.name} is ${range}.`];
+  }
+  return [];
+}
+
+function byTime(rows: readonly Row[]): Row[] {
+  const secondsOf = ({ seconds }: Row) => seconds?.mean ?? Number.MAX_VALUE;
+  return rows.toSorted((a, b) => secondsOf(a) - secondsOf(b));
 }
 
 function answerOf(comparison: Comparison): Answer {
@@ -42,62 +74,51 @@ function answerOf(comparison: Comparison): Answer {
   if (general.length > 0) return general;
   const goal = goalText(comparison.target);
   const all = rowsOf(comparison);
-  const baseline = comparison.systems.length > 1 ? all.find(({ system }) => system.isBaseline) : undefined;
-  const { replica } = baseline ?? all.find(({ seconds }) => seconds !== null) ?? all[0]!;
-  const secondsOf = ({ seconds }: Row) => seconds?.mean ?? Number.MAX_VALUE;
-  const rows = all.filter((row) => row.replica === replica).sort((a, b) => secondsOf(a) - secondsOf(b));
-  const others = rows.filter((row) => row !== baseline);
+  const hasBaseline = comparison.systems.length > 1 && all.some(({ system }) => system.isBaseline);
+  const { replica } = all.find(({ seconds }) => seconds !== null) ?? all[0]!;
+  const rows = byTime(all.filter((row) => (hasBaseline ? baselineOf(row, all) : row.replica === replica)));
+  const others = rows.filter(({ system }) => !(hasBaseline && system.isBaseline));
   const fastest = rows[0]!;
-  if (fastest.seconds?.mean === 0)
-    return [
-      {
-        code: 'TARGET_TRIVIAL',
-        reason: `the untrained model already has ${goal}`,
-        advice: 'choose a harder target',
-        flags: {},
-      },
-    ];
-  const unlike = all.find((row) => row.replica !== replica && (row.seconds !== null || others.length === 0));
-  if (unlike !== undefined && (fastest.seconds === null || others.length === 0)) {
-    const reason = `${unlike.name} cannot be compared with ${(baseline ?? fastest).name}, and no other replica in a swarm reaches ${goal}`;
-    return [
-      {
-        code: 'REPLICAS_DIFFER',
-        reason,
-        advice: 'write a COMMAND that trains that kind of replica on one machine',
-        flags: { baseline: 'COMMAND' },
-      },
-    ];
+  if (fastest.seconds?.mean === 0) {
+    const reason = `the untrained model already has ${goal}`;
+    return [{ code: 'TARGET_TRIVIAL', reason, advice: 'choose a harder target', flags: {} }];
   }
-  if (fastest.seconds === null)
-    return [
-      {
-        code: 'RUN_TOO_SHORT',
-        reason: `no system reaches ${goal} in enough runs to be timed`,
-        flags: longerLengths(comparison),
-      },
-    ];
-  return baseline ? againstBaseline(comparison, others, baseline) : amongStrategies(comparison, fastest, rows.slice(1));
+  const unlike = all.find((row) => !rows.includes(row) && (row.seconds !== null || others.length === 0));
+  if (unlike !== undefined && (fastest.seconds === null || others.length === 0)) {
+    const reason = `${unlike.name} cannot be compared with ${all[0]!.name}, and no other replica in a swarm reaches ${goal}`;
+    const advice = 'write a COMMAND that trains that kind of replica on one machine';
+    return [{ code: 'REPLICAS_DIFFER', reason, advice, flags: { baseline: 'COMMAND' } }];
+  }
+  if (fastest.seconds === null) {
+    const reason = `no system reaches ${goal} in enough runs to be timed`;
+    return [{ code: 'RUN_TOO_SHORT', reason, ...missRemedy(comparison) }];
+  }
+  return hasBaseline ? againstBaselines(comparison, rows) : amongStrategies(comparison, fastest, rows.slice(1));
 }
 
-function againstBaseline(comparison: Comparison, swarms: readonly Row[], baseline: Row): Answer {
-  const contrasts = swarms.map((row) => ({ row, ...contrast(comparison, row, baseline) }));
-  const paying = contrasts.filter(({ isFaster, doubts }) => isFaster && doubts.length === 0).map(({ row }) => row);
+/** Compares each row with one machine that has the same kind of replica. A kind with which no system reaches the target is only named. */
+function againstBaselines(comparison: Comparison, rows: readonly Row[]): Answer {
+  const isTimed = ({ replica }: Row) => rows.some((row) => row.replica === replica && row.seconds !== null);
+  const contrasts = rows
+    .filter((row) => !row.system.isBaseline && isTimed(row))
+    .map((row) => ({ row, baseline: baselineOf(row, rows)!, ...contrast(comparison, row, baselineOf(row, rows)!) }));
+  const untimed = [...new Set(rows.filter((row) => !isTimed(row)).map(({ replica }) => replica ?? 'dense'))];
+  const misses = untimed.map((kind) => `No system reaches the target with this replica: ${kind}.`);
+  const paying = contrasts.filter((each) => outcomeOf(each) === 'pays');
   if (paying.length > 0) {
-    const rest = swarms.filter((row) => !paying.includes(row)).map(({ name }) => name);
-    const exception = rest.length === 0 ? '' : ` There is no clear gain with ${formatList(rest)}.`;
-    return {
-      outcome: 'pays',
-      verdict: `The swarm pays: ${timeText(comparison, paying[0]!)}, ${speedText(paying[0]!, baseline)}.${exception}`,
-    };
+    const fastest = paying.filter((each) => paying.find(({ baseline }) => baseline === each.baseline) === each);
+    const gains = fastest.map(({ row, baseline }) => `${timeText(comparison, row)}, ${speedText(row, baseline)}`);
+    const rest = contrasts.filter((each) => !paying.includes(each)).map(({ row }) => row.name);
+    const exception = rest.length === 0 ? [] : [`There is no clear gain with ${formatList(rest)}.`];
+    return { outcome: 'pays', verdict: [`The swarm pays: ${gains.join('; ')}.`, ...exception, ...misses].join(' ') };
   }
   const doubts = contrasts.flatMap((each) => each.doubts);
   if (doubts.length > 0) return doubts;
-  const { name, seconds } = swarms[0]!;
-  const best = seconds === null ? 'no swarm gets there' : `${formatSeconds(seconds.mean)} with ${name}`;
+  const { row, baseline } = contrasts[0]!;
+  const best = row.seconds === null ? 'no swarm gets there' : `${formatSeconds(row.seconds.mean)} with ${row.name}`;
   return {
     outcome: 'does-not-pay',
-    verdict: `The swarm does not pay: ${timeText(comparison, baseline)}, and ${best}.`,
+    verdict: [`The swarm does not pay: ${timeText(comparison, baseline)}, and ${best}.`, ...misses].join(' '),
   };
 }
 

@@ -68,14 +68,14 @@ test('a plain case gets a plain answer, and its runs are reused until an input c
   expect(await compareWith([])).toMatchObject({ reused: 0 });
 });
 
-test('epochs that end at other times give no verdict, and lengths settle it', async () => {
+test('epochs that end at other times give no verdict, and the search of lengths settles it', async () => {
   const byEpoch = 'if (step % (length / swarm.peers) === 0) await swarm.log({ loss: loss() })';
   const compareWith = await project({
     'train.mjs': script({ score: byEpoch, end: 'await swarm.log({ loss: loss() });' }),
   });
   expect(await compareWith([], '60')).toMatchObject({ outcome: 'cannot-tell', reasons: ['SCORES_SPARSE'] });
-  const { outcome, rows } = await compareWith(['--lengths=14,22,40'], '{length}');
-  expect([outcome, rows]).toMatchObject(['pays', [{ lengths: [40] }, { lengths: [22] }]]);
+  const { outcome, rows } = await compareWith(['--seeds=1'], '{length}');
+  expect([outcome, rows]).toMatchObject(['pays', [{ lengths: [38] }, { lengths: [22] }]]);
   expect(rows[1].seconds.mean).toBeGreaterThan(22 * 0.3);
 });
 

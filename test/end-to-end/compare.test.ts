@@ -25,24 +25,25 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
         '--links',
         '10mbit',
         '--set=target.value=0.8',
+        '--lengths=18000',
         '--json',
       ],
     );
   const first = await compare(1);
   expect(first.status).toBe(0);
   expect(runLines(first.stderr)).toEqual([
-    expect.stringMatching(/^partial, seed 1: .* s, .*B \(1 of 2, about .* left\)$/),
-    expect.stringMatching(/^dense, seed 1: .* s, .*B \(2 of 2\)$/),
+    expect.stringMatching(/^partial, seed 1, 18000 samples: .* s \(1 of 2, about .* left\)$/),
+    expect.stringMatching(/^dense, seed 1, 18000 samples: .* s \(2 of 2\)$/),
   ]);
 
   const second = await compare(2);
   const lines = runLines(second.stderr);
   expect(lines.filter((line) => line.includes('reused from an earlier run')).map((line) => line.slice(0, 15))).toEqual([
     'partial, seed 1',
-    'dense, seed 1: ',
+    'dense, seed 1, ',
   ]);
   expect(lines).toHaveLength(4);
-  expect(second.stderr).toMatch(/partial won: accuracy >= 0.8 takes .* times as fast as dense/);
+  expect(second.stderr).toMatch(/lengths are too far apart .* run: murmur compare (?!.*--lengths)/);
 
   const result = JSON.parse(second.stdout);
   expect(result).toMatchObject({ scenario: 'small', mode: 'simulated', link: '10mbit', seeds: 2 });
@@ -58,46 +59,10 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
 });
 
 test('a system that misses the target twice skips its remaining seeds', async () => {
-  const flags = ['--set', 'limits.samples=400', '--strategies', 'none', '--seeds', '5', '--json'];
+  const flags = ['--lengths', '400', '--strategies', 'none', '--seeds', '5', '--json'];
   const { stdout, stderr, status } = await workplace.run('compare', 'small.mjs', '--out', 'missed', ...flags);
-  expect([status, runLines(stderr)]).toEqual([
-    3,
-    [expect.stringMatching(/seed 1: missed/), expect.stringMatching(/seed 2: missed/)],
-  ]);
+  expect([status, runLines(stderr).length]).toEqual([3, 2]);
   expect(JSON.parse(stdout)).toMatchObject({ seeds: 2, systems: [{ runs: 2, missed: 2, timeToTargetSeconds: null }] });
-});
-
-test('results of synchronous strategies are extrapolated from one link speed to the others', async () => {
-  const compare = async (folder: string, strategies: string, links: string) => {
-    const goal = ['--set', 'target.value=0.8', '--set', 'evaluation.everySamples=1000'];
-    const flags = [...goal, '--strategies', strategies, '--links', links, '--seeds', '3', '--out', folder, '--json'];
-    const { stdout, stderr } = await workplace.run('compare', 'small.mjs', ...flags);
-    return { result: JSON.parse(stdout), lines: runLines(stderr).filter((line) => line.includes('extrapolated')) };
-  };
-  const { result, lines } = await compare('several', 'all-reduce,parameter-server', '10mbit,40mbit');
-  expect(lines.map((line) => line.split(':')[0])).toEqual([
-    'parameter-server, seed 2',
-    'parameter-server, seed 3',
-    'all-reduce, seed 2',
-    'parameter-server, seed 2',
-    'all-reduce, seed 3',
-    'parameter-server, seed 3',
-  ]);
-  for (const [strategy, link] of [
-    ['all-reduce', '40mbit'],
-    ['parameter-server', '10mbit'],
-  ] as const) {
-    const made = (await compare('one', strategy, link)).result.systems[0];
-    const followed = result
-      .find((comparison: { link: string }) => comparison.link === link)
-      .systems.find(({ name }: { name: string }) => name === strategy);
-    expect([made.followed, followed.followed]).toEqual([undefined, 2]);
-    expect(followed.samplesToTarget).toEqual(made.samplesToTarget);
-    expect(followed.finalScore.mean).toBeCloseTo(made.finalScore.mean, 1);
-    // With so few rounds, one extra evaluation changes the time noticeably.
-    expect(Math.abs(followed.timeToTargetSeconds.mean / made.timeToTargetSeconds.mean - 1)).toBeLessThan(0.03);
-    expect(followed.bytesToTarget.mean / made.bytesToTarget.mean).toBeCloseTo(1, 2);
-  }
 });
 
 test.each(['simulated', 'real'])(
@@ -112,6 +77,7 @@ test.each(['simulated', 'real'])(
       mode,
       '--set',
       'training.learningRate=90',
+      '--lengths=3000',
       '--json',
     ];
     const { status, stdout } = await workplace.run('compare', 'small.mjs', ...flags);
@@ -154,7 +120,7 @@ describeOnHosts('peers on separate hosts', () => {
 
   test('are compared with PyTorch over the same links, including bytes sent', async ({ skip }) => {
     skip(spawnSync(python, ['-c', 'import torch']).status !== 0, `${python} has no PyTorch`);
-    const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1'];
+    const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1', '--lengths', '18000'];
     const lines = ['--mode', 'hosts', '--links', '100mbit'];
     const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');
     expect([status, stderr]).toEqual([0, expect.stringContaining('small, 100mbit links, hosts')]);

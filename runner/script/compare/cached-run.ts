@@ -15,6 +15,7 @@ const recordSchema = z.object({
   copies: z.array(z.object({ index: z.int(), outputFile: z.string() })),
   learningRates: z.array(z.object({ x: z.number(), y: z.number() })),
   hasOutputs: z.boolean(),
+  tookMs: z.number(),
 });
 
 export interface ScriptContext {
@@ -26,8 +27,7 @@ export interface ScriptContext {
 }
 
 export interface CachedScript extends ReportedScript, z.output<typeof recordSchema> {
-  /** Null if the run was reused. */
-  readonly tookMs: number | null;
+  readonly isReused: boolean;
   /** False if there are too many files to notice a change. */
   readonly isReusable: boolean;
 }
@@ -54,7 +54,7 @@ export async function cachedScript(
     return {
       ...found.record,
       ...(await reportScript({ folder: RunFolder.open(found.folder), copies, ...setup }, target)),
-      tookMs: null,
+      isReused: true,
       isReusable,
     };
   }
@@ -75,9 +75,10 @@ export async function cachedScript(
       problem: reported.problem!,
       hint: 'the same command resumes the comparison',
     });
-  const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs: inputs.hasOutputs });
+  const tookMs = systemClock.nowMs() - startMs;
+  const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs: inputs.hasOutputs, tookMs });
   if (ran.folder.missing === null && !inputs.haveChanged) await cache.save(keyOf(), ran.folder.path, record);
-  return { ...record, ...reported, tookMs: systemClock.nowMs() - startMs, isReusable };
+  return { ...record, ...reported, isReused: false, isReusable };
 }
 
 /** Like `stepMsOf`. A measured time is cached too, because no run could be reused with another one. */

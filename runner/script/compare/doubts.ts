@@ -141,7 +141,7 @@ function dataDoubts(
   const doubts: Doubt[] = [];
   if (isOwnScore && (isSkewed || runs.some(({ sitesDiffer }) => sitesDiffer)))
     doubts.push({ ...pooling, reason: `the peers' data differs, and each may have scored only its own` });
-  else if (isOwnScore && runs.some(({ warnings }) => warnings.some((code) => APART.includes(code))))
+  else if (isOwnScore && runs.some(({ summary }) => summary.warnings.some((code) => APART.includes(code))))
     doubts.push({
       ...pooling,
       reason: `with ${name}, the link keeps the replicas apart, so their scores are not those of a shared model`,

@@ -89,7 +89,8 @@ export function measureScript(script: CachedScript, given: LoggedTarget): Measur
     steps: steps / planned.length,
     samplesPerStep: planned.length,
     samplesPerSecond: summary.samplesPerSecond,
-    warnings: summary.warnings,
+    warningMessages: summary.warningMessages,
+    tookMs: script.tookMs,
     joins: planned.map((event) => event!.run),
     hasSlowStart: events.some((event) => event.type === 'transfer' && event.content === 'start'),
     skew: sum(logged.map(({ skew = 0 }) => skew)) / logged.length || 0,
@@ -137,6 +138,7 @@ function replicaResult(
     samples: reached?.swarmSamples ?? null,
     finalScore: median(curves.flatMap((curve) => curve.at(-1)?.y ?? [])),
     finalNoise: median(noises)!,
+    fileBytes: median(peers.flatMap(({ fileBytes }) => fileBytes ?? [])),
     byTime: overPeers(curves, (values) => median(values)!),
     byBytes: overPeers(
       points.map((each) => each.map(({ swarmBytesSent, score }) => ({ x: swarmBytesSent, y: score }))),

@@ -51,14 +51,14 @@ export function systemResults(
   const results = systems.map(({ name, peers, linkMbits, seeds }) => {
     const runs = seeds.map((each) => {
       const { run, seconds, bytes, finalScore } = mainResultOf(each, target);
-      const { seed, summary, warnings, hasSlowStart, reportFile } = run;
+      const { seed, summary, hasSlowStart, reportFile } = run;
       return {
         seed,
         timeToTargetSeconds: seconds,
         bytesToTarget: bytes,
         trainingSeconds: summary.trainingSeconds ?? 0,
         finalScore,
-        warnings,
+        warnings: summary.warnings,
         hasSlowStart,
         reportFile,
       };

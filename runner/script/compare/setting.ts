@@ -1,8 +1,8 @@
 import { join } from 'shlex';
 import { runNameOf, type ScriptScenario } from '../../../scenarios/script-scenario.ts';
-import type { Setting, System } from '../../compare/comparison.ts';
+import type { Runner, Setting, TrialPlan } from '../../compare/comparison.ts';
 import { orDefault } from '../../compare/grid.ts';
-import { DEFAULT_EPOCHS, LENGTH_PLACEHOLDER, lengthIndexIn } from '../../compare/lengths.ts';
+import { LENGTH_PLACEHOLDER } from '../../compare/lengths.ts';
 import type { Link } from '../../compare/links.ts';
 import { completedText, type Progress, reachedText } from '../../compare/progress.ts';
 import { requireLogged } from '../../summary/logged-target.ts';
@@ -14,6 +14,9 @@ import { type Assumptions, doubtsOf, warningsOf } from './doubts.ts';
 import { type MeasuredScript, measureScript } from './measure-script.ts';
 import { type ScriptResults, systemResults } from './results.ts';
 
+/** A search takes a target that such a long run has not logged for a wrong name. */
+const MAX_UNSCORED_STEPS = 1000;
+
 export interface ScriptSettingInit extends Omit<Assumptions, 'hasBaseline'> {
   readonly scenario: ScriptScenario;
   readonly baseline: readonly string[] | undefined;
@@ -21,7 +24,7 @@ export interface ScriptSettingInit extends Omit<Assumptions, 'hasBaseline'> {
   readonly peers: readonly number[];
   /** If empty, the scenario's links apply. */
   readonly links: readonly Link[];
-  readonly lengths: readonly number[];
+  readonly lengths: TrialPlan['lengths'];
   /** Null for real peers. */
   readonly stepMs: number | null;
   /** That of the baseline's command, if it has been timed. */
@@ -40,25 +43,27 @@ export function scriptSetting(
   progress: Progress,
   init: ScriptSettingInit,
 ): Setting<MeasuredScript, ScriptResults> {
-  const { scenario, target, baseline, stepMs } = init;
+  const { scenario, target, baseline, stepMs, lengths } = init;
   const { coding, faults, links } = scenario.simulation;
   const simulation = stepMs === null ? null : { stepMs, latencyMs: links.latencyMs, coding, faults };
   const contestants = contestantsOf(init);
-  const systemOf = ({ name, scenario }: Contestant): System<MeasuredScript> => ({
+  const runnerOf = ({ name, scenario }: Contestant): Runner<MeasuredScript> => ({
     name,
-    isBaseline: scenario.peers === 1,
+    range: { shortest: 1, isWhole: true, own: null },
     async run({ seed, length }, label) {
       const script = await cachedScript(context, { ...withLength(scenario, length), seed }, label);
       // A short run may end before its first score.
-      const mustLog = length === null || length === init.lengths.at(-1);
+      const steps = script.summary.peers[0]?.samples ?? 0;
+      const mustLog = lengths === 'searched' ? steps >= MAX_UNSCORED_STEPS : length === (lengths.at(-1) ?? null);
       if (mustLog && !script.metrics.peers.some(({ finalScores }) => finalScores.has(target.metric)))
         requireLogged(target, script.metrics);
       const run = measureScript(script, target);
-      const { seconds, bytes, finalScore } = run.replicas[0]!;
+      const { seconds, bytes } = run.replicas[0]!;
+      const scores = run.replicas.map(({ finalScore }) => finalScore);
       progress.report(
         label,
-        length === null ? reachedText(seconds, bytes) : completedText(run.total.seconds, finalScore),
-        script.tookMs ?? 'cached',
+        length === null ? reachedText(seconds, bytes) : completedText(run.total.seconds, scores),
+        script.isReused ? 'cached' : script.tookMs,
       );
       return run;
     },
@@ -70,10 +75,13 @@ export function scriptSetting(
     target,
     unit: 'steps',
     firstSeed: scenario.seed ?? DEFAULT_SEED,
-    length: Number(scenario.command[lengthIndexIn(scenario.command)]?.split('=').at(-1)) || DEFAULT_EPOCHS,
+    lengthUnit: null,
     command: scenario.command,
-    systems: contestants.map(systemOf),
-    moreScores: { advice: `log ${target.metric} more often`, flags: {} },
+    systems: contestants.map((contestant) => ({
+      name: contestant.name,
+      isBaseline: contestant.scenario.peers === 1,
+      runners: [runnerOf(contestant)],
+    })),
     review(systems) {
       const described = systems.map((system, index) => ({
         ...system,

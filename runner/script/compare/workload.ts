@@ -2,10 +2,11 @@ import { join } from 'node:path';
 import { resolveScriptScenario, runNameOf, type ScriptScenarioDefinition } from '../../../scenarios/script-scenario.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
-import type { ComparedWorkload, GridOptions } from '../../compare/comparison.ts';
+import type { ComparedWorkload, GridOptions, TrialPlan } from '../../compare/comparison.ts';
 import { ascending, orDefault } from '../../compare/grid.ts';
-import { LENGTH_PLACEHOLDER } from '../../compare/lengths.ts';
+import { hasPlaceholder, LENGTH_PLACEHOLDER } from '../../compare/lengths.ts';
 import { parseLinks } from '../../compare/links.ts';
+import { DEFAULT_MINUTES } from '../../compare/more-seeds.ts';
 import { parseSteps } from '../../compare/step-times.ts';
 import { safeName } from '../../local/run-folder.ts';
 import { faultsOf } from '../../simulator/faults.ts';
@@ -17,6 +18,8 @@ import type { ScriptResults } from './results.ts';
 
 /** The only strategy of a script's sidecar. */
 export const OWN_STRATEGY = 'adaptive';
+/** Timing stops a script after a few steps. In any unit, this length has enough of them. */
+const TIMED_LENGTH = 100;
 
 export interface ScriptCompareOptions extends GridOptions, SimulationFlags {
   /** See `parseLoggedTarget`. */
@@ -33,7 +36,15 @@ export function scriptWorkload(
   definition: ScriptScenarioDefinition,
   options: ScriptCompareOptions,
 ): ComparedWorkload<MeasuredScript, ScriptResults> {
-  const { seed, seeds = 1, out = 'runs', fresh = false, baseline, target: text } = options;
+  const {
+    seed,
+    seeds = null,
+    maxMinutes = DEFAULT_MINUTES,
+    out = 'runs',
+    fresh = false,
+    baseline,
+    target: text,
+  } = options;
   const mode = modeOf(definition, options);
   const overrides = given({ seed, target: text === undefined ? undefined : parseLoggedTarget(text) });
   const scenario = resolveScriptScenario(withSimulationFlags({ ...definition, ...overrides, mode }, options));
@@ -49,9 +60,13 @@ export function scriptWorkload(
     throw configError('--peers', 'one machine is always included', 'name a swarm of at least 2 peers');
   // A fault may name a peer that the smallest swarm lacks.
   for (const count of peers) faultsOf(scenario.simulation.faults, count);
-  const lengths = ascending(options.lengths);
-  requirePlaceholder(scenario.command, lengths, 'the command');
-  if (baseline) requirePlaceholder(baseline, lengths, "the baseline's command");
+  const listed = ascending(options.lengths);
+  const commands = { 'the command': scenario.command, ...(baseline && { "the baseline's command": baseline }) };
+  const hasLengths = listed.length > 0 || Object.values(commands).some(hasPlaceholder);
+  if (hasLengths) requirePlaceholders(commands);
+  const isSearched = hasLengths && listed.length === 0;
+  const lengths: TrialPlan['lengths'] = isSearched ? 'searched' : listed;
+  const plan: TrialPlan = { seeds, lengths, maxMinutes, refines: isSearched, skipsHopeless: seeds === null };
   const links = [...new Set(options.links)].flatMap(parseLinks);
   const steps = orDefault((options.steps ?? []).flatMap(parseSteps));
   const guess = text === undefined ? null : directionWarning(text);
@@ -60,16 +75,14 @@ export function scriptWorkload(
   const context = { components: { ...components, gpuParts: peers.at(-1)! }, folder, fresh };
   return {
     folder,
-    seeds,
-    lengths,
-    skipsHopeless: false,
+    plan,
     systems: steps.length * (1 + peers.length * orDefault(links).length),
     async *settings(progress) {
       // Imported lazily, because the simulator loads the whole engine.
       const { cachedStepMs } = await import('./cached-run.ts');
       const { scriptSetting, withLength } = await import('./setting.ts');
       const stepMsOf = (command: readonly string[]) =>
-        cachedStepMs(context, withLength({ ...scenario, command: [...command] }, lengths.at(-1) ?? null));
+        cachedStepMs(context, withLength({ ...scenario, command: [...command] }, listed.at(-1) ?? TIMED_LENGTH));
       const init = { scenario, target, guess, baseline, peers, links, lengths };
       for (const step of steps) {
         const stepMs = mode === 'real' ? null : (step?.ms ?? (await stepMsOf(scenario.command)));
@@ -96,17 +109,9 @@ function modeOf(definition: ScriptScenarioDefinition, options: ScriptCompareOpti
   return mode;
 }
 
-function requirePlaceholder(command: readonly string[], lengths: readonly number[], name: string): void {
-  if (lengths.length > 0 && !command.some((word) => word.includes(LENGTH_PLACEHOLDER)))
-    throw configError(
-      '--lengths',
-      `${name} has no ${LENGTH_PLACEHOLDER}`,
-      `put it where the length goes, as in python train.py --epochs ${LENGTH_PLACEHOLDER}`,
-    );
-  if (lengths.length === 0 && command.includes(LENGTH_PLACEHOLDER))
-    throw configError(
-      '--lengths',
-      `is needed, because ${name} has ${LENGTH_PLACEHOLDER}`,
-      'add a list such as --lengths 1,2,4,8',
-    );
+function requirePlaceholders(commands: Readonly<Record<string, readonly string[]>>): void {
+  const [name] = Object.entries(commands).find(([, command]) => !hasPlaceholder(command)) ?? [];
+  if (name === undefined) return;
+  const hint = `put it where the length goes, as in python train.py --epochs ${LENGTH_PLACEHOLDER}`;
+  throw configError('--lengths', `${name} has no ${LENGTH_PLACEHOLDER}`, hint);
 }

@@ -14,14 +14,12 @@ import type { ProgressOutput } from '../../sinks/live-view.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
 import { type ComparedRun, comparedRunSchema, trainingSecondsOf } from './compared-run.ts';
 import type { Contestant } from './contestants.ts';
-import type { RunExtrapolator } from './extrapolation.ts';
 import type { PeerHosts } from './peer-hosts.ts';
 
 /** The context shared by all runs of one setting. */
 export interface RunContext {
   readonly components: ScenarioComponents;
   readonly progress: Progress;
-  readonly learning: RunExtrapolator;
   /** The folder that holds one subfolder per system. */
   readonly place: string;
   /** The base folder for a relative `data.path`. */
@@ -36,18 +34,12 @@ export type CachedRun = ComparedRun & { readonly manifest: Manifest };
 /** A comparison prints one line per finished run instead of each run's live table. */
 const silent: ProgressOutput = { write: () => {} };
 
-/**
- * Returns one run's results: loaded from its folder, extrapolated from other runs, or else measured now. Returns null
- * if interrupted.
- *
- * @param pacer a run of the same system and setting with another seed, used for extrapolation
- */
+/** Returns one run's results: loaded from its folder, or else measured now. Returns null if interrupted. */
 export async function cachedRun(
-  { components, progress, learning, place, working, hosts, fresh }: RunContext,
+  { components, progress, place, working, hosts, fresh }: RunContext,
   contestant: Contestant,
   given: Scenario,
   label: string,
-  pacer?: ComparedRun,
 ): Promise<CachedRun | null> {
   const scenario = await contestant.prepare(given, working);
   const manifest = await manifestFor(scenario, working);
@@ -58,12 +50,14 @@ export async function cachedRun(
   const cache = new RunCache(out, comparedRunSchema, fresh);
   const textOf = (run: ComparedRun) =>
     manifest.target.value === null
-      ? completedText(run.total.seconds, run.finalScore)
+      ? completedText(
+          run.total.seconds,
+          run.replicas.map(({ finalScore }) => finalScore),
+        )
       : reachedText(trainingSecondsOf(run), run.bytes);
-  const kept: ComparedRun | null = (await cache.find(setting))?.record ?? (pacer ? learning.follow(cell, pacer) : null);
-  if (kept !== null) {
-    if (!kept.follows) learning.add(cell, kept);
-    progress.report(label, textOf(kept), kept.follows ? 'extrapolated' : 'cached');
+  const kept = (await cache.find(setting))?.record;
+  if (kept !== undefined) {
+    progress.report(label, textOf(kept), 'cached');
     return { ...kept, manifest };
   }
   const { clock } = components;
@@ -77,10 +71,9 @@ export async function cachedRun(
     await count?.end();
   });
   if (result === null) return null;
-  const run = { seed, ...result.measures };
+  const run = { seed, tookMs: clock.nowMs() - fromMs, ...result.measures };
   await cache.save(setting, result.folder, run);
-  learning.add(cell, run);
-  progress.report(label, textOf(run), clock.nowMs() - fromMs);
+  progress.report(label, textOf(run), run.tookMs);
   return { ...run, manifest };
 }
 

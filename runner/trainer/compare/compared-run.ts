@@ -1,9 +1,9 @@
 import * as z from 'zod';
-import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import { sum } from '../../report/over-peers.ts';
-import { medianScores } from '../../report/score-curves.ts';
-import { type Summary, spread } from '../../summary/summary.ts';
+import { overPeers, sum } from '../../report/over-peers.ts';
+import { scoresOf } from '../../report/score-curves.ts';
+import type { EvaluationPoint } from '../../sinks/run-metrics.ts';
+import { representativePeers, spread } from '../../summary/summary.ts';
 import type { ScenarioOutcome } from '../run-scenario.ts';
 import type { SentBy } from './peer-hosts.ts';
 
@@ -12,32 +12,38 @@ const curve = z.array(z.strictObject({ x: z.number(), y: z.number() }));
 
 export const comparedRunSchema = z.object({
   seed: z.number(),
+  tookMs: z.number(),
   /** The time to reach the target, including loading, or null if it was missed. */
   seconds: measured,
   /** The part of `seconds` before the first step. */
   loadingSeconds: measured,
   bytes: measured,
   samples: measured,
+  /** The samples after which the dense weights met the target. */
+  denseSamples: measured,
   /** The median score across peers, in the target's metric. */
   finalScore: measured,
   samplesPerSecond: measured,
-  /** The curves of the median score. */
-  byTime: curve,
-  byBytes: curve,
   /** See `Run`. */
   total: z.object({ seconds: z.number(), bytes: measured, samples: measured }),
-  replicas: z.array(z.object({ replica: z.string().nullable(), finalScore: measured })),
-  warnings: z.array(z.string()),
+  /** The median results of each kind of replica. A model that has not got its compression has no final score. */
+  replicas: z.array(
+    z.object({
+      replica: z.string().nullable(),
+      finalScore: measured,
+      fileBytes: measured,
+      byTime: curve,
+      byBytes: curve,
+    }),
+  ),
+  warningMessages: z.array(z.object({ code: z.string(), message: z.string() })),
 });
 
 /** The results of one run in a comparison. */
-export type ComparedRun = z.output<typeof comparedRunSchema> & {
-  /** Set if the results were extrapolated from other runs instead of measured. */
-  readonly follows?: true;
-};
+export type ComparedRun = z.output<typeof comparedRunSchema>;
 
 /** The measurements of a run, without its identity. */
-export type Measures = Omit<ComparedRun, 'seed' | 'follows'>;
+export type Measures = Omit<ComparedRun, 'seed' | 'tookMs'>;
 
 /** The time from the first step to the target, by which runs are compared. Null if the target was missed. */
 export function trainingSecondsOf({ seconds, loadingSeconds }: Measures): number | null {
@@ -45,11 +51,8 @@ export function trainingSecondsOf({ seconds, loadingSeconds }: Measures): number
 }
 
 /** @param sentBy the byte counter of the network interfaces, or null to use the peers' own counts */
-export function measuresOf(
-  { summary, metrics, startedAtMs }: ScenarioOutcome,
-  manifest: Manifest,
-  sentBy: SentBy | null,
-): Measures {
+export function measuresOf(outcome: ScenarioOutcome, manifest: Manifest, sentBy: SentBy | null): Measures {
+  const { summary, metrics, startedAtMs } = outcome;
   const { timeToTargetSeconds: seconds } = summary;
   const endMs = metrics.finishedAtMs ?? metrics.trainingToMs ?? startedAtMs;
   return {
@@ -57,26 +60,44 @@ export function measuresOf(
     loadingSeconds: metrics.trainingFromMs && (metrics.trainingFromMs - startedAtMs) / 1000,
     bytes: sentBy === null || seconds === null ? summary.bytes.sentToTarget : sentBy(startedAtMs + 1000 * seconds),
     samples: summary.samplesToTarget,
+    denseSamples: metrics.denseConverged?.swarmSamples ?? summary.samplesToTarget,
     finalScore: summary.finalScore?.median ?? null,
     samplesPerSecond: summary.samplesPerSecond,
-    byTime: medianScores(metrics, ({ atMs }) => (atMs - startedAtMs) / 1000),
-    byBytes: medianScores(metrics, ({ swarmBytesSent }) => swarmBytesSent),
     total: {
       seconds: Math.max(0, endMs - (metrics.loadedAtMs ?? startedAtMs)) / 1000,
       bytes: sentBy?.(endMs) ?? summary.bytes.wireSent,
       samples: sum(summary.peers.map(({ samples }) => samples ?? 0)),
     },
-    replicas: replicaScores(summary, manifest),
-    warnings: [...metrics.warnings].sort(),
+    replicas: replicaResults(outcome, manifest),
+    warningMessages: [...summary.warningMessages],
   };
 }
 
-function replicaScores({ peers }: Summary, manifest: Manifest): Measures['replicas'] {
-  const kinds = peers.map(({ shard }, index) => describeBudget(budgetOf(manifest, shard ?? index)));
-  return [...new Set(kinds)].map((replica) => {
-    const scores = peers.flatMap((peer, index) =>
-      kinds[index] === replica ? (peer[manifest.target.metric] ?? []) : [],
-    );
-    return { replica, finalScore: spread(scores)?.median ?? null };
+function replicaResults(
+  { summary, metrics, startedAtMs }: ScenarioOutcome,
+  { target }: Manifest,
+): Measures['replicas'] {
+  const median = (values: readonly number[]) => spread(values)?.median ?? null;
+  const kinds = summary.peers.map(({ replica = null }) => replica);
+  const saved = representativePeers(summary.peers).filter(
+    ({ ending, isCompressed, replicaBytes }) =>
+      ending === 'finished' &&
+      isCompressed !== false &&
+      replicaBytes! <= (target.replicaBytes ?? Number.POSITIVE_INFINITY),
+  );
+  return [...new Set(kinds)].map((kind) => {
+    const peers = saved.filter(({ replica = null }) => replica === kind);
+    const curveOf = (xOf: (point: EvaluationPoint) => number) =>
+      overPeers(
+        scoresOf(metrics, xOf).filter((_, index) => kinds[index] === kind),
+        (values) => median(values)!,
+      );
+    return {
+      replica: kind,
+      finalScore: median(peers.flatMap((peer) => peer[target.metric] ?? [])),
+      fileBytes: median(peers.flatMap(({ replicaBytes }) => replicaBytes ?? [])),
+      byTime: curveOf(({ atMs }) => (atMs - startedAtMs) / 1000),
+      byBytes: curveOf(({ swarmBytesSent }) => swarmBytesSent),
+    };
   });
 }

@@ -1,8 +1,8 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { formatList } from '../../../src/support/format.ts';
-import type { MeasuredSystem, Review } from '../../compare/comparison.ts';
-import { costOf, mainResultOf } from '../../compare/rows.ts';
+import type { MeasuredSystem, Review, TrialPlan } from '../../compare/comparison.ts';
+import { costOf, type Row, rowsOf } from '../../compare/rows.ts';
 import { type Estimate, trimmedMean } from '../../compare/trimmed-mean.ts';
 import { CODING_TEXTS } from '../../summary/simulation-lines.ts';
 import type { Contestant } from './contestants.ts';
@@ -25,6 +25,8 @@ export interface Entry {
   readonly scenario: Scenario;
   /** The assignments that apply only to this system. */
   readonly overrides: readonly string[];
+  /** See `System`. */
+  readonly isDeferred: boolean;
 }
 
 /** The keys of `compare.json` that only the trainer has. */
@@ -39,7 +41,7 @@ interface Mean {
   readonly mean: number;
 }
 
-/** One system's results, as written to `compare.json`. A mean is null if too many runs missed the target. */
+/** One system's results with the kind of replica that shard 0 has, as written to `compare.json`. A mean is null if too many runs missed the target. */
 export interface SystemResult {
   readonly name: string;
   /** The tuned learning rate. Omitted if the scenario's was used. */
@@ -47,9 +49,9 @@ export interface SystemResult {
   readonly runs: number;
   /** The number of runs that missed the target. */
   readonly missed: number;
-  /** The number of runs that were extrapolated instead of measured. Omitted if there are none. */
+  /** @deprecated Never set, because every run is measured. */
   readonly followed?: number;
-  /** The time from the first step to the target, by which systems are compared. */
+  /** The time of the shortest complete run that meets the target, by which systems are compared. */
   readonly trainingSeconds: Estimate | null;
   /** The time to the target, including loading. */
   readonly timeToTargetSeconds: Estimate | null;
@@ -60,7 +62,9 @@ export interface SystemResult {
   readonly finalScore: Mean | null;
 }
 
-interface ReviewInit {
+export interface ReviewInit {
+  readonly plan: TrialPlan;
+  readonly warnings: readonly string[];
   readonly conditions: Conditions;
   readonly entries: readonly Entry[];
   readonly target: LoggedTarget;
@@ -69,21 +73,19 @@ interface ReviewInit {
 }
 
 export function reviewOf(measured: readonly MeasuredSystem<TrainerRun>[], init: ReviewInit): Review<TrainerResults> {
-  const systems = measured.map((system) => resultOf(system, init));
+  const rows = rowsOf({ ...init, systems: measured });
+  const systems = measured.map((system) => resultOf(rows.find((row) => row.system === system)!, init));
   const json = { ...init.conditions, seeds: Math.max(...systems.map(({ runs }) => runs)), systems };
-  return { doubts: [], warnings: [], notes: notesOn(systems, init), json };
+  return { doubts: [], warnings: init.warnings, notes: notesOn(systems, init), json };
 }
 
-function resultOf({ name, seeds }: MeasuredSystem<TrainerRun>, { target, rates }: ReviewInit): SystemResult {
-  const results = seeds.map((runs) => mainResultOf(runs, target));
-  const followed = results.filter(({ run }) => run.follows).length;
+function resultOf({ system: { name }, results }: Row<TrainerRun>, { rates }: ReviewInit): SystemResult {
   const mean = (estimate: Estimate | null): Mean | null => estimate && { mean: estimate.mean };
   return {
     name,
     ...(rates.has(name) && { tunedRate: rates.get(name)! }),
     runs: results.length,
     missed: results.filter(({ seconds }) => seconds === null).length,
-    ...(followed > 0 && { followed }),
     trainingSeconds: costOf(results, ({ seconds }) => seconds),
     timeToTargetSeconds: costOf(results, ({ seconds, run }) => seconds && seconds + (run.loadingSeconds ?? 0)),
     loadingSeconds: mean(trimmedMean(results.flatMap(({ run }) => run.loadingSeconds ?? []))),
@@ -108,9 +110,5 @@ function notesOn(systems: readonly SystemResult[], { conditions, entries, rates 
   }
   const coding = entries[0]?.scenario.simulation.coding;
   if (conditions.mode === 'simulated' && coding) notes.push(`Coding time was ${CODING_TEXTS[coding]}.`);
-  const extrapolated = systems.filter(({ followed }) => followed).map(({ name }) => name);
-  const reason = 'link speed and step time change how long a synchronous round takes, but not its result';
-  if (extrapolated.length > 0)
-    notes.push(`Most times for ${formatList(extrapolated)} are extrapolated from other runs, because ${reason}.`);
   return notes;
 }

@@ -8,7 +8,6 @@ import { cachedRun, manifestFor } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { strategyContestant } from './contestants.ts';
 import { type ExchangeTrial, exchangeTrials, fastest } from './exchange-trials.ts';
-import { RunExtrapolator } from './extrapolation.ts';
 
 export interface TuneExchangeInit {
   readonly scenario: Scenario;
@@ -38,8 +37,8 @@ export async function tuneExchange(
 ): Promise<TunedExchange | null> {
   const isAdaptive = scenario.exchange.strategy === 'adaptive';
   const progress = new Progress(components.progress);
-  progress.expect((isAdaptive ? 2 : 1) + trials);
-  const context = { components, progress, learning: new RunExtrapolator(), place: folder, working, hosts: null };
+  progress.expectRemaining((isAdaptive ? 2 : 1) + trials);
+  const context = { components, progress, place: folder, working, hosts: null };
   const adaptive = isAdaptive
     ? await cachedRun(context, strategyContestant('adaptive'), { ...scenario, control: null }, 'adaptive')
     : null;

@@ -1,30 +1,32 @@
 import { join } from 'node:path';
 import { strategies } from '../../../peer/strategies.ts';
 import type { Scenario, ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import type { Coding } from '../../../scenarios/simulation.ts';
+import { withEpochsAsSamples } from '../../../scenarios/epochs.ts';
+import { ignoredSimulationWarning } from '../../../scenarios/ignored-settings.ts';
+import { type Coding, simulationSchema } from '../../../scenarios/simulation.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { lookUpRegistered } from '../../../src/support/registered.ts';
-import type { ComparedWorkload, GridOptions } from '../../compare/comparison.ts';
+import type { ComparedWorkload, GridOptions, TrialPlan } from '../../compare/comparison.ts';
 import { ascending, orDefault } from '../../compare/grid.ts';
 import { type Link, parseLinks } from '../../compare/links.ts';
+import { DEFAULT_MINUTES } from '../../compare/more-seeds.ts';
 import { machinesWith, parseSteps, type StepTime } from '../../compare/step-times.ts';
+import { MIN_RUNS_TO_TRIM } from '../../compare/trimmed-mean.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
-import { type ScenarioOverrides, scenarioOf } from '../scenario-of.ts';
-import { type Contestant, externalContestant, strategyContestants } from './contestants.ts';
+import { type ScenarioOverrides, scenarioOf, scenarioWithEpochs } from '../scenario-of.ts';
+import { TrainerThreadPool } from '../simulator/thread-pool.ts';
+import { type Contestant, externalContestant, ONE_MACHINE, strategyContestants } from './contestants.ts';
 import { type ExternalName, externals, requireExternals } from './external/external-run.ts';
-import { RunExtrapolator } from './extrapolation.ts';
 import { PeerHosts } from './peer-hosts.ts';
 import type { TrainerResults } from './review.ts';
 import { trainerSetting } from './setting.ts';
 import type { TrainerRun } from './trainer-run.ts';
-import { TUNING_RUNS } from './tune-learning-rate.ts';
 
-const DEFAULT_SEEDS = 10;
 /** The start of an override for one system, as in `ako:exchange.partitions=8`. */
 const SCOPE = /^([\w-]+):/;
 
-/** The strategies whose peers exchange updates, which are compared by default. */
-export const exchangingStrategies = [...strategies]
+/** The strategies whose peers exchange updates. By default, they are compared with one machine. */
+const exchangingStrategies = [...strategies]
   .filter(([, { isShared, createCoordinator }]) => isShared || createCoordinator !== undefined)
   .map(([name]) => name);
 
@@ -40,56 +42,82 @@ export async function trainerWorkload(
   sources: readonly (ScenarioDefinition | string)[],
   options: TrainerCompareOptions,
 ): Promise<ComparedWorkload<TrainerRun, TrainerResults>> {
-  const { mode = 'simulated', seeds = DEFAULT_SEEDS, tune = false, fresh = false, out = 'runs', set = [] } = options;
+  const { mode = 'simulated', seeds = null, tune = false, fresh = false, out = 'runs', set = [] } = options;
   const links = orDefault((options.links ?? []).flatMap(parseLinks));
   const steps = orDefault((options.steps ?? []).flatMap(parseSteps));
   requireMode({ ...options, mode });
   if (sources.length === 0) throw configError('scenarios', 'the list is empty', 'pass at least one scenario');
   const overridesOf = (system?: string) =>
     set.filter((text) => SCOPE.exec(text)?.[1] === system).map((text) => text.replace(SCOPE, ''));
-  const resolve = (source: ScenarioDefinition | string, own: readonly string[]) =>
-    scenarioOf(source, { ...options, set: [...overridesOf(), ...own], mode: mode === 'simulated' ? mode : 'real' });
-  const scenarios = await Promise.all(sources.map((source) => resolve(source, [])));
+  const overridden = (own: readonly string[]) => ({
+    ...options,
+    set: [...overridesOf(), ...own],
+    mode: mode === 'simulated' ? mode : 'real',
+  });
+  const written = await Promise.all(sources.map((source) => scenarioWithEpochs(source, overridden([]))));
+  const scenarios = await Promise.all(written.map((scenario) => withEpochsAsSamples(scenario, process.cwd())));
   const contestants = contestantsOf(options, scenarios);
   const folder = join(out, `compare-${[...new Set(scenarios.map(({ name }) => name))].join('-')}`);
-  const grid = scenarios.flatMap((common, index) =>
-    links.flatMap((link) => steps.map((step) => ({ common, source: sources[index]!, link, step }))),
+  const grid = [...scenarios.keys()].flatMap((index) =>
+    links.flatMap((link) => steps.map((step) => ({ index, link, step }))),
   );
-  const systems = grid.length * contestants.length;
+  const plan: TrialPlan = {
+    seeds,
+    lengths: options.lengths?.length ? ascending(options.lengths) : 'searched',
+    maxMinutes: options.maxMinutes ?? DEFAULT_MINUTES,
+    refines: true,
+    skipsHopeless: seeds === null || seeds >= MIN_RUNS_TO_TRIM,
+  };
   return {
     folder,
-    seeds,
-    systems,
-    skipsHopeless: true,
-    lengths: ascending(options.lengths),
+    plan,
+    systems: grid.length * contestants.length,
     async *settings(progress) {
-      if (tune) progress.expect(systems * TUNING_RUNS);
-      const learning = new RunExtrapolator();
-      for (const { common, source, link, step } of grid) {
+      for (const { index, link, step } of grid) {
+        const common = scenarios[index]!;
+        const first = options.strategies === undefined ? [ONE_MACHINE, swarmStrategyOf(common)] : null;
         const entries = [];
         for (const contestant of contestants) {
           const overrides = overridesOf(contestant.name);
-          const own = overrides.length === 0 ? common : await resolve(source, overrides);
-          entries.push({ contestant, overrides, scenario: underConditions(own, common, { ...options, link, step }) });
+          const own = overrides.length === 0 ? common : await scenarioOf(sources[index]!, overridden(overrides));
+          const scenario = underConditions(own, common, { ...options, mode, link, step });
+          entries.push({ contestant, overrides, scenario, isDeferred: first?.includes(contestant.name) === false });
         }
+        const { epochs } = written[index]!.limits;
+        const samplesPerEpoch = epochs === undefined ? null : common.limits.samples / epochs;
+        const ignored = mode === 'simulated' ? null : ignoredSimulationWarning(common);
+        const warnings = ignored === null ? [] : [`In this mode, ${ignored}.`];
         const shape = [link, step].flatMap((each) => each?.name ?? []);
         const place = join(folder, [common.name, ...shape, ...(mode === 'hosts' ? [mode] : [])].join('-'));
         const hosts =
           mode === 'hosts'
             ? await PeerHosts.start(Math.max(...entries.map(({ scenario }) => scenario.peers)), link)
             : null;
+        const threads = new TrainerThreadPool();
         try {
-          const context = { components, progress, learning, place, working: process.cwd(), hosts, fresh };
+          const context = {
+            components: { ...components, threads },
+            progress,
+            place,
+            working: process.cwd(),
+            hosts,
+            fresh,
+          };
           const conditions = { scenario: common.name, mode, link: link?.name ?? null, step: step?.name ?? null };
-          const setting = await trainerSetting(context, { common, conditions, entries, tune });
-          if (setting === null) return;
-          yield setting;
+          yield await trainerSetting(context, { common, samplesPerEpoch, conditions, entries, plan, warnings, tune });
         } finally {
+          await threads.close();
           await hosts?.close();
         }
       }
     },
   };
+}
+
+/** The strategy that a scenario's swarm uses, unless that exchanges nothing. */
+function swarmStrategyOf({ exchange: { strategy, untrusted } }: Scenario): string {
+  if (strategy !== 'none') return strategy;
+  return untrusted ? 'partial' : 'adaptive';
 }
 
 function requireMode({ mode, links = [], steps = [], external = [], coding }: TrainerCompareOptions): void {
@@ -110,7 +138,10 @@ function requireMode({ mode, links = [], steps = [], external = [], coding }: Tr
 function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scenario[]): Contestant[] {
   // `adaptive` needs trusted peers. That is an error only if it was requested by name.
   const isUntrusted = scenarios.some(({ exchange }) => exchange.untrusted);
-  const names = options.strategies ?? exchangingStrategies.filter((name) => name !== 'adaptive' || !isUntrusted);
+  const names = options.strategies ?? [
+    ONE_MACHINE,
+    ...exchangingStrategies.filter((name) => name !== 'adaptive' || !isUntrusted),
+  ];
   const own = [...new Set(names)].map((name) => lookUpRegistered(strategyContestants, name, '--strategies'));
   const external = [...new Set(options.external)] as ExternalName[];
   for (const name of external) lookUpRegistered(new Map(Object.entries(externals)), name, '--external');
@@ -132,12 +163,15 @@ function underConditions(
   common: Scenario,
   { link, step, mode, coding }: TrainerCompareOptions & { link: Link | null; step: StepTime | null },
 ): Scenario {
+  if (mode !== 'simulated') {
+    const processes = mode === 'hosts' ? null : scenario.processes;
+    return { ...scenario, control: null, processes, simulation: simulationSchema.parse({}) };
+  }
   const simulation = { ...scenario.simulation, ...(step && machinesWith(step, scenario.simulation)) };
   const { ms } = simulation.step;
   return {
     ...scenario,
     control: null,
-    processes: mode === 'hosts' ? null : scenario.processes,
     simulation: {
       ...simulation,
       coding: coding ?? simulation.coding ?? 'overlapped',

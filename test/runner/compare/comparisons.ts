@@ -1,4 +1,11 @@
-import type { Comparison, MeasuredSystem, ReplicaResult, Run, Trial } from '../../../runner/compare/comparison.ts';
+import type {
+  Comparison,
+  MeasuredSystem,
+  ReplicaResult,
+  Run,
+  Trial,
+  TrialPlan,
+} from '../../../runner/compare/comparison.ts';
 
 export const TARGET = { metric: 'loss', value: 2, better: 'lower' } as const;
 const RUN_SECONDS = 50;
@@ -12,7 +19,7 @@ export function runOf(
   const scoreAt = (x: number) => (seconds === null ? 3 : 2 + (seconds - x) / 100);
   const byTime = Array.from({ length: RUN_SECONDS }, (_, index) => ({ x: index + 1, y: scoreAt(index + 1) }));
   const result: ReplicaResult = {
-    ...{ replica: null, seconds, isNoisy: false, finalScore: scoreAt(RUN_SECONDS), finalNoise: 0 },
+    ...{ replica: null, seconds, isNoisy: false, finalScore: scoreAt(RUN_SECONDS), finalNoise: 0, fileBytes: null },
     ...{ earliest: seconds === null ? RUN_SECONDS : 0.98 * seconds, latest: seconds ?? Number.POSITIVE_INFINITY },
     ...{ bytes: seconds && 1000 * seconds, samples: seconds, byTime, byBytes: byTime },
     ...replica,
@@ -24,7 +31,14 @@ export function runOf(
       replicas: [result],
       total: { seconds: RUN_SECONDS, bytes: 50_000, samples: RUN_SECONDS },
     },
-    ...{ steps: RUN_SECONDS, learningRates: [], samplesPerStep: 1, samplesPerSecond: 1, warnings: [] },
+    ...{
+      steps: RUN_SECONDS,
+      learningRates: [],
+      samplesPerStep: 1,
+      samplesPerSecond: 1,
+      warningMessages: [],
+      tookMs: 0,
+    },
     ...run,
   };
 }
@@ -36,14 +50,19 @@ export function systemOf(name: string, ...seeds: (number | null | (Run & Trial) 
   return {
     name,
     isBaseline: name === 'one machine',
+    firstRuns: [],
     seeds: seeds.map((seed, index) => runsOf(seed).map((run) => ({ ...run, seed: index + 1 }))),
   };
 }
 
+export function planOf(plan: Partial<TrialPlan> = {}): TrialPlan {
+  return { seeds: 1, lengths: [], maxMinutes: 30, refines: false, skipsHopeless: false, ...plan };
+}
+
 export function comparisonOf(systems: readonly MeasuredSystem[], rest: Partial<Comparison> = {}): Comparison {
   return {
-    ...{ title: 'toy', target: TARGET, unit: 'steps', length: 8, lengths: [], systems },
-    ...{ moreScores: { advice: 'log more often', flags: {} }, doubts: [], warnings: [], notes: [], json: {} },
+    ...{ title: 'toy', target: TARGET, unit: 'steps', lengthUnit: null, plan: planOf(), isOutOfTime: false, systems },
+    ...{ doubts: [], warnings: [], notes: [], json: {} },
     ...rest,
   };
 }

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { Comparison } from '../../../runner/compare/comparison.ts';
 import { findingsOf, tableOf } from '../../../runner/compare/findings.ts';
 import { comparisonPage } from '../../../runner/compare/page.ts';
-import { comparisonOf, runOf, systemOf, TARGET } from './comparisons.ts';
+import { comparisonOf, planOf, runOf, systemOf, TARGET } from './comparisons.ts';
 
 const pageOf = (comparison: Comparison) =>
   comparisonPage([{ comparison, findings: findingsOf(comparison, ['compare']) }]);
@@ -38,13 +38,28 @@ test('the page has the verdict and all figures, and no external resources', () =
 
 test('with lengths, the page plots the final score against time', () => {
   const runs = [3, 1].map((finalScore, index) => runOf(1, { finalScore }, { length: index + 1 }));
-  expect(pageOf(comparisonOf([systemOf('one', runs)], { lengths: [1, 2] }))).toContain('<h2>Final loss vs. time</h2>');
+  expect(pageOf(comparisonOf([systemOf('one', runs)], { plan: planOf({ lengths: [1, 2] }) }))).toContain(
+    '<h2>Complete runs: final loss vs. time</h2>',
+  );
+});
+
+test('each kind of replica has a curve, and a point for its file', () => {
+  const kinds = [runOf(5, { fileBytes: 9000 }), runOf(9, { replica: '4 bits', fileBytes: 1000 })];
+  const run = runOf(5, {}, { replicas: kinds.flatMap(({ replicas }) => replicas), length: 1 });
+  const system = { ...systemOf('swarm', run), firstRuns: [run] };
+  const { document } = parseHTML(pageOf(comparisonOf([system], { plan: planOf({ lengths: 'searched' }) })));
+  const marksIn = (title: string, selector: string) =>
+    [...document.querySelectorAll('section')]
+      .find((section) => section.querySelector('h2')!.textContent === title)!
+      .querySelectorAll(`.wide-only ${selector}`);
+  expect(marksIn('The scenario as written: loss vs. time', '[aria-label=line] path')).toHaveLength(2);
+  expect(marksIn('Final loss vs. file size', 'circle')).toHaveLength(2);
 });
 
 test.each([[null], [0], [20]])("warnings reach the page, and users' names stay text, with a time of %s", (seconds) => {
   const systems = [
     systemOf('one machine', seconds),
-    systemOf('<u>', runOf(seconds, {}, { warnings: ['LINK_TOO_SLOW'] })),
+    systemOf('<u>', runOf(seconds, {}, { warningMessages: [{ code: 'LINK_TOO_SLOW', message: 'it is <b>slow' }] })),
   ];
   const page = pageOf(
     comparisonOf(systems, { title: '<b>', target: { ...TARGET, metric: '<i>' }, warnings: ['<s> is odd.'] }),

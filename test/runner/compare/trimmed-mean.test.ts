@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isSettled, trimmedMean } from '../../../runner/compare/trimmed-mean.ts';
+import { standardError, trimmedMean } from '../../../runner/compare/trimmed-mean.ts';
 
 test('drops the fastest and slowest run, and gives a confidence interval for the rest', () => {
   const estimate = trimmedMean([10, 1, 2, 3, 4, 5, 6, 7, 8, 9])!;
@@ -14,10 +14,8 @@ test('one miss in five runs is dropped, and two misses leave no mean', () => {
   expect(trimmedMean([3, Infinity, 1, 2, Infinity])).toBeNull();
 });
 
-test('two misses in five runs make further runs pointless', () => {
-  expect(isSettled([3, Infinity], 5)).toBe(false);
-  expect(isSettled([Infinity, 3, Infinity], 5)).toBe(true);
-  expect(isSettled([Infinity, Infinity], 4)).toBe(false);
+test('the standard error uses the sample variance', () => {
+  expect(standardError([1, 2, 3])).toBeCloseTo(1 / Math.sqrt(3));
 });
 
 test('no run is dropped if there are only a few', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Comparison, MeasuredSystem } from '../../../runner/compare/comparison.ts';
 import { findingsOf } from '../../../runner/compare/findings.ts';
-import { comparisonOf, runOf, systemOf } from './comparisons.ts';
+import { comparisonOf, planOf, runOf, systemOf } from './comparisons.ts';
 
 type Seeds = Parameters<typeof systemOf> extends [string, ...infer Rest] ? Rest : never;
 
@@ -16,10 +16,10 @@ test.each([
   [[40, 40, 40, 40, 40], [10, 11, null, 12, 10], 'pays', /3\.\d times/],
   [[20], [30], 'does-not-pay', /20.0 s with one machine, and 30.0 s with 4 peers/],
   [[20], [null], 'does-not-pay', /no swarm gets there/],
-  [[null], [49], 'cannot-tell', /one machine ends before the target.*--lengths 4,8,16,32 /],
+  [[null], [49], 'cannot-tell', /one machine ends before the target.*--epochs '\{length\}'$/],
   [[null], [null], 'cannot-tell', /no system reaches loss <= 2/],
   [[20, 20, 20], [1, null, null], 'cannot-tell', /4 peers ends before the target/],
-  [[20, 30, 22], [25, 15, 18], 'cannot-tell', /spread of seeds.*--seeds 6 /],
+  [[20, 30, 22], [25, 15, 18], 'cannot-tell', /spread of seeds.* is 0\.\d+ to \d\.\d+\. To settle it/],
   [[0], [0], 'cannot-tell', /harder target/],
 ])('one machine with %j and a swarm with %j seconds: %s', (alone, swarm, outcome, verdict) => {
   expect(judge(pair(alone, swarm))).toMatchObject({ outcome, verdict: expect.stringMatching(verdict) });
@@ -48,7 +48,8 @@ test.each([
 ])('there is no verdict if %s can explain the result', (_, isNoisy, reason) => {
   const findings = judge(pair([runOf(40, { earliest: 15, isNoisy })], [runOf(20, { earliest: 10, isNoisy })]));
   expect(findings).toMatchObject({ outcome: 'cannot-tell', reasons: [reason] });
-  expect(findings.verdict).toContain('anywhere from 0.8 to 4.0');
+  expect(findings.verdict).toContain('the speed-up of 4 peers over one machine is 0.75 to 4.00');
+  expect(findings.rows[1]!.speedUpRange).toEqual({ low: expect.closeTo(0.75), high: expect.closeTo(4) });
 });
 
 describe('schedules', () => {
@@ -58,10 +59,10 @@ describe('schedules', () => {
   });
   const cosine = (steps: number) => rates((step) => 1 + Math.cos((Math.PI * step) / steps), steps);
 
-  test('that differ give no verdict, and the command with lengths', () => {
+  test('that differ give no verdict, and the command with a placeholder', () => {
     expect(judge(pair([runOf(40, {}, cosine(50))], [runOf(10, {}, cosine(12))]))).toMatchObject({
       reasons: ['SCHEDULES_DIFFER'],
-      command: "murmur compare --lengths 1,2,4,8,16 -- python train.py --epochs '{length}'",
+      command: "murmur compare -- python train.py --epochs '{length}'",
     });
   });
 
@@ -99,13 +100,13 @@ describe('schedules', () => {
   test('that decay smoothly give a verdict, with a warning on its size', () => {
     expect(judge(pair([runOf(32, {}, cosine(50))], [runOf(10, {}, cosine(50))]))).toMatchObject({
       outcome: 'pays',
-      warnings: [expect.stringContaining('may be smaller with --lengths')],
+      warnings: [expect.stringContaining('may be smaller if the script takes {length}')],
     });
   });
 
   test("of a scenario's command need its placeholder", () => {
     const { verdict } = judge(pair([40], [runOf(10, {}, { steps: 12 })]), {}, ['compare', 'scenario.ts']);
-    expect(verdict).toMatch(/put \{length\} where the scenario's command .* run: murmur compare scenario.ts --lengths/);
+    expect(verdict).toMatch(/put \{length\} where the scenario's command .* run: murmur compare scenario.ts$/);
   });
 });
 
@@ -119,7 +120,7 @@ describe('with lengths', () => {
 
   test('a time is that of the shortest complete run that meets the target', () => {
     const { outcome, rows } = judge(pair([complete(45, [3, 2.1, 1.9])], [complete(25, [2.4, 1.9])]), {
-      lengths: [1, 2, 4],
+      plan: planOf({ lengths: [1, 2, 4] }),
     });
     expect(outcome).toBe('pays');
     expect(rows).toMatchObject([
@@ -130,14 +131,17 @@ describe('with lengths', () => {
 
   test('there is no verdict if a length in between could change it', () => {
     const systems = pair([complete(20, [3, 2.01, 1.5])], [complete(25, [2.4, 1.9])]);
-    const { reasons, command, verdict } = judge(systems, { lengths: [1, 2, 4] });
-    expect([reasons, command]).toEqual([['LENGTHS_SPARSE'], expect.stringContaining('--lengths 1,2,3,4 ')]);
-    expect(verdict).not.toContain('fractional');
+    const args = ['compare', 'a.ts', '--lengths', '1,2,4'];
+    expect(judge(systems, { plan: planOf({ lengths: [1, 2, 4] }) }, args)).toMatchObject({
+      reasons: ['LENGTHS_SPARSE'],
+      command: 'murmur compare a.ts',
+    });
   });
 
-  test('a script is told if it needs fractional lengths', () => {
-    const { verdict } = judge(pair([complete(20, [2.01, 1.5])], [complete(15, [2.4, 1.9])]), { lengths: [1, 2] });
-    expect(verdict).toMatch(/accept a fractional length.*--lengths 1,1.5,2 /);
+  test('a script is told if its whole lengths are too coarse for the search', () => {
+    const systems = pair([complete(20, [2.01, 1.5])], [complete(15, [2.4, 1.9])]);
+    const { verdict } = judge(systems, { plan: planOf({ lengths: 'searched' }) });
+    expect(verdict).toContain("count the script's length in steps");
   });
 });
 
@@ -156,6 +160,25 @@ describe('with a compressed replica', () => {
       ['4 peers (4 bits)', 30 / 35],
       ['4 peers (dense)', undefined],
     ]);
+  });
+
+  test('each kind is judged against its own machine, and one that no system reaches is named', () => {
+    const kinds = (...times: (number | null)[]) => ({
+      ...runOf(1),
+      replicas: [null, '4 bits', '1 bit'].flatMap(
+        (replica, index) => runOf(times[index] ?? null, { replica }).replicas,
+      ),
+    });
+    const { outcome, verdict, rows } = judge(pair([kinds(40, 30, null)], [kinds(10, 45, null)]));
+    expect([outcome, ...rows.slice(3).map((row) => row.outcome)]).toEqual([
+      'pays',
+      'pays',
+      'does-not-pay',
+      'cannot-tell',
+    ]);
+    expect(verdict).toMatch(
+      /4\.0 times as fast as one machine \(dense\).*no clear gain with 4 peers \(4 bits\).*replica: 1 bit/,
+    );
   });
 
   test('a dense peer that alone reaches the target gives no verdict', () => {

@@ -112,13 +112,20 @@ export async function externalRun(
     loadingSeconds: (begunMs - startedMs) / 1000,
     bytes: reached && sentBy ? sentBy(reached.atMs) : null,
     samples: reached?.samples ?? null,
+    denseSamples: reached?.samples ?? null,
     finalScore: last.score,
     samplesPerSecond: (1000 * last.samples) / (last.atMs - begunMs),
-    byTime: scores.map((each) => ({ x: secondsAt(each), y: each.score })),
-    byBytes: sentBy ? scores.map(({ atMs, score }) => ({ x: sentBy(atMs), y: score })) : [],
     total: { seconds: (last.atMs - begunMs) / 1000, bytes: sentBy?.(last.atMs) ?? null, samples: last.samples },
-    replicas: [],
-    warnings: [],
+    replicas: [
+      {
+        replica: null,
+        finalScore: last.score,
+        fileBytes: null,
+        byTime: scores.map((each) => ({ x: secondsAt(each), y: each.score })),
+        byBytes: sentBy ? scores.map(({ atMs, score }) => ({ x: sentBy(atMs), y: score })) : [],
+      },
+    ],
+    warningMessages: [],
   };
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { MeasuredSystem } from '../../../../runner/compare/comparison.ts';
 import { reviewOf } from '../../../../runner/trainer/compare/review.ts';
 import type { TrainerRun } from '../../../../runner/trainer/compare/trainer-run.ts';
-import { runOf, systemOf, TARGET } from '../../compare/comparisons.ts';
+import { planOf, runOf, systemOf, TARGET } from '../../compare/comparisons.ts';
 
 test('the result has the keys that programs read, and counts misses', () => {
   const system = (name: string, times: (number | null)[]) =>
@@ -13,7 +13,9 @@ test('the result has the keys that programs read, and counts misses', () => {
   const conditions = { scenario: 'digits', mode: 'simulated', link: '10mbit', step: null } as const;
   const systems = [system('one', [10, 12, 11, null, 13]), system('other', [null, null])];
   const interval = { low: expect.any(Number), high: expect.any(Number) };
-  expect(reviewOf(systems, { conditions, entries: [], target: TARGET, rates: new Map() }).json).toEqual({
+  expect(
+    reviewOf(systems, { conditions, plan: planOf(), warnings: [], entries: [], target: TARGET, rates: new Map() }).json,
+  ).toEqual({
     ...conditions,
     seeds: 5,
     systems: [

@@ -7,7 +7,9 @@ export function system(name: string, times: readonly (number | null)[]) {
     return {
       total: { seconds: 0, bytes: null, samples: null },
       replicas: [],
-      warnings: [],
+      warningMessages: [],
+      tookMs: 0,
+      denseSamples: null,
       seed: index + 1,
       seconds,
       loadingSeconds: 0.5,
@@ -15,8 +17,6 @@ export function system(name: string, times: readonly (number | null)[]) {
       samples: reached ? 100 * seconds : null,
       finalScore: reached ? 0.95 : 0.9,
       samplesPerSecond: 100,
-      byTime: [1, 2, 3].map((x) => ({ x, y: 0.3 * x })),
-      byBytes: [1, 2, 3].map((x) => ({ x: 1000 * x, y: 0.3 * x })),
     };
   });
   return { name, rate: null, runs };
