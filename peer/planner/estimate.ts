@@ -4,35 +4,35 @@ import { lerp } from '../../src/support/lerp.ts';
 import { LINK_SHARE, type PlanningConditions, type RoundPlan } from './round-plan.ts';
 import { MEASURED_PEERS, sendersFactorOf, sensitivityOf } from './time-to-result.ts';
 
-/** How many times fewer steps a swarm needs than one machine with all the data, on the worst workload, in the mean and on the best. */
+/** The speed-up in steps over one machine with all the data: the worst, mean and best over the workloads. */
 export interface SpeedUpRange {
   readonly lowest: number;
   readonly mean: number;
   readonly highest: number;
 }
 
-/** The speed-ups of four peers by the bits that they sent per parameter and step, on the workloads of docs/benchmarks.md with mixed shards. */
+/** Speed-ups of four peers with IID shards, by bits sent per parameter and step. From docs/benchmarks.md. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.014, lowest: 0.5, mean: 1.4, highest: 2.2 },
   { bits: 0.045, lowest: 1.1, mean: 2.2, highest: 3.3 },
   { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 4.5 },
 ];
-/** The speed-up of sixteen peers as a multiple of that of four, rounded from the benchmarks `many-peers` and `scaling`. */
+/** The speed-up of sixteen peers relative to four, rounded from the `many-peers` and `scaling` benchmarks. */
 const OF_MANY_PEERS = [
   { bits: 0.045, factor: 0.9 },
   { bits: 0.3, factor: 1.5 },
   { bits: 0.75, factor: 1.9 },
 ];
-/** The estimate promises nothing for more peers than this. */
+/** Larger swarms get the same estimated speed-up as a swarm of this size. */
 export const MANY_PEERS = 16;
-/** With fewer bits than this, some of the measured workloads are slower than on one machine, or barely faster. */
+/** Below this many bits per parameter and step, some workloads are barely faster than one machine, or slower. */
 const LEAST_BITS = 0.025;
-/** The same for non-IID shards and four peers. Control variates need as many bits for each further receiver. */
+/** The threshold for four peers with non-IID shards. Control variates make it grow linearly with the receivers. */
 const LEAST_SKEWED_BITS = 0.15;
-/** A limit is named if it lengthens the run by this factor. */
+/** A bottleneck is reported if it lengthens the run by at least this factor. */
 const NOTICEABLE_SLOWDOWN = 1.25;
 
-/** Each limit of an own loop, with what helps against it. */
+/** The bottlenecks that can slow down a user's training loop, each with advice for the user. */
 export const LOOP_LIMITS = {
   link: 'raise the budget if there is one, accumulate gradients over more batches, or train fewer parameters',
   sidecar: 'give the job more processor cores, accumulate gradients over more batches, or train fewer parameters',
@@ -40,16 +40,16 @@ export const LOOP_LIMITS = {
   'short run': 'joining and finishing take a large part of it, so train for longer',
 };
 
-/** What a link allows, and what the measured curve suggests for it. */
+/** The traffic that a link allows, and the speed-up that the benchmarks predict for it. */
 export interface ExchangeEstimate {
   /** The bits that a peer may upload per parameter and step, summed over its receivers. */
   readonly bits: number;
   readonly plan: RoundPlan;
-  /** Null below the measured range. */
+  /** Null if the link allows fewer bits than any benchmark used. */
   readonly speedUp: SpeedUpRange | null;
   /** Whether the link is so slow that the swarm may be slower than one machine with all the data. */
   readonly isTooSlow: boolean;
-  /** The expected speed-up in time, and what lowers it most. Both are null for a model that is never streamed. */
+  /** The expected wall-clock speed-up, and the main bottleneck. Both are null for a model that is never streamed. */
   readonly byClock: number | null;
   readonly limit: keyof typeof LOOP_LIMITS | null;
 }
@@ -58,7 +58,8 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
   const { parameters, receivers, copies = receivers, link, budget, stepMs } = conditions;
   const bytesPerMs = Math.min(copies * link.bytesPerMs, (budget ?? Number.POSITIVE_INFINITY) / 1000);
   const bits = (8 * bytesPerMs * stepMs) / parameters;
-  // What counts is the total that a peer receives, or in a smaller swarm than the measured one, the size of each update.
+  // To compare with the four-peer benchmarks, use the total bits that a peer receives. In a smaller swarm, use the size
+  // of each update, as if there were three senders.
   const senders = Math.max(MEASURED_PEERS - 1, receivers);
   const comparable = (bits * senders) / copies;
   // A busy sidecar may send less than the link allows.
@@ -83,7 +84,7 @@ export const TOO_SLOW_MESSAGE =
 
 export const SIDECAR_TOO_SLOW_MESSAGE = `syncs cannot keep up with the steps, so this peer sends less than its link allows; ${LOOP_LIMITS.sidecar}`;
 
-/** Whether a run takes half as long again as it would with a free sidecar. */
+/** Whether the cost of the sidecar's work lengthens the run by more than 50%. */
 export function isSidecarTooSlow({ plan }: ExchangeEstimate): boolean {
   return (plan.slowdowns?.sidecar ?? 1) > 1.5;
 }
@@ -106,7 +107,10 @@ export function describeEstimate({
   };
 }
 
-/** Assumes a power law in the number of peers: up to linear scaling below four, and another from there to sixteen. */
+/**
+ * Interpolates the benchmarks with two power laws in the number of peers: one below four peers, capped at linear
+ * scaling, and one from four to sixteen.
+ */
 function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
   if (!(bits >= MEASURED[0]!.bits)) return null;
   const growth = Math.log(Math.min(peers, MANY_PEERS) / MEASURED_PEERS) / Math.log(MANY_PEERS / MEASURED_PEERS);
@@ -119,7 +123,7 @@ function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
   return { lowest: at('lowest'), mean: at('mean'), highest: at('highest') };
 }
 
-/** Interpolates in the logarithm of the bits, and is constant outside of the points. */
+/** Interpolates linearly in `log(bits)`. Outside the range of the points, returns the nearest point's value. */
 function interpolate<Key extends string>(
   points: readonly Record<Key | 'bits', number>[],
   key: Key,

@@ -1,15 +1,15 @@
-/** A measurement takes at least this many deliveries, which keep the link busy for far longer than the noise. */
+/** A measurement needs this many deliveries, and they must keep the link busy for far longer than the timing noise. */
 const MIN_DELIVERIES = 3;
 const MIN_NOISE_MULTIPLE = 4;
 const MIN_BUSY_MS = 250;
-/** A queue that rises and drains passes the same delay twice, but does not stay there for this many measurements. */
+/** A delay that repeats this often is latency. A queue that fills and drains shows the same delay only twice. */
 const MIN_REPEATS = 3;
-/** A busy processor delays small updates as much as large ones, so they need this many times as much evidence. */
+/** A busy CPU delays small updates as much as large ones, so small ones need this many times as much evidence. */
 const APP_LIMITED_FACTOR = 8;
 
 export interface LateDelivery {
   readonly bytes: number;
-  /** The time since the previous delivery, less any in which the link had nothing to carry. */
+  /** The time since the previous delivery, excluding any time in which the link was idle. */
   readonly busyMs: number;
   /** The time that the delivery took beyond the latency. */
   readonly transferMs: number;
@@ -17,7 +17,7 @@ export interface LateDelivery {
   readonly isAppLimited: boolean;
 }
 
-/** What a series of late deliveries says about the link. */
+/** The conclusion from a series of late deliveries: the bandwidth in bytes per ms, and any rise in latency. */
 export interface Verdict {
   readonly bandwidth: number;
   readonly addedLatencyMs: number;
@@ -26,7 +26,7 @@ export interface Verdict {
 /** Measures the throughput of a link over consecutive deliveries that have all taken longer than expected. */
 export class LateDeliveries {
   #deliveries: LateDelivery[] = [];
-  /** Set after a measurement that has lowered the estimate, with the estimate and the shortest transfer before it. */
+  /** Set when a measurement lowers the estimate. Holds the previous estimate and the shortest transfer time. */
   #lowered: { readonly bandwidth: number; readonly transferMs: number; repeats: number } | null = null;
 
   /** Call after a delivery that was on time. */
@@ -35,10 +35,10 @@ export class LateDeliveries {
     this.#lowered = null;
   }
 
-  /** Returns null until the deliveries suffice for a measurement. */
+  /** Records a late delivery. Returns null until there are enough deliveries for a measurement. */
   add(delivery: LateDelivery, bandwidth: number, noiseMs: number): Verdict | null {
     this.#deliveries.push(delivery);
-    // A paused receiver delays one delivery, and then confirms the others at once. A slow link delays each of them.
+    // Drop the longest gap: a paused receiver delays only one delivery, whereas a slow link delays all of them.
     const counted = this.#deliveries.toSorted((a, b) => b.busyMs - a.busyMs).slice(1);
     const busyMs = counted.reduce((sum, each) => sum + each.busyMs, 0);
     const evidence = Math.min(
@@ -50,7 +50,7 @@ export class LateDeliveries {
     const transferMs = Math.min(...this.#deliveries.map((each) => each.transferMs));
     const lowered = this.#lowered;
     this.clear();
-    // A delay that stays the same under half of the load is not a queue.
+    // If the delay stays the same at half the load, it is not a queue: the latency has risen.
     if (lowered !== null && Math.abs(transferMs - lowered.transferMs) <= noiseMs) {
       if (++lowered.repeats >= MIN_REPEATS && 2 * throughput < lowered.bandwidth)
         return { bandwidth: lowered.bandwidth, addedLatencyMs: transferMs };

@@ -3,23 +3,24 @@ import type { Notifier } from '../../src/support/notifier.ts';
 import { LateDeliveries } from './late-deliveries.ts';
 import { LinkDelay } from './link-delay.ts';
 
-/** The first round is this small, so that its delivery time is the latency. */
+/** The first round is kept this small, so that its delivery time measures the latency. */
 const FIRST_ROUND_BYTES = 512;
-/** The bandwidth that is assumed after the first round, which is about 8 Mbit/s. */
+/** The initial guess for the bandwidth (about 8 Mbit/s), used once the first round has been delivered. */
 const FIRST_BYTES_PER_MS = 1_024;
-/** A round may be this many times as large as the recently delivered ones. */
+/** A round may be at most this many times as large as the recently delivered rounds. */
 const MAX_GROWTH = 64;
-/** Weight of the latest round in the moving average of their size. */
+/** The weight of the latest round in the moving average of the round size. */
 const SMOOTHING = 0.3;
-/** Rounds are no longer tracked beyond this many, which only happens while no subscriber confirms any. */
+/** The most unconfirmed rounds to track. Only reached while no subscriber sends receipts. */
 const MAX_TRACKED_ROUNDS = 64;
-/** As in BBR, the estimate grows by these factors per round trip: before the link has been filled, and afterward. */
+/** As in BBR, the growth of the estimate per round trip, before and after the link first saturates. */
 const STARTUP_GAIN = 2;
 const PROBE_GAIN = 1.25;
-/** A transfer that takes this many times the noise shows the bandwidth to within a few percent. */
+/** A transfer that lasts this multiple of the timing noise measures the bandwidth to within a few percent. */
 const PRECISE_NOISE_MULTIPLE = 3;
-/** A measurement is not probed for this long, and is forgotten after that long. */
+/** After a measurement, probing for more bandwidth pauses for this long. */
 const PROBE_AFTER_MS = 3_000;
+/** A measurement expires after this time. */
 const FORGET_AFTER_MS = 120_000;
 
 /** What a peer knows about the path to its subscribers. */
@@ -47,17 +48,17 @@ interface SentRound {
   readonly sequence: number;
   readonly bytes: number;
   readonly atMs: number;
-  /** Whether it took less than half of what was allowed since the previous round. */
+  /** Whether the round used less than half of the bytes that the estimate allowed since the previous round. */
   readonly isAppLimited: boolean;
 }
 
 /**
- * Measures the link with the updates themselves. A round is a burst, so the time until its arrival is confirmed is the
- * latency plus its size over the bandwidth, plus noise. As in BBR, any delivery can raise the estimate, but only a link
- * that stays full lowers it. Small updates and a paused receiver therefore leave it as it is. See docs/algorithm.md.
+ * Estimates the link's bandwidth and latency from the updates themselves. A round is sent as a burst, so its receipt
+ * arrives after `latency + size / bandwidth + noise`. As in BBR, any delivery can raise the estimate, but only a
+ * saturated link lowers it, so small updates or a paused receiver do not. See "Measuring the link" in README.md.
  */
 export class LinkEstimate implements Link {
-  /** The estimate in bytes per millisecond, whatever is queued at the moment. Infinite before the first delivery. */
+  /** The estimate in bytes per millisecond, ignoring any current queue. Infinite before the first delivery. */
   bandwidth = Number.POSITIVE_INFINITY;
   readonly #components: LinkEstimateComponents;
   readonly #delay: LinkDelay;
@@ -66,7 +67,7 @@ export class LinkEstimate implements Link {
   /** The moving average of the size of a delivered round. */
   #bytes: number | null = null;
   #lastTransferMs = 0;
-  /** The times of the latest round, receipt, measurement, probe and fall of the estimate. */
+  /** The times of the latest round, receipt, measurement, probe, and decrease of the estimate. */
   #sentMs = Number.NEGATIVE_INFINITY;
   #receiptMs = Number.NEGATIVE_INFINITY;
   #measuredMs = Number.NEGATIVE_INFINITY;
@@ -90,7 +91,7 @@ export class LinkEstimate implements Link {
     return this.#delay.latencyMs;
   }
 
-  /** It is below the bandwidth while a round is overdue, so that queues drain. */
+  /** The usable rate. It drops below `bandwidth` while a round is overdue, so that queues drain. */
   get bytesPerMs(): number {
     const [oldest] = this.#rounds;
     if (oldest === undefined) return this.bandwidth;
@@ -98,12 +99,12 @@ export class LinkEstimate implements Link {
     return this.bandwidth * (expectedMs / Math.max(expectedMs, this.#overdueMs));
   }
 
-  /** Whether recent rounds were large enough to show the bandwidth. Otherwise the link may be much faster. */
+  /** Whether recent rounds were large enough to measure the bandwidth. If not, the link may be much faster. */
   get isMeasured(): boolean {
     return this.#receiptMs - this.#measuredMs < FORGET_AFTER_MS;
   }
 
-  /** How long the latest round took beyond the latency, or how long the oldest one has been overdue. */
+  /** The latest round's delivery time or the oldest unconfirmed round's age, whichever is longer, minus latency. */
   get queuedMs(): number {
     return Math.max(this.#lastTransferMs, this.#overdueMs);
   }
@@ -116,13 +117,13 @@ export class LinkEstimate implements Link {
   sent(sequence: number, bytes: number, atMs: number): void {
     const isAppLimited = 2 * bytes < Math.min(this.maxRoundBytes, this.bytesPerMs * (atMs - this.#sentMs));
     this.#sentMs = atMs;
-    // Sequence numbers restart under a new origin.
+    // Sequence numbers restart when this peer gets a new origin, so drop any rounds of the old one.
     this.#rounds = this.#rounds.filter((round) => round.sequence < sequence).slice(-MAX_TRACKED_ROUNDS);
     this.#rounds.push({ sequence, bytes, atMs, isAppLimited });
     if (this.#components.receivedCounts().length === 0) this.#rounds = [];
   }
 
-  /** Corrects the estimate before the first round that has this many times as many copies. */
+  /** Rescales the estimate when this peer is about to upload `factor` times as many copies of each update. */
   multiplyCopies(factor: number): void {
     this.bandwidth /= factor;
   }
@@ -160,17 +161,17 @@ export class LinkEstimate implements Link {
     const busyMs = nowMs - Math.max(delivered[0]!.atMs + this.latencyMs, this.#receiptMs);
     if (transferMs <= explainedMs + noiseMs) {
       this.#late.clear();
-      // The latency includes the time that the first round took on the link.
+      // Subtract the first round's size, because its transmission time is already part of the latency.
       const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
-      // A token bucket passes a short burst at any speed, so an estimate that has recently fallen rises in steps.
+      // A token bucket passes a short burst at any speed, so after a recent decrease the estimate at most doubles.
       const most = nowMs - this.#loweredMs < FORGET_AFTER_MS ? STARTUP_GAIN * this.bandwidth : proven;
       this.bandwidth = Math.max(this.bandwidth, Math.min(most, proven));
-      // That proves nothing for a smaller round, and an estimate that is far too low allows only those.
+      // A very low estimate allows only rounds too small for `proven`, so bound it by their whole delivery time.
       if (proven <= 0) this.bandwidth = Math.max(this.bandwidth, round.bytes / (nowMs - round.atMs + noiseMs));
       if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;
     } else if (isGrowing && !this.isMeasured && (!round.isAppLimited || this.bandwidth === FIRST_BYTES_PER_MS)) {
-      // The estimate was a guess, and the first large round says more.
+      // The estimate was only a guess, so the first large round replaces it without further evidence.
       this.#lowerTo(bytes / busyMs, nowMs);
     } else {
       const verdict = this.#late.add(
@@ -195,7 +196,7 @@ export class LinkEstimate implements Link {
     this.#loweredMs = nowMs;
   }
 
-  /** A round that takes too little time cannot prove a higher bandwidth, so the estimate has to try one. */
+  /** Raises the estimate on trial, because a round that is too short to time cannot prove a higher bandwidth. */
   #probe(round: SentRound, nowMs: number): void {
     if (round.atMs < this.#probedMs || nowMs - this.#measuredMs < PROBE_AFTER_MS) return;
     const { isMeasured } = this;

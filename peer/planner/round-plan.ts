@@ -5,26 +5,26 @@ import type { Link } from './link-estimate.ts';
 export const LINK_SHARE = 0.75;
 /** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
 export const BUDGET_SHARE = 0.9;
-/** A peer waits for the others after each round only if delivering the round takes at most this fraction of its time. */
+/** A peer waits for the others' updates only if delivery takes at most this fraction of the round's compute time. */
 export const WAITING_SHARE = 0.09;
-/** Rounds of fewer steps than this learn best. Beyond it, a lower rate costs less accuracy than a longer round. */
+/** Rounds of up to this many steps learn best. Beyond that, sending fewer bits hurts less than a longer round. */
 export const FEW_STEPS = 4;
 /** The most local steps in a round. Peers drift too far apart in a longer one. */
 export const MAX_STEPS = 64;
 /** Rounds are not lengthened beyond this, because an outage looks like a very slow link. */
 export const MAX_ROUND_MS = 8_000;
-/** What a round costs per receiver besides its payload: the frame's header, a receipt and an acknowledgment. */
+/** The bytes per round and receiver besides the payload: the frame header, a receipt and an acknowledgment. */
 export const ROUND_OVERHEAD_BYTES = 96;
 
-/** What a stream costs a sidecar on one thread. */
+/** The time that a sidecar needs to stream the whole model, on one thread. */
 export interface StreamCosts {
-  /** The time to move the whole model in and out, one partition at a time. */
+  /** The time to copy the whole model from the loop and back, one partition at a time. */
   readonly copyMs: number;
-  /** The time to encode and publish it, for a `streamCodingCost` of 1. */
+  /** The time to encode and publish the whole model as a dense update (a `streamCodingCost` of 1). */
   readonly encodingMs: number;
-  /** The fraction of those times in which the sidecar has had a core. Defaults to 1. */
+  /** The fraction of `copyMs` and `encodingMs` during which the sidecar was running on a core. Defaults to 1. */
   readonly cpuShare?: number;
-  /** The size of the pool that shares the work. Defaults to 0. */
+  /** The number of pool threads that share the work. Defaults to 0. */
   readonly threads?: number;
 }
 
@@ -33,7 +33,7 @@ export interface PlanningConditions {
   readonly parameters: number;
   /** The number of peers that get each update. */
   readonly receivers: number;
-  /** How often this peer uploads each update. Defaults to `receivers`, and is lower with a forwarder. */
+  /** How many copies of each update this peer uploads. Defaults to `receivers`, and is lower with a forwarder. */
   readonly copies?: number;
   readonly link: Link;
   /** The limit on the average upload rate in bytes per second, or null for none. */
@@ -41,42 +41,42 @@ export interface PlanningConditions {
   /** The memory limit of the update log, which must hold a round of every peer. */
   readonly logBytes: number;
   readonly stepMs: number;
-  /** The time per round for which training stops, whatever the rate. */
+  /** The time per round for which training pauses, regardless of the update's size. */
   readonly fixedMs: number;
   /** Defaults to no costs. */
   readonly streamCosts?: StreamCosts;
-  /** Whether the steps run on an accelerator, and so leave the processor to the coding. */
+  /** Whether the steps run on an accelerator, which leaves the CPU free for encoding and decoding. */
   readonly isAccelerated?: boolean;
   readonly mayWait: boolean;
   /** Whether the shards are non-IID. */
   readonly isSkewed?: boolean;
-  /** The highest rate of the codec. Defaults to `MAX_RATE`. */
+  /** The codec's highest rate, in bits per parameter. Defaults to `MAX_RATE`. */
   readonly maxRate?: number;
 }
 
 export interface RoundPlan {
-  /** The number of local steps. It is a power of two, so that peers with similar conditions end their rounds together. */
+  /** The number of local steps. It is a power of two, so that similar peers end their rounds together. */
   readonly steps: number;
   /** The size of the update in bits per parameter of the whole model. */
   readonly rate: number;
-  /** Whether the peer waits for the others' updates of this round before it trains on. */
+  /** Whether the peer waits for the other peers' updates of this round before it continues training. */
   readonly waits: boolean;
   /** The number of rounds in a pass over the model. If it is above 1, each round streams one partition. */
   readonly passRounds: number;
-  /** The steps after which a streaming loop adds the updates that have arrived, even in the middle of a round. */
+  /** The interval, in steps, at which a streaming loop applies received updates, even in the middle of a round. */
   readonly collectSteps?: number | undefined;
-  /** Whether the cost of coding has lowered the rate of a stream. */
+  /** Whether the cost of syncing has made the planner choose fewer bits per step than it otherwise would. */
   readonly isRateReduced?: boolean | undefined;
-  /** The factors by which each of these lengthens a streamed run. */
+  /** The factor by which each bottleneck lengthens a streamed run. */
   readonly slowdowns?: Readonly<Record<'sidecar' | 'device' | 'short run', number>> | undefined;
 }
 
-/** Returns the cost of encoding and decoding at a rate, relative to a dense update. Top-k is slow at high densities. */
+/** Returns the coding time at `rate` bits per entry, relative to a dense update. Top-k is slow at high densities. */
 export function streamCodingCost(rate: number): number {
   return rate >= MIN_DENSE_RATE ? 1 : 0.2 + 2.5 * rate;
 }
 
-/** Returns the rate that the link, the budget and the log allow for a round of this many steps. */
+/** Returns the bits per parameter that the link, the budget and the update log allow for a round of `steps`. */
 export function linkRate(steps: number, conditions: PlanningConditions): number {
   const { parameters, receivers, copies = receivers, link, budget, logBytes, stepMs, fixedMs } = conditions;
   const budgetPerMs = budget === null ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / 1000 / Math.max(1, copies);

@@ -28,10 +28,10 @@ import { WaitingLimit } from './waiting-limit.ts';
 
 /** Weight of the latest measurement in the moving averages. */
 const SMOOTHING = 0.25;
-/** A `tuned` event is emitted at most this often, and only if the steps change or the rate changes by this factor. */
+/** A `tuned` event is emitted at most once per `EVENT_MS`, if the steps change or the rate moves by this factor. */
 const EVENT_MS = 1_000;
 const NOTICED_FACTOR = 1.25;
-/** A delivery that takes longer shows that a link which has not been measured yet may be far slower than assumed. */
+/** A slower delivery on an unmeasured link suggests that the initial bandwidth guess is far too high. */
 const REFUTING_DELAY_MS = 500;
 /** The step time that is assumed until one has been measured. It is long, so that the first round has one step. */
 const FIRST_STEP_MS = 60_000;
@@ -49,7 +49,7 @@ export interface RoundPlannerComponents {
 }
 
 export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isAccelerated'> {
-  /** Returns a round's settings from the swarm's sample count. If set, nothing is measured. */
+  /** Returns a round's settings for the swarm's sample count. If set, it replaces planning from measurements. */
   readonly pinned?: (swarmSamples: number) => ExchangeSetting;
   /** The samples in one step. */
   readonly batchSize: number;
@@ -60,7 +60,7 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
   /** Whether a peer may ever wait for the others between rounds. */
   readonly mayWait: boolean;
   readonly streaming: Streaming;
-  /** The steps per peer of the run, if they are known. */
+  /** The length of the run in steps per peer, if known. */
   readonly maxSteps?: number | null;
   readonly isGossip: boolean;
   /** The limit on the average upload rate in bytes per second, or null for none. */
@@ -69,7 +69,7 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
 
 export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
 
-/** A node that passes this peer's updates on, and the rate at which it lets this peer publish. */
+/** A node that forwards this peer's updates, and the rate at which it lets this peer publish. */
 export interface ForwarderOffer {
   readonly name: PeerName;
   readonly bytesPerSecond: number;
@@ -93,15 +93,15 @@ export class RoundPlanner {
   residualShare: number | undefined;
   /** The estimate for the latest plan, or null if there are no receivers or no measurements. */
   estimate: ExchangeEstimate | null = null;
-  /** Whether the budget alone makes that estimate too slow, whatever the link. */
+  /** Whether the budget is so low that the estimate would be `isTooSlow` even on an unlimited link. */
   isBudgetTooLow = false;
   /** Whether the shards are non-IID, as far as the client knows. */
   isSkewed = false;
-  /** See `StreamConditions`. */
+  /** Whether most of the change in the weights is in sparse tables, such as embeddings. */
   trainsTables = false;
-  /** What this peer uploads per step apart from its updates. */
+  /** The bytes per step that this peer uploads besides its updates, such as control variates. */
   reservedBytesPerStep = 0;
-  /** See `isLinkBound`. It describes the latest plan. */
+  /** Whether the latest plan's updates are sparse, and would be larger if the link and the budget allowed it. */
   isLinkBound = false;
   /** Null while this peer uploads a copy of each update for every receiver. */
   forwarder: ForwarderOffer | null = null;
@@ -127,7 +127,7 @@ export class RoundPlanner {
     return this.#init.pinned !== undefined;
   }
 
-  /** Whether a loop has to wait for its sidecar on any device, so that its passes are as planned. */
+  /** Whether passes must have their planned length, so that even a loop on an accelerator waits for its sidecar. */
   get needsPlannedPasses(): boolean {
     return this.isSkewed || this.#init.streaming === 'pinned';
   }
@@ -136,7 +136,7 @@ export class RoundPlanner {
     return this.#stepMs.value ?? FIRST_STEP_MS;
   }
 
-  /** How often this peer uploads each of its updates. */
+  /** How many copies of each update this peer uploads. */
   get copies(): number {
     const { source, split } = this.#components;
     return this.forwarder === null ? split.contributing() - 1 : Math.max(1, source.copies);
@@ -150,8 +150,8 @@ export class RoundPlanner {
   }
 
   /**
-   * The capacity for the status message. The rounds of a small model measure a slow link late, and meanwhile its guessed
-   * capacity would make an equally slow peer choose this one as its forwarder.
+   * The capacity to announce in the status message, or undefined if it is a doubtful guess. A small model takes long to
+   * measure a slow link, and an optimistic guess would make an equally slow peer choose this one as its forwarder.
    */
   get announcedCapacity(): number | undefined {
     const { isMeasured, latencyMs, queuedMs } = this.link;
@@ -169,7 +169,7 @@ export class RoundPlanner {
     return this.#allowedOn(this.#pathAt(this.link.bandwidth));
   }
 
-  /** What has limited the latest plan. With `compute`, the updates are as large as is useful. */
+  /** The bottleneck of the latest plan. `compute` means that larger updates would not help. */
   get limit(): Limit {
     const limit = this.estimate?.limit ?? null;
     if (limit !== null && limit !== 'link') return limit;
@@ -185,15 +185,15 @@ export class RoundPlanner {
     if (this.copies > copies) this.link.multiplyCopies(this.copies / Math.max(1, copies));
   }
 
-  /** Records the time per step of a round, and the time for which training stopped apart from coding and waiting. */
+  /** Records a round's time per step, and how long training paused for reasons other than coding and waiting. */
   recordSteps(stepMs: number, fixedMs: number): void {
-    // One long pause, such as an evaluation, says little about the next round.
+    // Cap the sample, because one long pause, such as an evaluation, says little about the next round.
     this.#stepMs.add(Math.min(stepMs, 4 * (this.#stepMs.value ?? stepMs)));
     this.#fixedMs.add(fixedMs);
     if (this.estimate !== null) this.#loopWork.add(loopWorkOf(this.estimate.plan, this.#init.parameters));
   }
 
-  /** See `WaitingLimit.recordRound`. */
+  /** Records the wait for other peers as a fraction of the round's training time, or null if none was planned. */
   recordWait(waitedShare: number | null): void {
     this.#waitingLimit.recordRound(waitedShare);
   }
@@ -210,12 +210,12 @@ export class RoundPlanner {
     return Math.min(LINK_SHARE * 1000 * bytesPerMs, BUDGET_SHARE * budget);
   }
 
-  /** Returns the link to the subscribers at this rate, followed by that from a forwarder to its own. */
+  /** Returns the link at `bytesPerMs`, capped by the forwarder's offered rate and the gossip rate limit. */
   #pathAt(bytesPerMs: number): Link {
     const { latencyMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
     const gossiped = (this.#window?.limit ?? Number.POSITIVE_INFINITY) / 1000 / Math.max(1, this.copies);
-    // A plan counts only the time of its steps.
+    // A plan counts only compute time, so convert the rate from wall-clock time to compute time.
     const dilation = this.#window?.dilation ?? 1;
     return { latencyMs, bytesPerMs: dilation * Math.min(bytesPerMs, forwarded, gossiped), maxRoundBytes };
   }
@@ -223,7 +223,7 @@ export class RoundPlanner {
   #measuredPlan(swarmSamples: number): RoundPlan {
     const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
     const receivers = this.#components.split.contributing() - 1;
-    // Without receivers there is no link to measure or to spare.
+    // Without receivers, there is no link to measure and nothing limits the rate.
     const link = receivers === 0 ? NO_LINK : this.#pathAt(this.link.bytesPerMs);
     const { copies, isSkewed } = this;
     const times = {
@@ -261,7 +261,7 @@ export class RoundPlanner {
       this.estimate?.plan,
     );
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
-    // Mixed shards may look skewed for a few passes, so skew is no reason to warn at once.
+    // IID shards can look non-IID for a few passes, so the budget warning uses the IID threshold.
     const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };
     this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
@@ -280,7 +280,7 @@ export class RoundPlanner {
     return plan;
   }
 
-  /** A queue or a paused receiver lowers the plan for a while, but says nothing about what the link allows. */
+  /** Estimates from the full bandwidth, because a queue or a paused receiver lowers the rate only briefly. */
   #estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
     const at = (bytesPerMs: number) => estimateOf({ ...conditions, link: this.#pathAt(bytesPerMs) }, plan);
     const estimate = at(this.link.bandwidth);

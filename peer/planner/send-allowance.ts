@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/support/clock.ts';
 import { BUDGET_SHARE } from './round-plan.ts';
 
-/** A peer counts as catching up for this long after it was last seen behind, since it closes its feeds at times. */
+/** A peer still counts as catching up this long after it was last seen behind, as it may briefly close its feeds. */
 const CATCH_UP_GRACE_MS = 3_000;
 
 export interface SendAllowanceInit {
@@ -36,7 +36,7 @@ export class SendAllowance {
    *
    * @param receivers The number of peers that get each update.
    * @param isAnyBehind Whether some peer is catching up.
-   * @param copies How often this peer uploads each update.
+   * @param copies How many copies of each update this peer uploads.
    */
   available(wanted: number, receivers: number, isAnyBehind: boolean, copies = receivers): number {
     const nowMs = this.#clock.nowMs();
@@ -66,8 +66,8 @@ export class SendAllowance {
   }
 
   /**
-   * Returns the bytes per second that may be published. At this rate, all peers together fill at most the log while the
-   * time since the start of the catch-up doubles.
+   * Returns the publishing limit in bytes per second while a peer catches up. It falls as `1 / elapsed time`, so that
+   * all peers together publish at most one log's worth each time the elapsed time doubles.
    */
   #catchUpRate(receivers: number, isAnyBehind: boolean): number {
     const nowMs = this.#clock.nowMs();

@@ -4,16 +4,16 @@ import { roundShare } from './time-to-result.ts';
 
 /** Weight of the latest round. Partitions differ in their costs, so the average has to span most of a pass. */
 const SMOOTHING = 0.15;
-/** One slow round, as during a garbage collection, counts as at most this many times the average. */
+/** A slow round, such as one with a garbage collection, counts as at most this multiple of the average. */
 const MAX_OUTLIER = 4;
-/** The first rounds run code that has not been compiled yet, and touch new memory. */
+/** The first rounds are slow, because they run code before JIT compilation and touch new memory. */
 const WARM_UP_ROUNDS = 4;
 
-/** Measures `StreamCosts`. A `share` is the fraction of the model that a round has covered. */
+/** Measures the sidecar's time for copying and encoding. A `share` is the fraction of the model in a round. */
 export class StreamCostMeter {
-  /** Replaces the measurements in a simulation, whose coding takes no virtual time. */
+  /** Fixed costs that replace the measurements in a simulation, where coding takes no virtual time. */
   charged: StreamCosts | null = null;
-  /** See `StreamCosts`. */
+  /** The number of pool threads that share the sidecar's work. */
   threads = 0;
   readonly #copyMs = new RoundCost();
   readonly #encodingMs = new RoundCost();
@@ -46,7 +46,7 @@ export class StreamCostMeter {
     this.#encodingMs.add(ms / roundShare(this.#parameters, share, this.threads) / streamCodingCost(rate));
   }
 
-  /** Takes the sidecar's total busy time and its total CPU time, once per round. */
+  /** Records the sidecar's cumulative busy time and CPU time. Call once per round. */
   worked(busyMs: number, cpuMs: number): void {
     if (this.#totals !== null) {
       this.#busyMs.add(busyMs - this.#totals.busyMs);
@@ -56,7 +56,7 @@ export class StreamCostMeter {
   }
 }
 
-/** A moving average that forgets a slow start at once, and bounds outliers. */
+/** A moving average that caps outliers. During warm-up, a faster sample replaces the average. */
 class RoundCost {
   readonly #average = new MovingAverage(SMOOTHING);
   #rounds = 0;

@@ -18,38 +18,44 @@ import {
   slowdownsOf,
 } from './time-to-result.ts';
 
-/** The choices for the partitions in a streamed pass, and for the bits per entry. Only the whole model gets a dense code. */
+/** The candidate numbers of partitions in a streamed pass. */
 const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
+/** The most bits per entry of a streamed partition. Only a sync of the whole model uses a dense codec. */
 export const MAX_STREAMED_RATE = 2;
 const SPARSE_RATES = [MAX_STREAMED_RATE, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
-/** Slow coding lowers the rate, but not below this times the root of the steps per pass, since a long pass changes more. */
+/** The bits per entry stay above this value times `sqrt(steps per pass)`, because a longer pass changes more. */
 const LEAST_PASS_RATE = 0.05;
-/** Updates of this many bits per entry leave little backlog. Non-IID shards, tables and a run that ends early need that. */
+/** At this many bits per entry, little stays in the residual. Non-IID shards, tables and short runs need that. */
 const PROMPT_RATE = 1.25;
 const SHORT_RUN_STEPS = 100;
-/** A large swarm learns more from sparser updates. The senders share `total` bits per entry, but get at least `each`. */
+/**
+ * Caps the bits per entry at `max(each, total / senders)`, because a large swarm learns better from sparser updates.
+ */
 const RECEIVED_RATE = { total: 6, each: 0.4 };
 /** The fewest partitions of a model that is always streamed. */
 const MIN_STREAMED_PARTITIONS = 8;
-/** The loop holds a partition as float32, on a GPU even two. Up to 2^33 parameters, none is larger than this. */
+/** The most parameters in a partition, for models of up to 2^33. The loop holds one as float32, or two on a GPU. */
 const MAX_PARTITION = 2 ** 27;
-/** A streamed round is lengthened until its update has this many bytes, to save headers. In a large swarm, short passes matter more. */
+/**
+ * A streamed round is lengthened until its update has this many bytes, to amortize the headers. The threshold is lower
+ * in a large swarm, where short passes matter more.
+ */
 const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
-/** The latency may span this many rounds. With more in flight, the publisher would soon have to skip some. */
+/** The most rounds that the latency may span. With more in flight, the peer would soon have to skip updates. */
 const WHOLE_ROUNDS_IN_FLIGHT = 2;
 const STREAMED_ROUNDS_IN_FLIGHT = 8;
-/** If the first small update takes longer, the link may be so slow that a dense one would clog it before it is measured. */
+/** A higher latency suggests a link so slow that a dense update would clog it before it has been measured. */
 const SLOW_LATENCY_MS = 250;
-/** Other partitions disturb the order of a pass, so a new plan has to be faster by this factor. */
+/** A different pass must be faster by this factor to be chosen, because repartitioning disturbs the sync order. */
 const HYSTERESIS = 1.01;
-/** On the CPU, costs lengthen a pass to at most these steps or this share of the horizon, so that a short run has several. */
+/** On a CPU, sync costs may extend a pass to `max(steps, share * horizon)` steps, so a short run has several. */
 const LONGEST_PASS = { steps: 32, share: 1 / 8 };
-/** A rare row of a table gets only a few steps in the whole run, so each has to see the last one. */
+/** The limit for sparse tables. A rare row gets few steps in a run, so each must build on the previous one. */
 const LONGEST_TABLE_PASS = { steps: 8, share: 1 / 64 };
-/** The slowdowns of a run of unknown length are those after this many steps, because its first plans do not last. */
+/** A run of unknown length reports slowdowns as of at least this step, because its early plans are temporary. */
 const SETTLED_STEPS = 200;
 
-/** Chooses the pass and the rate with which an own loop is expected to reach a result soonest. See README.md. */
+/** Chooses the pass and the bits per entry that minimize the estimated training time. See README.md. */
 export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
   if (conditions.streaming === 'pinned') return pinnedPlan(conditions);
   if (conditions.streaming === 'slow-link')
@@ -62,7 +68,7 @@ export function planStream(conditions: StreamConditions, last: RoundPlan | null 
     ...plan,
     rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
     isRateReduced: plan.rate / plan.steps < free.rate / free.steps,
-    // The model was fitted to streamed runs.
+    // The cost model was fitted to streamed runs, so it predicts no slowdowns for other runs.
     slowdowns: conditions.streaming === 'never' ? undefined : slowdownsOf(later.plan, later.free, settled),
   };
 }
@@ -80,7 +86,7 @@ function pinnedPlan({ receivers, maxRate = MAX_RATE }: StreamConditions): RoundP
   return { steps: 1, rate, waits: false, passRounds, collectSteps: 1 };
 }
 
-/** Returns the best plan, and the best one if syncs were `free`. */
+/** Returns the best `plan`, and `free`, the plan that would be best if syncs took no time. */
 function plansFor(conditions: StreamConditions, last: RoundPlan | null): { plan: RoundPlan; free: RoundPlan } {
   const costless = { ...conditions, fixedMs: 0, streamCosts: NO_COSTS };
   const free = fastestOf(candidates(costless), costless, last);
@@ -90,12 +96,12 @@ function plansFor(conditions: StreamConditions, last: RoundPlan | null): { plan:
   return { plan: fastestOf(choices, conditions, last), free };
 }
 
-/** Whether costs may lead to this pass instead of the `free` one. */
+/** Whether sync costs may justify this plan's pass instead of `free`, the best one without such costs. */
 function mayReplace({ steps, passRounds }: RoundPlan, free: RoundPlan, conditions: StreamConditions): boolean {
   // With non-IID shards, a peer with shorter passes pulls the model toward its own data.
   if (conditions.isSkewed) return passRounds === 1 && steps <= FEW_STEPS;
   if (passRounds === 1) return true;
-  // A larger partition would stall an accelerator for new buffers, so it skips steps only if finer ones do not pay off.
+  // Larger partitions stall an accelerator for new buffers, so rounds get longer only if partitions cannot shrink.
   const finest = Math.min(PARTITION_COUNTS.at(-1)!, conditions.parameters / (2 * CALL_PARAMETERS));
   if (conditions.isAccelerated) return steps <= free.steps || 2 * passRounds > finest;
   const bound = conditions.trainsTables ? LONGEST_TABLE_PASS : LONGEST_PASS;
@@ -139,7 +145,7 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
         const rate = entryRate / passRounds;
         const deliveryMs = link.latencyMs + (rate * parameters) / 8 / link.bytesPerMs;
         const waits = mayWait && isWhole && deliveryMs <= WAITING_SHARE * steps * stepMs;
-        // A streamed round may be long only to save headers. The loop then adds the received updates in between.
+        // A streamed round may be long only to amortize headers, so the loop still applies updates after every step.
         plans.push({ steps, rate, waits, passRounds, collectSteps: isWhole ? steps : 1 });
         if (!isWhole && steps > 1 && fixedMs > 0 && !conditions.isSkewed)
           plans.push({ steps, rate, waits, passRounds, collectSteps: steps });
@@ -155,10 +161,10 @@ function partitionCounts({ streaming, parameters, receivers }: StreamConditions)
   return PARTITION_COUNTS.filter((count) => count >= fewest);
 }
 
-/** Returns the choices for the bits per entry of a partition. */
+/** Returns the candidate bits per entry of a partition, highest first. */
 function entryRates(allowed: number, isWhole: boolean, passSteps: number, conditions: StreamConditions): number[] {
   const { receivers, takenSteps, maxSteps, isSkewed, trainsTables, maxRate = MAX_RATE } = conditions;
-  // A peer that is alone keeps its residual empty, so that a joiner finds all its training in the shared sum.
+  // A lone peer keeps its residual empty, so that a joining peer finds all of its training in the shared sum.
   if (receivers === 0) return [maxRate];
   const useful = isWhole || isSkewed ? allowed : Math.max(RECEIVED_RATE.each, RECEIVED_RATE.total / receivers);
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, MAX_STREAMED_RATE);

@@ -1,50 +1,52 @@
-/** The planner's model of an own loop: the steps that a plan needs for a result, and the time of each. See README.md. */
+/** The planner's cost model: how many steps a plan needs to reach a result, and how long each takes. See README.md. */
 import { type PlanningConditions, type RoundPlan, type StreamCosts, streamCodingCost } from './round-plan.ts';
 
-/** The size of the swarm whose curves were measured. */
+/** The number of peers in the benchmarks to which the cost model was fitted. */
 export const MEASURED_PEERS = 4;
-/** A pass of this many steps doubles the steps that a swarm needs, and so do this many bits per entry times the root of its steps. */
+/** A pass of this many steps doubles the number of steps that a swarm needs. */
 const DOUBLING_PASS = 50;
+/** The steps needed also double when the bits per entry fall to this value times `sqrt(steps per pass)`. */
 const DOUBLING_RATE = 0.025;
-/** The change in a shorter pass has so low a rank that too much of it is averaged. */
+/** The best pass length in steps. In a shorter pass, the change has such low rank that too much of it is averaged. */
 const BEST_PASS = 8;
-/** Non-IID shards learn more in longer passes, in which a smaller part of each change only undoes those of the others. */
+/** The best pass length for non-IID shards. In a longer pass, less of a peer's change merely undoes the others'. */
 const BEST_SKEWED_PASS = 12;
 /** A sidecar that is busy for more than this fraction of the time falls behind. */
 const MAX_BUSY_SHARE = 0.75;
-/** In the client and in the sidecar, the calls of a round take as long as the work on this many parameters. */
+/** The fixed overhead of a round's calls, in the client and in the sidecar, as an equivalent number of parameters. */
 export const CALL_PARAMETERS = 2 ** 19;
-/** The fraction of a sidecar's work that stays on its main thread, and the parameters in one job of the rest. */
+/** The fraction of a sidecar's work that stays on its main thread. The rest runs in jobs of `JOB_PARAMETERS`. */
 const SERIAL_SHARE = 0.2;
 const JOB_PARAMETERS = 2 ** 20;
-/** About what `join` and `finish` take, for a small model on a fast link. */
+/** The approximate total time of `join` and `finish`, for a small model on a fast link. */
 export const JOIN_AND_FINISH_MS = 3_000;
 
 export const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0 };
 
 /**
- * Whether a client splits its model into partitions. With `auto`, it does unless it is alone. `slow-link` is like `auto` if
- * the link cannot carry a nearly dense update after every step, and otherwise like `never`. `pinned` is for the clients'
- * tests: a model of any size gets the same short passes on any machine.
+ * When a client streams its model in partitions:
+ * - `auto`: unless the peer is alone.
+ * - `slow-link`: like `auto` if the link cannot carry a nearly dense update after every step, and otherwise never.
+ * - `pinned`: in the same short passes for any model and machine. The clients' tests use this.
  */
 export type Streaming = 'never' | 'slow-link' | 'auto' | 'always' | 'pinned';
 
 export interface StreamConditions extends PlanningConditions {
   readonly streaming: Streaming;
-  /** The steps that each peer has taken so far, and those of the whole run if they are known. */
+  /** The steps that each peer has taken so far. `maxSteps` is the length of the whole run, if known. */
   readonly takenSteps: number;
   readonly maxSteps?: number | null | undefined;
-  /** The rate of the link without any queue, which is infinite until it has been measured. Defaults to the current rate. */
+  /** The link's bandwidth ignoring queues, or infinity until it is measured. Defaults to `link.bytesPerMs`. */
   readonly measuredBytesPerMs?: number;
-  /** Set while the link's rate is a low guess that grows with each round. It then does not lengthen a round beyond this. */
+  /** Set during gossip's slow start. Rounds are then not lengthened beyond this time just to amortize headers. */
   readonly probingRoundMs?: number | undefined;
   /** Whether most of the change is in sparse tables. */
   readonly trainsTables?: boolean;
-  /** The `loopWorkOf` the rounds in which `fixedMs` was measured. By default, every round pauses the loop for that long. */
+  /** The mean `loopWorkOf` of the rounds in which `fixedMs` was measured. If unset, every pause takes `fixedMs`. */
   readonly loopWork?: number | undefined;
 }
 
-/** Returns a measure of the time to a result, which is 1 for exact, immediate and free updates. */
+/** Returns a plan's estimated training time, relative to exact updates that arrive at once and cost nothing. */
 export function relativeTime(plan: RoundPlan, conditions: StreamConditions): number {
   const { loopMs, sidecarMs } = overheadPerStep(plan, conditions);
   // A run of a few seconds is mostly `join` and `finish`, so saving on its syncs would gain little.
@@ -52,12 +54,12 @@ export function relativeTime(plan: RoundPlan, conditions: StreamConditions): num
   return relativeSteps(plan, conditions) * (1 + (loopMs + sidecarMs) / stepMs) ** (1 / sensitivityOf(conditions));
 }
 
-/** Returns half of the run's steps. A run of unknown length is as likely to be in its first half as in its second. */
+/** Returns the horizon: half of the run's steps. A run of unknown length is assumed to be about halfway done. */
 export function horizonOf({ takenSteps, maxSteps }: StreamConditions): number {
   return maxSteps ? maxSteps / 2 : DOUBLING_PASS / 4 + takenSteps;
 }
 
-/** Returns the factors by which the costs of a plan lengthen the run, compared with the plan for `free` syncs. */
+/** Returns the factors by which a plan's costs lengthen the run, relative to `free`, the plan for cost-free syncs. */
 export function slowdownsOf(plan: RoundPlan, free: RoundPlan, conditions: StreamConditions): RoundPlan['slowdowns'] {
   const { isAccelerated, maxSteps } = conditions;
   const stepMs = Math.max(conditions.stepMs, Number.EPSILON);
@@ -69,14 +71,14 @@ export function slowdownsOf(plan: RoundPlan, free: RoundPlan, conditions: Stream
   return { sidecar: isDevice ? 1 : syncs, device: isDevice ? syncs : 1, 'short run': shortRun };
 }
 
-/** Returns a measure of the loop's own work in a round, to which its pause is proportional. */
+/** Returns the loop's own sync work per round, in parameters. The loop's pause is proportional to it. */
 export function loopWorkOf({ steps, passRounds, collectSteps = steps }: RoundPlan, parameters: number): number {
   return (CALL_PARAMETERS * steps) / collectSteps + parameters / passRounds;
 }
 
 /**
- * Returns the sidecar's time for a pass, in which it also receives those of the other peers. They are assumed to choose the
- * same rate, and receiving an entry to take as long as sending one.
+ * Returns the sidecar's time for a pass, including decoding the other peers' updates. Assumes that all peers choose the
+ * same rate, and that receiving an entry takes as long as sending one.
  */
 export function sidecarPassMs(
   { rate, passRounds }: RoundPlan,
@@ -88,18 +90,18 @@ export function sidecarPassMs(
   return workMs * passRounds * roundShare(parameters, 1 / passRounds, threads);
 }
 
-/** Returns the time of a round that covers a `share` of the model, as a fraction of one thread's time for all of it. */
+/** Returns the time to sync a `share` of the model, relative to syncing the whole model on one thread. */
 export function roundShare(parameters: number, share: number, threads: number): number {
   const busy = Math.max(1, Math.min(threads, (share * parameters) / JOB_PARAMETERS));
   return share * (SERIAL_SHARE + (1 - SERIAL_SHARE) / busy) + CALL_PARAMETERS / parameters;
 }
 
-/** Returns how many times more updates a peer receives than in the measured swarm. Each may be that much smaller. */
+/** Returns how many times more updates a peer receives than with four peers. Each may be that much smaller. */
 export function sendersFactorOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
   return Math.max(1, receivers / (MEASURED_PEERS - 1));
 }
 
-/** A smaller swarm has less to lose: its speed-up is this power of that of the measured one. */
+/** Returns the exponent that converts a four-peer speed-up to that of a smaller swarm, which has less to lose. */
 export function sensitivityOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
   return Math.min(1, Math.log(1 + receivers) / Math.log(MEASURED_PEERS)) || 1;
 }
@@ -110,20 +112,20 @@ function relativeSteps(plan: RoundPlan, conditions: StreamConditions): number {
   const { steps, rate, passRounds, waits, collectSteps = steps } = plan;
   // A change waits for its partition's turn, for the link, and for the receiver to collect it.
   const age = steps * passRounds + (waits ? 0 : (steps + collectSteps) / 2);
-  // A lone peer syncs only for its checkpoints and for a joiner, which lack this fraction of its training.
+  // A lone peer syncs only for checkpoints and joining peers, which miss the last `age` steps of its training.
   if (receivers === 0) return 1 + age / (1 + takenSteps);
   // A long pass would miss much of a short run.
   const urgency = 1 / horizonOf(conditions);
-  // A model that is never split gets the updates of the others only when it syncs.
+  // Short passes are not penalized without streaming, because the loop then receives updates only when it syncs.
   const shortfall =
     streaming === 'never' ? 0 : Math.max(0, (isSkewed ? BEST_SKEWED_PASS : BEST_PASS) - steps * passRounds);
   const sparsity = (DOUBLING_RATE * Math.sqrt(steps * passRounds)) / (rate * passRounds * sendersFactorOf(conditions));
-  // The more peers learn the same before they see each other's updates, the further their sum overshoots.
+  // The more peers learn the same thing before they see each other's updates, the further their sum overshoots.
   const overshoot = Math.sqrt(Math.max(1, (receivers + 1) / MEASURED_PEERS));
   return 1 + overshoot * (1 / DOUBLING_PASS + urgency) * (age + 2 * shortfall) + sparsity;
 }
 
-/** Returns what the loop's own work in the syncs adds to a step, and what the sidecar's adds to that. */
+/** Returns the time that syncs add to each step, split into the loop's own work and delays due to the sidecar. */
 function overheadPerStep(plan: RoundPlan, conditions: StreamConditions): { loopMs: number; sidecarMs: number } {
   const { parameters, stepMs, fixedMs, loopWork, streamCosts = NO_COSTS, isAccelerated } = conditions;
   const { steps, passRounds, collectSteps = steps } = plan;

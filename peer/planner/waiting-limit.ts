@@ -1,9 +1,9 @@
-/** If waiting for the other peers takes more than this fraction of the rounds, some peer is slow, so the waiting stops. */
+/** Waiting is suspended once it averages more than this fraction of a round, which means that some peer is slow. */
 const MAX_WAITED_SHARE = 0.1;
-/** One wait counts for at most this fraction of a round, because peers that are out of phase need one long wait. */
+/** One wait counts as at most this fraction of a round, because peers need one long wait to align their rounds. */
 const MAX_COUNTED_SHARE = 0.5;
 const SMOOTHING = 0.1;
-/** The waiting is tried again after this many rounds, and after twice as many each further time. */
+/** The first suspension lasts this many rounds, and each later one twice as long as the previous one. */
 const FIRST_PAUSE_ROUNDS = 32;
 
 /** Suspends the wait for other peers between rounds while it costs too much time. */

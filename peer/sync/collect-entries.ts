@@ -10,17 +10,17 @@ import type { SyncedTensor } from './synced-tensor.ts';
 import type { EntrySums, SparseUpdate, UpdateQueue } from './update-queue.ts';
 import { partOf, releaseAll, sumEntries } from './update-queue.ts';
 
-/** A job takes at least this many entries, if its tensor has them. */
+/** A job takes at least this many entries, unless its tensor has fewer. */
 const JOB_ENTRIES = 2 ** 16;
 
-/** Consecutive entries of one tensor to add to the loop's weights. Their indices are distinct. */
+/** A run of collected entries that belong to one tensor. Their indices are distinct. */
 export interface SparsePiece {
   /** The index of the tensor among the trainable ones. */
   readonly tensor: number;
   readonly count: number;
 }
 
-/** The entries that were collected. `next` is the position at which to go on, or null if all have fit. */
+/** The result of `collectEntries`. `next` is the position at which to resume, or null if all entries fit. */
 export interface Collected {
   readonly pieces: readonly SparsePiece[];
   readonly next: number | null;
@@ -30,7 +30,7 @@ export function entryCountOf({ pieces }: Collected): number {
   return pieces.reduce((sum, { count }) => sum + count, 0);
 }
 
-/** The weights of a tensor as they were handed out. */
+/** The tensor that collected entries are added to. `handedOut` is this peer's copy of what the loop was given. */
 export interface CollectTarget {
   readonly offset: number;
   readonly precision: SyncedTensor['precision'];
@@ -39,7 +39,7 @@ export interface CollectTarget {
   readonly unit: number;
 }
 
-/** Queued updates of one tensor by block, and the room for their sums. */
+/** One job's queued updates, by block. Their sums go to the `room` output entries that start at index `at`. */
 interface Group {
   readonly tensor: number;
   readonly blocks: SparseUpdate[][];
@@ -64,7 +64,10 @@ export interface CollectSource {
   readonly targetOf: (tensor: number) => CollectTarget;
 }
 
-/** Moves as many queued entries of these ascending ranges as fit, and counts them as handed out. */
+/**
+ * Moves as many queued entries of the ascending `ranges` as fit to `into`, for the loop to add to its weights. Also
+ * adds them to this peer's copy of those weights, so that they are not mistaken for training steps.
+ */
 export function* collectEntries(
   source: CollectSource,
   ranges: readonly Range[],
@@ -80,7 +83,7 @@ export function* collectEntries(
       into: partOf(into, at, at + room),
     }),
     conclude: (count, { tensor, blocks, at }) => {
-      // Entries that several updates share leave a gap.
+      // Updates with common positions produce fewer sums than were reserved, so close the gap.
       if (total < at) for (const array of [into.positions, into.values]) array.copyWithin(total, at, at + count);
       if (count > 0) counts.set(tensor, (counts.get(tensor) ?? 0) + count);
       total += count;
@@ -115,14 +118,14 @@ function removeGroups(
 }
 
 /**
- * Turns the sums of a tensor's entries into changes, in place. Each change is a value of the tensor's precision, and is
- * added here as the loop will add it, so that rounding never counts as a step.
+ * Converts a tensor's fixed-point sums to weight changes, in place, and adds them to `handedOut`. Each change is
+ * rounded to the tensor's precision and added exactly as the loop will add it, so rounding never counts as a step.
  */
 function handOutEntries(
   { positions, values: changes }: EntrySums,
   { handedOut, precision, mask, unit }: CollectTarget,
 ): void {
-  // A pruned weight is not zero if it was handed out in a dense phase.
+  // Mask only weights that are zero, because pruned weights that the loop got in a dense phase still need updates.
   if (mask)
     for (let k = 0; k < changes.length; k++) if (handedOut[positions[k]!] === 0) changes[k]! *= mask[positions[k]!]!;
   if (precision !== 'bfloat16' && precision !== 'float16') {

@@ -2,15 +2,18 @@ import { CONFLICT_LEVELS } from '../../protocols/status/messages.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes } from '../membership/member.ts';
 
-/** Beyond this many peers, each one adds about this level by chance, although the shards are IID. */
+/** Even with IID shards, each peer beyond the first `peers` adds about `level` to the sum of the conflict levels. */
 const CHANCE = { peers: 4, level: 1 / 16 };
 
-/** Whether the levels that some of the peers have measured are more than the false alarms that a large swarm always has. */
+/** Whether the sum of the conflict `levels` exceeds what false alarms would produce in a swarm of this size. */
 export function exceedsChance(levels: readonly number[], peers: number): boolean {
   return levels.reduce((sum, level) => sum + level, 0) > CHANCE.level * Math.max(0, peers - CHANCE.peers);
 }
 
-/** Shares each peer's measure of the conflict between the shards through its status message. See `ShardConflict`. */
+/**
+ * Shares the peers' conflict levels through their status messages. The conflict measures how persistently the peers'
+ * updates oppose each other, from 0 for IID shards to 1 for non-IID shards.
+ */
 export class ConflictBoard {
   /** The level that this peer announces. */
   own = 0;

@@ -1,10 +1,10 @@
 import { LINEAR_PEERS } from './rule/factors.ts';
 
 /**
- * Returns the number of equal peers that a swarm amounts to, as Kish's effective sample size does for weights. A slow peer
- * adds little to the sum, so it hardly lowers the gain of the others.
+ * Returns the number of equally fast peers that the swarm is equivalent to (Kish's effective sample size). A slow peer
+ * adds little to the sum, so it should hardly lower the gain of the others.
  *
- * @param speeds Of the members that have been measured, in any unit. Each of the others counts as a whole peer.
+ * @param speeds The speeds of the measured members, in any unit. Each unmeasured member counts as one full peer.
  */
 export function effectivePeers(members: number, speeds: readonly number[]): number {
   const sum = speeds.reduce((total, speed) => total + speed, 0);

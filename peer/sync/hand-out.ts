@@ -9,11 +9,11 @@ import type { SyncedTensor } from './synced-tensor.ts';
 /** The client's memory for the next weights. */
 export interface Destination {
   readonly values: Float32Array;
-  /** Whether it holds the loop's snapshot, and gets the difference from that. */
+  /** If true, `values` holds a snapshot of the loop's weights, and receives the new weights minus that snapshot. */
   readonly isCorrection: boolean;
 }
 
-/** What happens to computed weights before the loop gets them. */
+/** Computed weights, with the precision to round them to and the place to write them for the loop. */
 export interface Finishing {
   readonly weights: Float32Array;
   readonly precision: SyncedTensor['precision'];
@@ -22,12 +22,13 @@ export interface Finishing {
 
 interface HandOutInput extends WeightParts, Finishing {
   readonly unit: number;
-  /** Mapping the pages of `start` again would cost more than reading a few rows. */
+  /** Whether `start` stays in memory. If only a few rows are read, remapping its pages would dominate the cost. */
   readonly keepsPages: boolean;
+  /** A temporary offset to subtract from the weights, or null for none. */
   readonly setback: Float32Array | null;
 }
 
-/** Computes the next weights of a part of one tensor. */
+/** Computes the weights that the loop trains on next, for a part of one tensor. This is called handing them out. */
 export const handOutJob: Job<HandOutInput, void> = {
   name: 'handOut',
   run(input) {

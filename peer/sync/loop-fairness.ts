@@ -14,23 +14,24 @@ import { isPrivate } from './replica-schedule.ts';
 import { LINEAR_PEERS } from './rule/factors.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
-/** A window of the measurements lasts at least this many steps per peer. The first ones are shorter, to find a conflict early. */
+/** A measurement window lasts at least this many steps per peer. Early ones are shorter, to detect non-IID shards. */
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
-/** Up to this many bits per entry, updates are mostly a backlog. From twice as many, they carry the latest steps. */
+/** Up to this many bits per entry, updates mostly carry old steps. From twice as many, they carry the latest ones. */
 const BACKLOG_RATE = 0.3;
 /**
- * A loop that trains on a finished peer's last updates undoes what it had learned twice, so its replica comes to stand for
- * both. The finished one's weight in the final model shrinks by this factor with each such step.
+ * A finished peer's weight in the final model shrinks by this factor with each step that this loop takes after applying
+ * all of that peer's updates. Those steps remove what both peers had learned twice, so this replica gradually
+ * represents both.
  */
 const FINISHED_RETENTION = 0.5;
 
 /** How a loop's training has ended. */
 export interface Ending {
-  /** The steps since the last sync, and those of a whole round. */
+  /** The number of steps since the last sync, and in a full round. */
   readonly lastSteps: number;
   readonly roundSteps: number;
-  /** Whether the other loops end now too, because the swarm has been stopped or has done its work. */
+  /** Whether the other loops are ending too, because the swarm has been stopped or has completed its steps. */
   readonly isRunOver: boolean;
 }
 
@@ -46,7 +47,7 @@ export interface LoopFairnessInit {
   readonly batchSize: number | null;
 }
 
-/** Measures the speeds of the peers and the conflict between their shards, and weights a loop's steps by them. */
+/** Weights a loop's steps by the peers' speeds and batch sizes, and by how much their shards differ. */
 export class LoopFairness {
   readonly detector: ShardConflict;
   readonly #node: SwarmNode;
@@ -54,9 +55,9 @@ export class LoopFairness {
   readonly #init: LoopFairnessInit;
   readonly #variates: ControlVariates | null;
   readonly #work: WorkMeter;
-  /** For each finished peer, the steps that the loop has taken with all of its updates. */
+  /** For each finished peer, the steps that this loop has taken since it applied that peer's last update. */
   #stepsAfter = new Map<Member, number>();
-  /** The swarm's sample count at which the open window may end. */
+  /** The swarm's sample count at which the current measurement window may end. */
   #windowEnd = 0;
   #windowSteps = FIRST_WINDOW_STEPS;
 
@@ -70,14 +71,15 @@ export class LoopFairness {
   }
 
   /**
-   * See `ShardConflict.level`. Peers agree on it, because a peer that reacted first would send far more than the others,
-   * and drown them. What control variates correct does not count.
+   * How strongly the peers' updates oppose each other, from 0 for IID shards to 1, excluding the part that control
+   * variates correct. All peers use the swarm's mean, because a peer that reacted first would send far more than the
+   * others and dominate the sum.
    */
   get conflict(): number {
     return this.#conflicts.mean * (1 - (this.#variates?.coverage ?? 0));
   }
 
-  /** The speeds of the peers that publish their steps, including this one, relative to it. */
+  /** The speeds of all peers that publish their steps, relative to this peer. The first entry is this peer. */
   get speeds(): number[] {
     return [1, ...this.#work.speeds().flatMap(({ member, speed }) => (isPrivate(member) ? [] : speed))];
   }
@@ -88,20 +90,20 @@ export class LoopFairness {
     return (speeds.length * Math.min(...speeds)) / speeds.reduce((sum, speed) => sum + speed);
   }
 
-  /** How much the shards differ, whether or not that is corrected. */
+  /** How non-IID the shards are, from 0 to 1, whether or not control variates correct the difference. */
   get skew(): number {
     return Math.max(this.#conflicts.mean, this.#variates?.coverage ?? 0);
   }
 
   /**
-   * Returns how far the shared weights swing toward whichever peer has published last, from 0 to 1. That takes conflicting
-   * shards, and updates that carry the latest steps instead of a backlog.
+   * Returns the swing, from 0 to 1: how far the shared weights move toward whichever peer has published last. It is
+   * nonzero only with non-IID shards, and with updates that are dense enough to carry the latest steps.
    */
   swing({ rate = 0, passRounds }: PlannedRound): number {
     return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
   }
 
-  /** Call after each streamed sync, with its steps. */
+  /** Call after each streamed sync, with the number of steps since the previous one. */
   advance(steps: number): void {
     const finished = this.#node.members
       .live()
@@ -109,7 +111,13 @@ export class LoopFairness {
     this.#stepsAfter = new Map(finished.map((member) => [member, (this.#stepsAfter.get(member) ?? -steps) + steps]));
   }
 
-  /** Call when the loop has synced the whole model. See `ShardConflict.endWindow` and `ReplicaSchedule.areDistinct`. */
+  /**
+   * Call after each pass. Ends the measurement window if it is long enough, and announces the conflict level.
+   *
+   * @param isCommon Whether all peers train the tensor at a position, and it is not a sparse table.
+   * @param areDistinct Whether the peers train differently compressed replicas. Their updates then conflict even with
+   *   IID shards, so the level is not announced.
+   */
   endPass(isCommon: (position: number) => boolean, areDistinct: boolean): void {
     const { swarm, members } = this.#node.metrics;
     if (swarm.samples() < this.#windowEnd) return;
@@ -121,8 +129,8 @@ export class LoopFairness {
   }
 
   /**
-   * Returns how much the replicas of all other peers count in the final model, relative to this peer's. Each counts by
-   * its recent steps, and at least as much as this one if it will train on.
+   * Returns the total weight of the other peers' replicas in the final model, relative to this peer's. Each is weighted
+   * by its recent steps, and at least as much as this peer's if it is still training.
    */
   weightOfOthers({ lastSteps, roundSteps, isRunOver }: Ending): number {
     const { conflict, skew } = this;
@@ -136,7 +144,7 @@ export class LoopFairness {
     }, 0);
   }
 
-  /** Returns the factor on the contribution that equal peers with mixed shards would have. */
+  /** Returns the factor on this peer's contribution. It is 1 for equal peers with IID shards. */
   weight(scaling: StepScaling): number {
     const others = this.#work
       .speeds()

@@ -34,50 +34,52 @@ export function createChunk(values = CHUNK_VALUES): Float32Array {
   return new Float32Array(shift + Math.min(values, CHUNK_VALUES)).subarray(shift);
 }
 
-/** Maximum number of received entries per chunk. Their indices within their tensors fill its first half, and their values the second. */
+/** The most received entries in a chunk. Its first half holds their indices in their tensors, its second the values. */
 export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
 
-/** The most weights that one job hands out. */
+/** The most weights that one job computes for the loop. */
 const JOB_VALUES = 2 ** 20;
 
 export interface LoopWeightsComponents {
   readonly replica: Replica;
   readonly pool: JobPool;
-  /** Returns the initial weights, on which peers agree before the first hand-out. Null if the shared sum includes them. */
+  /** Returns the initial weights, which peers agree on before training. Null if the shared sum includes them. */
   readonly start: (() => Region) | null;
 }
 
-/** The rule's terms in the next weights. */
+/** The terms that the learning rule contributes to the loop's next weights. See the formula at `LoopWeights`. */
 export interface HandOutTerms {
   readonly lookaheadAt: (position: number) => RowScaling;
-  /** Whether the tensor at a position has skipped rows. */
+  /** Whether the current sync skips some rows of the tensor at a position. */
   readonly isSparseAt: (position: number) => boolean;
   readonly setbackOf: (range: Range) => Float32Array | null;
 }
 
 /**
- * Translates between the weights of a loop and its peer's replica:
+ * Converts between a training loop's weights and its peer's replica. The loop is given ("handed out"):
  *
  *     weights = start + shared sum + lookahead * residual - setback
  *
- * A peer that compresses its replica hands out those weights pruned and quantized. The steps are measured from what was
- * handed out, so masks and rounding never enter the residual.
+ * `start` is the initial weights. The setback is a temporary offset from the learning rule, and is usually zero.
  *
- * The shared sum, the residual and the weights handed out take 12 bytes per parameter. The start stays in a file.
+ * A peer that compresses its replica prunes and quantizes these weights first. The loop's change is measured from the
+ * weights that it was given, so masks and rounding never enter the residual.
+ *
+ * The shared sum, the residual and the handed-out weights take 12 bytes per parameter. `start` stays in a file.
  */
 export class LoopWeights {
   readonly pool: JobPool;
   readonly #start: (() => Region) | null;
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #replica: Replica;
-  /** The weights as last handed out, rounded to the loop's precision, so that rounding is never taken for a step. */
+  /** The weights that the loop was last given, in its precision, so that rounding is never mistaken for a step. */
   readonly #handedOut: Float32Array;
   readonly #startChunk: Float32Array;
-  /** Received updates that a streaming loop has yet to collect. */
+  /** Received updates that a streaming loop has not yet added to its weights. */
   readonly queue: UpdateQueue;
   /** Null unless this peer compresses its replica. */
   readonly compressor: ReplicaCompressor | null;
-  /** Follows the `ReplicaSchedule` of a peer that compresses. */
+  /** The current phase of the `ReplicaSchedule`, if this peer compresses its replica. */
   phase: ReplicaPhase & { readonly isPrivate: boolean } = { isMixed: false, isDense: false, isPrivate: false };
 
   constructor(
@@ -94,8 +96,8 @@ export class LoopWeights {
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = allocateFloats(pool, layout.size);
     adviseHugePages(this.#handedOut);
-    // Page faults would make the first pass several times as slow. The largest models accept that, so that tensors
-    // which never change take no memory here.
+    // Touch the memory now, because page faults would make the first pass several times slower. The largest models skip
+    // this, so that their frozen tensors take no memory.
     if (start !== null && layout.size <= SLICE_SIZE)
       for (const vector of [replica.residual, replica.sum.values]) vector.fill(0);
   }
@@ -114,14 +116,14 @@ export class LoopWeights {
     addScaled(residual, residual, factor - 1);
   }
 
-  /** Whether anything of a range is left to publish. */
+  /** Whether any part of a range is left to publish. */
   hasResidual(range: Range): boolean {
     return !isZero(this.residual(range));
   }
 
   /**
-   * Keeps the residual, which holds a share of the loop's change, from overshooting that change together with the queued
-   * updates. The loop has not seen those, so it has learned the same again.
+   * Shrinks the residual, which holds a share of the loop's change, so that it and the queued updates together do not
+   * exceed the whole change. The loop has not seen those updates, so its own steps may duplicate them.
    */
   limitByQueued(range: Range, shareAt: (position: number) => number): void {
     const { residual, unit } = this.#replica;
@@ -132,7 +134,7 @@ export class LoopWeights {
     });
   }
 
-  /** Keeps the residual from moving the shared weights past those of the last upload. */
+  /** Clamps the residual so that publishing it cannot move the shared weights past the loop's final weights. */
   limitByLast({ low, high }: Range): void {
     const { residual } = this.#replica;
     for (let offset = low; offset < high; offset += CHUNK_VALUES) {
@@ -144,7 +146,7 @@ export class LoopWeights {
     }
   }
 
-  /** See `collectEntries`. */
+  /** Moves queued updates in `ranges` to `into`, as many as fit, for the loop to add to its weights. */
   collect(into: EntrySums, ranges: readonly Range[]): SlicedTask<Collected> {
     const { queue, compressor, unit } = this;
     const targetOf = (tensor: number) => {
@@ -157,7 +159,7 @@ export class LoopWeights {
         mask: compressor?.maskOf(name) ?? null,
       };
     };
-    // Only this thread has the masks.
+    // The pruning masks exist only on this thread, so a compressed replica cannot use the pool.
     return collectEntries(
       { queue, layout: this.#layout, pool: compressor ? inlinePool : this.pool, targetOf },
       ranges,
@@ -165,7 +167,7 @@ export class LoopWeights {
     );
   }
 
-  /** Records that the loop has not added a chunk of collected entries. */
+  /** Reverts `collect` for a chunk of entries that the loop did not add to its weights. */
   takeBackEntries(chunk: Float32Array, pieces: readonly SparsePiece[]): void {
     const { positions: indices, values } = entriesIn(chunk);
     let k = 0;
@@ -175,12 +177,12 @@ export class LoopWeights {
     }
   }
 
-  /** Records that the loop has not added a change that was handed out. */
+  /** Reverts a change that was handed out, but that the loop did not add to its weights. */
   takeBack(change: Float32Array, offset: number): void {
     addScaled(this.#handedOut.subarray(offset, offset + change.length), change, -1);
   }
 
-  /** Sets the residual to a fraction of the way from the shared weights to those of the last upload. */
+  /** Sets the residual to `fraction * (the loop's final weights - the shared weights)`. */
   moveTowardLast({ low, high }: Range, fraction: number): void {
     const { residual } = this.#replica;
     for (let offset = low; offset < high; offset += CHUNK_VALUES) {
@@ -190,7 +192,7 @@ export class LoopWeights {
     }
   }
 
-  /** Returns a view of the weights that were last handed out. */
+  /** Returns a view of the weights that the loop was last given. */
   handedOut(offset: number, count: number): Float32Array {
     return this.#handedOut.subarray(offset, offset + count);
   }
@@ -204,7 +206,7 @@ export class LoopWeights {
     const { sum, unit } = this.#replica;
     return this.pool.forEach(this.#partsOf(range, destination), handOutJob, {
       prepare: ({ part, finishing }) => ({
-        // A replica has to be compressed first.
+        // With compression, rounding and delivery happen in `conclude`, after the weights are compressed.
         ...(this.compressor === null
           ? finishing
           : { weights: finishing.weights, precision: 'float32' as const, destination: null }),
@@ -245,14 +247,14 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Returns the weights with which the loop ends: the shared ones, or this peer's replica of them. */
+  /** Returns the loop's final weights: the shared weights, with any private fine-tuning and compression applied. */
   final(offset: number, count: number): Float32Array {
     const weights = this.#uncompressed(offset, count);
     this.compressor?.compress(weights, offset);
     return weights;
   }
 
-  /** Returns the initial weights plus a chunk of a `change` that is relative to the shared sum's low words. */
+  /** Returns a chunk of the initial weights plus `change`, including the shared sum's overflow beyond 32 bits. */
   startPlus(change: Float32Array, offset: number, count: number): Float32Array {
     const weights = this.#readBase(offset, this.#startChunk.subarray(0, count));
     addScaled(weights, change.subarray(offset, offset + count), 1);
@@ -260,8 +262,8 @@ export class LoopWeights {
   }
 
   /**
-   * Throws TRAINING_DIVERGED for weights whose change is not finite, or has no finite norm. It clears the residual first,
-   * because a checkpoint could not be resumed with it.
+   * Throws TRAINING_DIVERGED for weights whose change, or its norm, is not finite. Clears the residual first, because a
+   * checkpoint that contained it could not be resumed.
    */
   reject(weights: Float32Array, offset: number): never {
     this.#replica.discardResidual();
@@ -280,7 +282,7 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Splits a range into the parts for one job each. */
+  /** Splits a range into parts, one per job. */
   #partsOf(range: Range, whole: Destination | null): { part: Range; finishing: Finishing }[] {
     return [...tensorSlices(this.#layout, range)].flatMap((slice) =>
       chunksOf(slice, JOB_VALUES).map((part) => {
@@ -299,7 +301,7 @@ export class LoopWeights {
     deliver(finishing);
   }
 
-  /** Like `#readBase` without a copy, or null if that is not possible. */
+  /** Like `#readBase`, but returns a view of the memory-mapped file, or null if a copy is needed. */
   #mappedBase({ low, high }: Range): Float32Array | null {
     if (this.#replica.sum.carries?.size) return null;
     const bytes = this.#start?.().content.mapped?.(
@@ -309,7 +311,7 @@ export class LoopWeights {
     return bytes ? new Float32Array(bytes.buffer, bytes.byteOffset, high - low) : null;
   }
 
-  /** Reads the initial weights plus the carries of the shared sum, so that only its low words remain to be added. */
+  /** Reads the initial weights plus the shared sum's overflow (its carries). The caller adds the low 32 bits. */
   #readBase(offset: number, chunk: Float32Array): Float32Array {
     this.#readStart(offset, chunk);
     this.#replica.sum.carries?.addTo(chunk, offset, this.#replica.unit);
@@ -323,7 +325,7 @@ export class LoopWeights {
   }
 }
 
-/** Compares the bits, and stops at the first difference. */
+/** Whether two arrays are bitwise equal. Stops at the first difference. */
 export function isSame(chunk: Float32Array, other: Float32Array): boolean {
   return Buffer.compare(bytesOf(chunk), bytesOf(other)) === 0;
 }
@@ -332,7 +334,7 @@ export function isZero(chunk: Float32Array): boolean {
   return chunk[0] === 0 && isSame(chunk.subarray(1), chunk.subarray(0, -1));
 }
 
-/** Returns the two halves of a chunk of received entries. */
+/** Returns views of the indices and the values in a chunk of received entries. */
 export function entriesIn(chunk: Float32Array): EntrySums {
   const positions = new Uint32Array(chunk.buffer, chunk.byteOffset, CHUNK_ENTRIES);
   return { positions, values: chunk.subarray(CHUNK_ENTRIES, CHUNK_VALUES) };

@@ -1,6 +1,6 @@
 import { partitionRange, type Range } from '../../src/sum/delta.ts';
 
-/** The step of the last sync is remembered for this many equal parts of the model. */
+/** The model is divided into this many equal buckets, each of which records the step of its last sync. */
 const BUCKETS = 1024;
 
 export interface Partition extends Range {
@@ -31,17 +31,17 @@ export class PartitionCursor {
   }
 
   /**
-   * Moves past a partition.
+   * Moves the cursor past a partition.
    *
-   * @param phase Where this peer goes on after its first partition, as a fraction of the model. The first is the same on
-   *   all peers, so that their first steps can be compared.
+   * @param phase Where this peer continues after its first partition, as a fraction of the model. All peers start with
+   *   the same partition, so that their first steps can be compared.
    */
   take({ high }: Partition, phase: number): void {
     this.#position = this.#isStaggered ? high / this.#size : phase;
     this.#isStaggered = true;
   }
 
-  /** Returns the most steps between the last sync of any part of a range and the latest sync. */
+  /** Returns the steps from the last sync of a range's stalest part to the latest sync of any range. */
   stepsSince({ low, high }: Range): number {
     let earliest = this.#steps;
     for (let bucket = this.#bucketOf(low), last = this.#bucketOf(high - 1); bucket <= last; bucket++)
@@ -49,7 +49,7 @@ export class PartitionCursor {
     return this.#steps - earliest;
   }
 
-  /** Whether all parts of a range have been synced after a step. */
+  /** Whether every part of a range has been synced since training began. */
   hasSynced(range: Range): boolean {
     return this.stepsSince(range) < this.#steps;
   }

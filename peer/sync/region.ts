@@ -43,7 +43,7 @@ export const digestJob: Job<Iterable<Uint8Array>, string> = {
   },
 };
 
-/** Makes a region of a complete spool. Threads can read it only if it is mapped. */
+/** Hashes a fully written spool and returns it as a region. Uses the pool only if the spool is memory-mapped. */
 export async function regionOf(content: Spool, pool: JobPool): Promise<Region> {
   const chunks = chunksOf({ low: 0, high: content.length }, MAX_MAPPED_VIEW);
   const pieces = chunks.map(({ low, high }) => content.mapped?.(low, high) ?? null);

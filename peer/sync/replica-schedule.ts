@@ -3,44 +3,50 @@ import { ALTERNATE_FROM, ALTERNATE_TO, regrows } from '../../src/compression/sch
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes, type Member } from '../membership/member.ts';
 
-/** A phase lasts this many steps per peer, and at least this many passes. */
+/** A dense or compressed phase lasts at least this many steps per peer, and at least `MIN_PHASE_PASSES` passes. */
 const PHASE_STEPS = 48;
 const MIN_PHASE_PASSES = 2;
-/** If the shards differ by more, the shared model would forget those of the peers that stop publishing. */
+/** Peers stop publishing only up to this skew (0 is IID). Above it, the shared model would forget their shards. */
 const MAX_PRIVATE_SKEW = 0.25;
 
-/** What a compressed peer trains at the moment. */
+/** Which weights a peer with a compressed (pruned or quantized) replica is currently training. */
 export interface ReplicaPhase {
   /** Whether the peers differ in their compression. Pruned weights are then frozen, except in dense phases. */
   readonly isMixed: boolean;
-  /** Whether to train the dense weights instead of the replica. */
+  /** Whether to train the dense weights instead of the compressed replica. */
   readonly isDense: boolean;
 }
 
-/** What a replica is like once it is fully compressed. */
+/** The size of a replica once it is fully compressed. */
 export interface ReplicaSize {
   /** The fraction of the pruned tensors' weights that is kept. */
   readonly density: number;
-  /** The mean size of a weight, without its position. */
+  /** The mean number of bits per weight, excluding the bits for positions. */
   readonly bitsPerWeight: number;
 }
 
-/** Where a compressed peer stands. Steps are those of the swarm, per peer. */
+/** The progress of the run, for a compressed peer. Steps are the swarm's total divided by the number of peers. */
 export interface ReplicaProgress {
   readonly steps: number;
   readonly maxSteps: number;
-  /** The steps that the run has added to the schedule after its end. They postpone the private phase. */
+  /** The steps by which the run was extended after its scheduled end. They postpone the private phase. */
   readonly extraSteps?: number;
-  /** The swarm's steps per step of this peer. */
+  /** How far `steps` advances with each step of this peer. */
   readonly pace: number;
 }
 
-/** Whether a peer keeps its steps to itself, and so counts neither in the damped sum nor in the final model. */
+/**
+ * Whether a peer is in its private phase, in which it fine-tunes its compressed replica without publishing. It then
+ * counts neither in the damped sum nor in the final model.
+ */
 export const isPrivate = ({ status }: Member): boolean => status?.replica?.stage === 'private';
 
 const bitsOf = ({ status }: Member): number => status?.replica?.bitsPerWeight ?? Number.POSITIVE_INFINITY;
 
-/** Decides when a compressed peer trains the dense weights, and when it stops publishing. See src/compression/README.md. */
+/**
+ * Decides when a compressed peer trains the dense weights, and when it stops publishing to fine-tune its own replica
+ * (the private phase). See src/compression/README.md.
+ */
 export class ReplicaSchedule implements ReplicaPhase {
   /** Null for a dense peer. */
   size: ReplicaSize | null = null;
@@ -59,15 +65,16 @@ export class ReplicaSchedule implements ReplicaPhase {
   }
 
   /**
-   * The share of its fine-tuning that a peer publishes when its private phase ends. If its replica is now the largest, it
-   * averages with its equals. Otherwise it publishes none, which would pull the dense weights toward its own replica.
+   * The fraction of its fine-tuning that a peer publishes when its private phase ends. If its replica is now the
+   * largest, it averages with the peers of the same size. Otherwise it publishes nothing, because its fine-tuning would
+   * pull the dense weights toward its own replica.
    */
   get fineTuningShare(): number {
     const equals = this.#partners().filter((member) => bitsOf(member) === this.size?.bitsPerWeight);
     return this.#stage === 'common' ? 1 / (1 + equals.length) : 0;
   }
 
-  /** Whether the peers train different replicas at the moment. Their updates then conflict even if their data is alike. */
+  /** Whether the peers currently train different replicas. Their updates then conflict even with IID shards. */
   get areDistinct(): boolean {
     return (
       this.#stage !== 'common' ||
@@ -87,16 +94,16 @@ export class ReplicaSchedule implements ReplicaPhase {
     );
   }
 
-  /** If the private phase leaves nobody to sum this peer's steps with, the factor on them. Otherwise null. */
+  /** The factor on this peer's steps if it is private or the only peer still publishing. Otherwise null. */
   get soloFactor(): number | null {
     const peers = this.#node.split.contributing();
-    // A replica that fine-tunes again has had time to recover from pruning, so only the noise matters.
+    // In an extended run, the replica has already recovered from pruning, so smaller steps reduce its noise.
     if (this.isPrivate) return this.#extraSteps > 0 ? 1 / peers : 1;
-    // At their full length, the steps of one peer would bring back the noise that the swarm has averaged out.
+    // Unscaled steps of a single peer would bring back the noise that the swarm has averaged out.
     return this.publishers === 1 && peers > 1 ? 1 / peers : null;
   }
 
-  /** Call before weights are handed out. `skew` is that of `LoopFairness`. */
+  /** Updates the phase. Call before computing the loop's next weights. `skew` is from 0 (IID) to 1 (non-IID). */
   update(
     { steps, maxSteps, extraSteps = 0, pace }: ReplicaProgress,
     { passSteps, skew }: { passSteps: number; skew: number },
@@ -115,7 +122,7 @@ export class ReplicaSchedule implements ReplicaPhase {
     this.#extraSteps = extraSteps;
     if (this.#stage !== before) this.#node.announce();
 
-    // With odd multiples, peers whose passes differ in length are still in opposite phases for most of the time.
+    // Tripling keeps the multiple odd, so peers with different pass lengths stay in opposite phases most of the time.
     let phaseSteps = PHASE_STEPS;
     while (phaseSteps < MIN_PHASE_PASSES * passSteps * pace) phaseSteps *= 3;
     const hasCycle = 2 * phaseSteps <= (ALTERNATE_TO - ALTERNATE_FROM) * maxSteps;
@@ -127,7 +134,7 @@ export class ReplicaSchedule implements ReplicaPhase {
     this.isDense = own < largest && hasCycle && stepsLeft > 0 && (phase === 0 || (phase + rank) % 2 === 0);
   }
 
-  /** Returns the peers that may still want the model. A lost connection is no reason to change the schedule. */
+  /** Returns the contributing peers, including unreachable ones, so a lost connection does not alter the schedule. */
   #partners(): Member[] {
     const { members, split } = this.#node;
     return [...members.live().filter(({ status }) => contributes(status)), ...split.unreachable()];

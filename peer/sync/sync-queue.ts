@@ -1,8 +1,8 @@
 import type { Partition, PartitionCursor } from './partition-cursor.ts';
 
 /**
- * The syncs that have been announced to the loop, of which null stands for the whole model. A loop on an accelerator
- * begins one before the last has ended, so an announcement is never revised.
+ * The upcoming syncs that have been announced to the loop. Each is a partition, or null for the whole model. A loop on
+ * an accelerator begins a sync before the previous one has ended, so an announced sync is never changed.
  */
 export class SyncQueue {
   readonly #cursor: PartitionCursor;
@@ -16,17 +16,17 @@ export class SyncQueue {
     return this.#announced[0] ?? null;
   }
 
-  /** The partitions after `next` that may be synced at the same time as it. */
+  /** The partitions after `next`, whose syncs may run concurrently with it. */
   get later(): Partition[] {
     return this.#announced.slice(1).filter((partition) => partition !== null);
   }
 
   /**
-   * Removes the sync that has ended, if any, and announces syncs until there are `depth`. Those of the whole model, and
-   * those that overlap, have to wait for the earlier ones.
+   * Removes the finished sync, if any, and announces new ones until `depth` are queued. Stops early after a sync of the
+   * whole model, or if the next partition overlaps a queued one.
    *
    * @param partitions The number of partitions in a pass.
-   * @param phase See `PartitionCursor.take`.
+   * @param phase Where this peer continues after its first partition, as a fraction of the model.
    */
   advance({ partitions, depth, phase }: Record<'partitions' | 'depth' | 'phase', number>): void {
     const announced = this.#announced;
@@ -39,7 +39,7 @@ export class SyncQueue {
     }
   }
 
-  /** Makes the next upload that of the whole model. */
+  /** Drops all announced syncs, so that the next one covers the whole model. */
   clear(): void {
     this.#announced = [];
   }

@@ -4,12 +4,12 @@ import { chunksOf, intersects, type Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
 import type { LeasedDelta } from '../replica/delta-memory.ts';
 
-/** The queue holds at most this fraction of the model's entries, or the minimum, at 8 bytes each. */
+/** The queue holds up to this fraction of the model's entries, or `MIN_CAPACITY` if that is more, at 8 bytes each. */
 const MAX_SHARE = 1 / 8;
 const MIN_CAPACITY = 2 ** 22;
 /** Entries are stored in blocks of this many positions. */
 export const BLOCK_POSITIONS = 2 ** 20;
-/** They are merged in strips of this many positions, whose sums fit in the level 2 cache. */
+/** Updates are merged in strips of this many positions, so that the sums fit in the L2 cache. */
 export const STRIP_POSITIONS = 2 ** 16;
 
 const sums = new Float32Array(STRIP_POSITIONS);
@@ -50,8 +50,8 @@ export class UpdateQueue {
   }
 
   /**
-   * Yields the parts of a range that have entries, each within one block. `count` bounds the number of distinct positions,
-   * and is at most `STRIP_POSITIONS`.
+   * Yields the parts of a range that have queued entries, each within one block. `count` is an upper bound on the
+   * number of distinct positions, and is at most `STRIP_POSITIONS`.
    */
   *filledParts({ low, high }: Range): Generator<Range & { readonly count: number }> {
     for (let block = blockOf(low); low < high && block * BLOCK_POSITIONS < high; block++) {
@@ -74,12 +74,14 @@ export class UpdateQueue {
     }
   }
 
-  /** Drops the entries of a range whose weights have been computed from the shared sum. */
+  /**
+   * Discards the entries of a range. Call when its weights were recomputed from the shared sum, which includes them.
+   */
   drop(range: Range): void {
     for (const part of this.filledParts(range)) releaseAll(this.remove(part));
   }
 
-  /** Like `drop`, for some positions of a range. It changes the deltas in place. */
+  /** Like `drop`, but only where `isDropped` holds. Sets those values to zero in the queued updates themselves. */
   zero(range: Range, isDropped: (position: number) => boolean): void {
     for (const { low, high } of this.filledParts(range)) {
       for (const update of this.#blocks[blockOf(low)]!) {
@@ -90,9 +92,9 @@ export class UpdateQueue {
   }
 
   /**
-   * Removes the entries of one of the `filledParts`, writes their sums by ascending position, and returns their number.
+   * Removes the entries of a part from `filledParts`, writes their sums in order of position, and returns the count.
    *
-   * @param origin The position from which the written ones count.
+   * @param origin The written positions are relative to this position.
    */
   take(part: Range, origin: number, into: EntrySums): number {
     const updates = this.remove(part);
@@ -101,7 +103,7 @@ export class UpdateQueue {
     return count;
   }
 
-  /** Removes the entries of one of the `filledParts`. The caller has to release them. */
+  /** Removes and returns the entries of a part from `filledParts`. The caller must pass them to `releaseAll`. */
   remove({ low, high }: Range): SparseUpdate[] {
     const kept: SparseUpdate[] = [];
     const removed: SparseUpdate[] = [];
@@ -129,7 +131,7 @@ export function releaseAll(updates: readonly SparseUpdate[]): void {
   for (const { lease } of updates) lease?.release();
 }
 
-/** Like `UpdateQueue.take`, for the updates that `remove` has returned. */
+/** Sums `updates` by position, writes the sums with positions relative to `origin`, and returns their count. */
 export function sumEntries(updates: readonly SparseUpdate[], origin: number, into: EntrySums): number {
   const [first] = updates;
   if (first === undefined) return 0;
@@ -163,7 +165,7 @@ function blockOf(position: number): number {
   return Math.floor(position / BLOCK_POSITIONS);
 }
 
-/** Adds up updates of the strip that begins at `first`. */
+/** Sums updates that lie in the strip starting at position `first`, and returns the number of sums written. */
 function merge(updates: readonly SparseUpdate[], first: number, origin: number, into: EntrySums): number {
   for (const { positions, offset, values } of updates) {
     const shift = offset - first;
@@ -186,7 +188,7 @@ function merge(updates: readonly SparseUpdate[], first: number, origin: number, 
   return count;
 }
 
-/** Yields the entries of an update in each block that has any. The zeros of a dense update are left out. */
+/** Splits an update at block boundaries, skipping empty blocks and the zeros of a dense update. */
 function* splitByBlock({ positions, offset, values, lease }: LeasedDelta): Generator<SparseUpdate> {
   for (let low = 0; low < values.length; ) {
     const end = (blockOf(offset + (positions?.[low] ?? low)) + 1) * BLOCK_POSITIONS - offset;

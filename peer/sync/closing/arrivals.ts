@@ -12,14 +12,16 @@ export interface ArrivalComponents {
   readonly rounds: RoundDriver;
 }
 
-/** Returns how many of the updates that a member has announced this peer has yet to apply. */
+/** Returns the number of updates that a member reports having published, but this peer has not applied yet. */
 export function missingUpdates({ exchange }: SwarmNode, { status }: Member): number {
   return status === null ? 0 : Math.max(0, status.published - exchange.inbox.taken.get(status.origin));
 }
 
 /**
- * Applies received updates until `hasArrived` holds for every live member. As in the final drain, the wait times out only
- * if no update moves. Throws the signal's reason.
+ * Waits until `hasArrived` holds for every live member, and then applies the received updates. As at shutdown, the wait
+ * times out only while no updates are being transferred. Throws the signal's reason if it is aborted.
+ *
+ * @param planned The planned number of peers. The timeout grows with it.
  */
 export async function awaitUpdates(
   { node, clock, rounds }: ArrivalComponents,

@@ -10,18 +10,18 @@ export const surveyJob: Job<Parameters<typeof surveyBlocks>[0][], ReturnType<typ
   run: (slices) => slices.map(surveyBlocks),
 };
 
-/** What a partition of the residual holds. */
+/** How much of one partition of the residual is left to publish. */
 export interface SurveyedPartition {
   readonly index: number;
-  /** The number of entries in blocks that are not all zeros, and in tensors that are not. */
+  /** The total size of the blocks that hold more than rounding error, and of the tensor parts with such a block. */
   readonly blockEntries: number;
   readonly tensorEntries: number;
 }
 
 export interface ResidualSurvey {
   /**
-   * How much of the replica's change since the start is still in the residual, by L2 norm. Every tensor that has changed
-   * counts alike, so that a small head is not lost beside a large body.
+   * The fraction of the replica's total change that is still unpublished, by L2 norm. All changed tensors have equal
+   * weight, so that a large backbone does not hide a small head.
    */
   readonly unpublished: number;
   /** The L2 norm of the whole residual. */

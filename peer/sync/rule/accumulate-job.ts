@@ -10,6 +10,7 @@ import type { Measures, TensorState } from './tensor-state.ts';
 
 /** What has happened to a block since its last sync. */
 export interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
+  /** Whether the change is a jump: far too large for training steps, as after `load_state_dict`. */
   readonly isJump: boolean;
   /** Whether the block has never been synced. */
   readonly isFirst: boolean;
@@ -21,12 +22,13 @@ export interface AccumulateInput {
   readonly state: TensorState;
   readonly gradient: Float32Array | null;
   readonly conditions: SyncConditions;
-  /** Consecutive blocks, which the following arrays cover. */
+  /** Consecutive blocks of the tensor. Each of the arrays below covers exactly these blocks. */
   readonly blocks: readonly (Block & BlockHistory)[];
   readonly weights: Float32Array;
-  /** The last sync of a run replaces these with the loop's weights. */
+  /** The weights that the loop was last given. The final sync of a run overwrites them with `weights`. */
   readonly handedOut: Float32Array;
   readonly residual: Float32Array;
+  /** Receives the setback: a temporary offset that is subtracted from the loop's next weights. */
   readonly setback: Float32Array | null;
 }
 
@@ -35,11 +37,11 @@ export interface Accumulated {
   measures: Measures | null;
   isFinite: boolean;
   readonly energy: { tables: number; total: number };
-  /** In the last sync, the share of each row. See `DampedSum.conclude`. */
+  /** Filled only in the final sync: for each row, the fraction of the unpublished change that this peer publishes. */
   readonly concluded: { readonly block: Block & BlockHistory; readonly shares: Float32Array }[];
 }
 
-/** Measures what the loop has done to some blocks of a tensor, and adds it to the residual. */
+/** Computes the change in some blocks of a tensor since their last sync, and adds it to the residual by the rule. */
 export const accumulateJob: Job<AccumulateInput, Accumulated> = {
   name: 'accumulate',
   run(input) {
@@ -71,14 +73,15 @@ function accumulateBlock(
   result.isFinite = Number.isFinite(energy);
   if (!result.isFinite) return;
   if (conditions.finalOthers !== null) before.set(after);
-  // A first change has nothing to be compared with. It may be a common edit, unless the others change only other rows.
+  // A block's first change cannot be compared with earlier ones, so treat it as an edit that all peers have made,
+  // unless the other peers update only different rows.
   const synced = { ...block, ...difference, residual, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
   if (conditions.soloFactor !== null) rule.keepAll(synced, conditions.soloFactor);
   else if (conditions.finalOthers === null) {
     const setback = rule.accumulate(synced, conditions);
     if (setback !== null) partOf(input.setback!).set(setback.values);
   } else {
-    // The shares of an edit must add up to 1, even if the other peers have long stopped taking steps.
+    // The peers' shares of an edit must sum to 1, so all count equally, even those that stopped training long ago.
     const ending = block.isJump ? { ...conditions, finalOthers: conditions.members - 1 } : conditions;
     result.concluded.push({ block, shares: rule.conclude(synced, ending).slice() });
     return;

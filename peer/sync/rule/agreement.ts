@@ -3,24 +3,24 @@ import type { Delta, Range } from '../../../src/sum/delta.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 import { SAMPLED_RUNS, sampledRecord } from './tensor-state.ts';
 
-/** Independent steps are aligned up to this much, by their common signal. Twice as much is full agreement. */
+/** Independent steps correlate up to this value, through their common signal. Twice this value is full agreement. */
 const INDEPENDENT = 0.4;
-/** Residuals share their dominant part, so they are aligned up to this much. Halfway from there to 1 is full consensus. */
+/** Residuals correlate up to this value, through their dominant part. Halfway from here to 1 is full consensus. */
 const CONSENSUS = 0.7;
-/** The energy of steps may grow by this factor from one sync to the next. Twice as much is taken for an edit. */
+/** The energy of a change may grow by this factor between syncs. At twice this factor, it counts fully as an edit. */
 const GROWTH = 3;
 /** The fraction of an earlier measurement that still counts at the next sync. */
 const RETENTION = 0.8;
 
 /**
- * Detects that peers make the same change to a tensor in all of its directions, so that a sum would overshoot. That
- * happens after an edit of the weights, and if each peer converges on its own between two syncs. All measures go from 0
- * for ordinary steps to 1.
+ * Detects when peers make the same change to a tensor even outside its dominant directions, so that a sum would
+ * overshoot. This happens after an edit of the weights, or if each peer converges on its own between two syncs. All
+ * measures range from 0 (ordinary steps, which are summed) to 1 (identical changes, which are averaged).
  */
 export class Agreement {
   readonly #offset: number;
   readonly #period: number;
-  /** The sampled sum of the updates that have arrived since each entry's last sync. */
+  /** At each sampled entry, the sum of the updates that have arrived since that entry's last sync. */
   readonly #received: Float32Array;
   readonly #measures: Measures;
 
@@ -41,8 +41,9 @@ export class Agreement {
   }
 
   /**
-   * Compares a block with the updates that have arrived since its last sync. The `correlation` is how far the change
-   * repeats or undoes them outside of its dominant part. The `consensus` is how far the residual holds them too.
+   * Compares a block with the updates received since its last sync, and updates two measures. `correlation` is how
+   * strongly the non-dominant part of the change repeats or undoes those updates. `consensus` is how closely the
+   * residual matches them.
    */
   measure(range: Range, change: Float32Array, dominant: Float32Array, residual: Float32Array): void {
     const ofChange = this.#alignment(range, (at) => change[at]! - dominant[at]!);
@@ -55,7 +56,10 @@ export class Agreement {
       measures.consensus = Math.max(RETENTION * measures.consensus, ramp((1 - CONSENSUS) / (1 - ofResidual)));
   }
 
-  /** Measures how far the change in the last `steps` of `takenSteps` exceeds the recent ones, beyond a linear warm-up. */
+  /**
+   * Returns the surge, from 0 to 1: how far the mean square of the change in the last `steps` steps exceeds its recent
+   * peak. Growth that a linear learning rate warm-up over `takenSteps` would explain does not count.
+   */
   surge(meanSquare: number, steps: number, takenSteps: number): number {
     if (meanSquare === 0) return 0;
     const length = Math.max(1, steps * (2 * takenSteps - steps));
@@ -65,7 +69,10 @@ export class Agreement {
     return ramp(meanSquare / (GROWTH * expected));
   }
 
-  /** Estimates the correlation with the residuals that the received updates came from, less two standard errors. */
+  /**
+   * Estimates the correlation between this peer's values and the other peers' residuals, of which only the top-k
+   * entries were received. Two standard errors are subtracted from its magnitude. Returns null without common entries.
+   */
   #alignment(range: Range, valueAt: (index: number) => number): number | null {
     const products = { signed: 0, absolute: 0, squares: 0 };
     const own = { count: 0, absolute: 0, squares: 0 };
@@ -95,7 +102,7 @@ export class Agreement {
     return (Math.sign(products.signed) * significant) / Math.max(products.absolute, largest * received.absolute);
   }
 
-  /** Yields the sampled runs within a range. A position plus `shift` is its index among the samples. */
+  /** Yields the runs of sampled entries within a range. A position plus `shift` is its index in the sample. */
   *#runsIn(range: Range): Generator<Range & { readonly shift: number }> {
     let run = Math.floor((range.low - this.#offset) / this.#period);
     for (let start = this.#offset + run * this.#period; start < range.high; run++, start += this.#period) {

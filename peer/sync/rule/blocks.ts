@@ -3,24 +3,24 @@ import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import type { RowGrid } from './row-magnitudes.ts';
 
-/** The most entries in a block, and the most rows or columns. They bound the kernels' memory. */
+/** The most entries in a block, and the most rows or columns. These limits bound the kernels' memory. */
 export const BLOCK_ENTRIES = 2 ** 20;
 export const MAX_SIDE = 2 ** 16;
-/** The leading axes of a tensor count as a stack if its last two have this length. A convolution's window is shorter. */
+/** A tensor is a stack of matrices only if its last two axes are at least this long, unlike a convolution kernel. */
 const MIN_STACKED_SIDE = 32;
 
-/** A tensor as a stack of row-major matrices. Transposing them would change neither their rank nor their spectrum. */
+/** A tensor viewed as a stack of row-major matrices. Orientation is irrelevant, as transposing keeps the spectrum. */
 export interface MatrixView extends RowGrid {
-  /** The entries of each matrix in the stack. */
+  /** The number of entries in each matrix of the stack. */
   readonly entries: number;
-  /** Whether the rows are only groups of entries, which have no directions. */
+  /** Whether the tensor is treated as a vector. Its rows are then arbitrary groups, with no singular directions. */
   readonly isVector: boolean;
 }
 
-/** Whole rows of one matrix, or a part of one row. */
+/** The unit on which the learning rule works: whole rows of one matrix, or a part of one row. */
 export interface Block extends Range {
   readonly columns: number;
-  /** Counted from the start of the tensor. */
+  /** The index of the block's first row within the tensor. */
   readonly firstRow: number;
 }
 
@@ -29,7 +29,7 @@ export function matrixViewOf({ shape, offset, size, outputAxis }: Placed<SyncedT
   const sides = shape.filter((side) => side > 1);
   const [first = 1, height = 1, width = 1] = [sides[0], sides.at(-2), sides.at(-1)];
   const isStack = sides.length > 2 && Math.min(height, width) >= Math.max(MIN_STACKED_SIDE, first);
-  // Four axes with the outputs last are a convolution. An attention layer's three may be inputs, heads and their outputs.
+  // Four or more axes with outputs last are a convolution. Three may be attention: inputs, heads, outputs per head.
   const isConvolution = outputAxis === 'last' && sides.length > 3;
   const columns = isStack || isConvolution || (outputAxis === 'last' && width >= first) ? width : size / first;
   if (sides.length < 2 || columns > MAX_SIDE)
@@ -51,7 +51,7 @@ export function* blocksOf({ low: offset, columns, entries }: MatrixView, range: 
   }
 }
 
-/** Groups a tensor's blocks for one job each. A part of a row stays with the rows next to it. */
+/** Groups a tensor's blocks into jobs. A partial row stays in the same job as the adjacent rows. */
 export function groupBlocks(blocks: Iterable<Block>, { columns }: MatrixView): Block[][] {
   const groups: Block[][] = [[]];
   let entries = 0;

@@ -13,23 +13,23 @@ import {
 } from '../../../src/compute/simd/matrices.ts';
 import { mixedBits } from '../../../src/support/random.ts';
 
-/** The number of directions that are damped grows with the side of a square of the block's size. */
+/** The number of damped directions is `perSide * sqrt(block size)`, clamped between `least` and `most`. */
 const RANK = { least: 16, most: 32, perSide: 1 / 16 };
 /** The relative rounding error of a Gram matrix in float32. */
 const EPSILON = 1e-5;
 
 export interface DominantPartOptions {
-  /** See `Factors.knee`. */
+  /** The energy, as a multiple of the mean energy, at which half of a direction counts as dominant. */
   readonly knee: number;
-  /** Rows of a recent gradient, whose directions replace those of the change. */
+  /** Rows of a recent gradient (Muon's momentum). If set, the directions come from these instead of the change. */
   readonly gradient: Matrix | null;
   /** Seeds the random projection. */
   readonly seed: number;
 }
 
 /**
- * Returns the part of a change that lies in its top singular directions. A direction of energy `e` counts with the
- * weight `e / (e + knee * mean energy)`. It takes one step of randomized subspace iteration, and keeps no state.
+ * Returns the part of a change that lies in its top singular directions. A direction with energy `e` is weighted by `e
+ * / (e + knee * mean energy)`. Uses one step of randomized subspace iteration, and keeps no state.
  */
 export function dominantPart(
   { change, energies }: Pick<Difference, 'change' | 'energies'>,
@@ -49,7 +49,7 @@ export function dominantPart(
   return dominant;
 }
 
-/** Rounding the factors pays off most at the full rank. Gram matrices need the precision of float32. */
+/** Chooses int16 products at the highest rank, where they save the most time. Gram matrices always need float32. */
 function productFor(block: Matrix): typeof int16Matmul {
   return rankOf(block) === RANK.most ? int16Matmul : matmul;
 }
@@ -67,7 +67,7 @@ function lowRankFactor(matrix: Matrix, rank: number, seed: number): Matrix {
   return multiply(left, matrix);
 }
 
-/** Adds the rows of a matrix into fewer ones, with random weights. */
+/** Compresses a matrix to `rows` rows by summing its rows with random weights (a count sketch). */
 function countSketch(matrix: Matrix, rows: number, seed: number): Matrix {
   const sketch = empty(rows, matrix.columns);
   sketch.values.fill(0);
@@ -80,12 +80,12 @@ function countSketch(matrix: Matrix, rows: number, seed: number): Matrix {
   return sketch;
 }
 
-/** Returns `W` with `W'W = M'(MM' + ridge)^-1 M`. Without a ridge, its rows are an orthonormal basis of those of `M`. */
+/** Returns `W` with `W'W = M'(MM' + ridge)^-1 M`. With no ridge, `W` is an orthonormal basis of the rows of `M`. */
 export function whitenRows(matrix: Matrix, ridge: number): Matrix {
   return matmul(inverseCholesky(matmul(matrix, transpose(matrix)), ridge), matrix);
 }
 
-/** Returns the inverse of the Cholesky factor of `gram + ridge * I`. A row that depends on earlier ones becomes zero. */
+/** Returns the inverse Cholesky factor of `gram + ridge * I`. Linearly dependent rows become zero. */
 function inverseCholesky({ values: gram, rows: size }: Matrix, ridge: number): Matrix {
   const inverse = new Float64Array(size * size);
   for (let i = 0; i < size; i++) {

@@ -16,7 +16,7 @@ import type { Measures } from './tensor-state.ts';
 import { createTensorState, mergeMeasures } from './tensor-state.ts';
 
 export interface Sync extends SyncConditions {
-  /** A partition, or the whole model. */
+  /** The range to sync: a partition, or the whole model. */
   readonly range: Range;
   /** Returns what has happened to a block since its last sync. */
   readonly historyOf: (block: Range) => BlockHistory;
@@ -26,29 +26,35 @@ export interface Sync extends SyncConditions {
 interface Group extends Range {
   readonly tensor: number;
   readonly blocks: readonly Block[];
-  /** Each job begins with the measures from before the sync, so that it does not depend on the others. */
+  /** A copy of the tensor's measures from before the sync, so that jobs do not depend on each other. */
   readonly measures: Measures;
 }
 
-/** Decides what a loop's steps add to the residual. It cuts a sync into jobs for each tensor's `DampedSum`. */
+/**
+ * Applies the learning rule, which decides what a loop's steps add to the residual. Splits each sync into jobs for the
+ * thread pool, and keeps the state of every tensor.
+ */
 export class LearningRule {
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #weights: LoopWeights;
   readonly #tensors: readonly DampedSum[];
-  /** Holds an upload that arrives in chunks, until it completes a job for each thread. */
+  /** Buffers the chunks of the loop's weights until there is enough for one job per thread. */
   readonly #assembly: Scratch;
   readonly #setbacks: Scratch;
-  /** The tensors of which the sync has only some rows. */
+  /** The tensors of which this sync covers only some rows, each with its flags for the skipped rows. */
   readonly #sparse = new Map<number, Float32Array>();
-  /** The tensors for which a job of the sync has measured anything. */
+  /** The tensors whose measures a job has already updated in this sync. */
   readonly #measured = new Set<number>();
-  /** For each tensor, the largest share in the last sync. */
+  /** For each tensor, the highest mean row share of any block in the final sync. */
   readonly #finalShares = new Map<number, number>();
-  /** The setbacks in the range of the sync, or null if there are none. See `DampedSum.accumulate`. */
+  /**
+   * The setback for the synced range, or null for none. A setback is a temporary offset that is subtracted from the
+   * loop's next weights. It centers a pass on the shared weights with non-IID shards, or anticipates updates in flight.
+   */
   #setback: Float32Array | null = null;
   #energy = { tables: 0, total: 0 };
   #sync: Sync | null = null;
-  /** The jobs of the sync that have not run. */
+  /** The jobs of this sync that have not run yet. */
   #groups: Group[] = [];
 
   constructor(layout: TensorLayout<SyncedTensor>, weights: LoopWeights) {
@@ -77,13 +83,13 @@ export class LearningRule {
     }
   }
 
-  /** Takes whole rows of the gradient of the tensor with this index, for the next upload. See `DampedSum.gradient`. */
+  /** Supplies whole rows of a tensor's gradient (Muon's momentum), which give the next sync its dominant directions. */
   setGradient(tensor: number, rows: Float32Array): void {
     const rule = this.#tensors[tensor]!;
     rule.gradient = rows.length % rule.view.columns === 0 ? rows.slice() : null;
   }
 
-  /** Call after `beginSync`. Of the rows of a tensor that lie wholly in the sync, the upload then holds only these. */
+  /** Limits this sync to the given rows of a tensor, plus any row split by its boundary. Call after `beginSync`. */
   selectRows(tensor: number, rows: Int32Array): void {
     const { skipped, view } = this.#tensors[tensor]!;
     const { low, high } = this.#sync!.range;
@@ -92,7 +98,7 @@ export class LearningRule {
     for (const row of rows) skipped[row] = 0;
   }
 
-  /** Whether the sync has only some rows of the tensor at a position. */
+  /** Whether this sync covers only some rows of the tensor at a position. */
   readonly isSparseAt = (position: number): boolean => this.#sparse.has(tensorIndexAt(this.#layout, position));
 
   beginSync(sync: Sync): void {
@@ -113,7 +119,10 @@ export class LearningRule {
     );
   }
 
-  /** Takes the loop's weights of the sync, all at once or in consecutive chunks. Throws TRAINING_DIVERGED if one is not finite. */
+  /**
+   * Takes the loop's weights for the synced range, all at once or in consecutive chunks, and adds their change to the
+   * residual. Throws TRAINING_DIVERGED if a weight is not finite.
+   */
   *upload(values: Float32Array, offset: number): SlicedTask {
     const groups = this.#groups;
     const end = offset + values.length;
@@ -129,7 +138,7 @@ export class LearningRule {
     if (groups.length === 0) for (const { rule } of this.#slices(this.#sync!.range)) rule.gradient = null;
   }
 
-  /** Computes a range of the weights to train on next. */
+  /** Computes the loop's next weights for a range, and writes them to `destination` if there is one. */
   handOut(range: Range, destination: Destination | null): SlicedTask {
     const lookaheadAt = (position: number) => {
       const { lookahead, skipped, view } = this.#ruleAt(position);
@@ -142,18 +151,18 @@ export class LearningRule {
     );
   }
 
-  /** Returns the multiple of the residual that a weight gets. */
+  /** Returns the lookahead at a position: the multiple of the residual that is added to the shared weight. */
   lookaheadAt(position: number): number {
     const { lookahead, view } = this.#ruleAt(position);
     return lookahead[Math.floor((position - view.low) / view.columns)]!;
   }
 
-  /** See `Measures.overlap`. */
+  /** Returns how much the other peers update the rows of a tensor that this peer trains, from 0 to 1. */
   overlapOf(tensor: number): number {
     return this.#tensors[tensor]!.state.measures.overlap;
   }
 
-  /** Whether all peers train the tensor at a position, and it is no sparse table. */
+  /** Whether the tensor at a position is trained by all peers and is not a sparse table. */
   isCommon(position: number): boolean {
     const { isTable, overlap } = this.#ruleAt(position).state.measures;
     return !isTable && overlap === 1;
@@ -164,19 +173,19 @@ export class LearningRule {
     return this.#energy.tables > this.#energy.total / 2;
   }
 
-  /** Returns the energy of the changes since the last call. */
+  /** Returns the energy (squared norm) of the changes since the last call. */
   takeEnergy(): number {
     const { total } = this.#energy;
     this.#energy = { tables: 0, total: 0 };
     return total;
   }
 
-  /** After the last sync, returns the fraction of the replica's unpublished change to a tensor that the residual holds. */
+  /** Returns the fraction of a tensor's unpublished change that the final sync has put in the residual. */
   finalShareOf(tensor: number): number {
     return this.#finalShares.get(tensor) ?? 1;
   }
 
-  /** @param values The weights of these consecutive groups. */
+  /** @param values The loop's weights for `groups`, which must be consecutive. */
   #accumulate(groups: readonly Group[], values: Float32Array): SlicedTask {
     const weights = this.#weights;
     const { historyOf, ...conditions } = this.#sync!;

@@ -2,12 +2,12 @@ import { entriesBefore, extentOf } from '../../../src/codecs/gaps.ts';
 import { addDenseRowMagnitudes, addRowMagnitudes } from '../../../src/compute/simd/vectors.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
 
-/** A range of the model as rows of equal length. */
+/** A range of the model, viewed as rows of equal length. */
 export interface RowGrid extends Range {
   readonly columns: number;
 }
 
-/** The sum of an update's magnitudes in consecutive rows, and the mean magnitude of an entry. */
+/** The sum of an update's absolute values in each of some consecutive rows, and their mean per entry. */
 export interface RowMagnitudes {
   readonly firstRow: number;
   readonly sums: Float32Array;
@@ -15,11 +15,11 @@ export interface RowMagnitudes {
 }
 
 export interface MeasuredDelta extends Delta {
-  /** One for each tensor in the delta's extent, if a job has measured them. */
+  /** The row magnitudes of each tensor that the delta spans, if a job has already computed them. */
   readonly rows?: readonly RowMagnitudes[];
 }
 
-/** Adds the magnitudes of a delta to a sum for each row. Returns the mean magnitude of its entries there, or 0. */
+/** Adds a delta's absolute values to the per-row `sums`. Returns their mean within the grid, or 0 if there are none. */
 export function addMagnitudes(sums: Float32Array, delta: Delta, { low, high, columns }: RowGrid): number {
   const { positions, offset, values } = delta;
   const [first, end] = [entriesBefore(delta, low), entriesBefore(delta, high)];
@@ -31,7 +31,7 @@ export function addMagnitudes(sums: Float32Array, delta: Delta, { low, high, col
   return total && total / (end - first);
 }
 
-/** Like `addMagnitudes`, for a job. Neighboring updates share a row, so their jobs cannot add to the same sums. */
+/** Like `addMagnitudes`, but returns new sums, because parallel jobs for adjacent updates may share a row. */
 export function rowMagnitudesOf(delta: Delta, grid: RowGrid): RowMagnitudes {
   const extent = extentOf(delta);
   const firstRow = Math.floor(Math.max(0, extent.low - grid.low) / grid.columns);

@@ -10,13 +10,13 @@ import { addMagnitudes } from './row-magnitudes.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 import { rowRecord } from './tensor-state.ts';
 
-/** The fraction of its past that a row's record keeps with each sync. */
+/** The factor by which a row's statistics decay at each sync. */
 const RETENTION = 0.9;
 /** A row with less than this fraction of the mean energy moves only by old momentum or by weight decay. */
 const IDLE_ENERGY = 0.01;
-/** The updates of other peers count this many times, because too large a share does more harm than too small a one. */
+/** Other peers' updates are overweighted by this factor, because too large a share hurts more than too small a one. */
 const CAUTION = 4;
-/** A row whose change has a lower cosine with its weights has only decayed. */
+/** If the cosine between a row's change and its weights is below this value, the change is pure weight decay. */
 const DECAY_COSINE = -0.99;
 
 export type UpdateKind = 'published' | 'received';
@@ -24,23 +24,26 @@ export type UpdateKind = 'published' | 'received';
 export interface SwarmCounts {
   /** The number of contributing peers, including this one. */
   readonly members: number;
-  /** How many times the updates of the others have covered the model, summed over them. */
+  /** The number of passes over the model that have been received, summed over the other peers. */
   readonly receivedPasses: number;
-  /** See `ShardConflict.level`. */
+  /** How strongly the peers' updates oppose each other, from 0 for IID shards to 1 for non-IID shards. */
   readonly conflict: number;
 }
 
-/** For each row, how many peers train it, and its share: 1 / n if all n peers do, and 1 if it is private. */
+/**
+ * For each row, the number of peers that train it, and its share: the factor on its dominant change. The share is `1 /
+ * n` if all `n` peers train the row, and 1 if only this peer does.
+ */
 export type RowShares = Record<'peers' | 'shares', Float32Array>;
 
 /** Measures how often this peer trains each row of a tensor, and how many other peers do. */
 export class RowSharing {
-  /** The fraction of recent syncs in which this peer has trained each row. NaN before the first. */
+  /** The fraction of recent syncs in which this peer has trained each row. NaN before the row's first sync. */
   readonly #frequency: Float32Array;
   readonly #view: MatrixView;
-  /** Decaying sums of the magnitudes in each row, in this peer's updates and in those of the others. */
+  /** For each row, decaying sums of the absolute values in the published and in the received updates. */
   readonly #mass: Record<UpdateKind, Float32Array>;
-  /** What the received sums were after each row's last sync. */
+  /** The value of `#mass.received` after each row's last sync. */
   readonly #receivedBefore: Float32Array;
   readonly #measures: Measures;
   readonly #isLayer: boolean;
@@ -68,7 +71,7 @@ export class RowSharing {
     return cosines[row]! < DECAY_COSINE && !this.#view.isVector;
   }
 
-  /** Records the change of a block in a sync. */
+  /** Updates the row statistics with a block's change, and returns the peer count and the share of each row. */
   measure(block: Block & Difference & { readonly isEdit: boolean }, swarm: SwarmCounts): RowShares {
     const { energies, firstRow } = block;
     const rows = energies.length;
@@ -80,9 +83,9 @@ export class RowSharing {
     const frequency = this.#frequency.subarray(firstRow, firstRow + rows);
     this.#measures.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
     const { isTable, surge, overlap } = this.#measures;
-    // With non-IID shards, each peer favors other rows of a layer, but all of them depend on those.
+    // With non-IID shards, peers favor different rows of a layer but depend on all, so the rows get the same share.
     const [pooling, pooled] = [isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, overlap)];
-    // In a table, the updates show whether the others have trained a row too, unless it is trained all the time.
+    // For a table's rarely trained rows, the received updates show whether other peers have just trained them too.
     const followsUpdates = isTable && mayBeTable;
     for (let row = 0; row < rows; row++) {
       const often = frequency[row]!;
@@ -94,13 +97,17 @@ export class RowSharing {
     return { peers, shares };
   }
 
-  /** Estimates how many other peers have changed a row since its last sync, from the energy of this peer's change in fixed-point units. */
+  /**
+   * Estimates how many other peers have changed a row since its last sync.
+   *
+   * @param energy The energy of this peer's change to the row, in fixed-point units.
+   */
   #recentOthers(row: number, energy: number): number {
     const received = this.#mass.received[row]! - this.#receivedBefore[row]!;
     return received > 0 ? ((CAUTION / 2) * received) / Math.sqrt(energy * this.#view.columns) : 0;
   }
 
-  /** Updates the records of some rows, and returns how many peers train each, including this one. */
+  /** Updates the statistics of some rows, and returns how many peers train each row, including this peer. */
   #countPeers(firstRow: number, energies: Float32Array, { members, receivedPasses }: SwarmCounts): Float32Array {
     const peers = empty(energies.length, 1).values;
     const rowsOf = (all: Float32Array) => all.subarray(firstRow, firstRow + energies.length);
@@ -112,11 +119,11 @@ export class RowSharing {
       if (energies[row]! > idle) trained++;
       if (energies[row]! > 0 || published[row]! > 0) common += received[row]!;
     }
-    // A rare row has no history, but it is private if the others update none of this peer's rows.
+    // A rare row has no history of its own, but it must be private if other peers update none of this peer's rows.
     const total = sumOf(received);
     if (total > 0) this.#measures.overlap = Math.min(1, (CAUTION * common) / total);
     const most = (members - 1) * (total > 0 || this.#measures.overlap === 0 ? this.#measures.overlap : 1);
-    // A lack of updates means nothing until the others have synced these rows. Their first pass may skip some.
+    // Missing updates prove nothing until the others have done two passes, since their first pass may skip rows.
     const isCovered = receivedPasses >= 2 * (members - 1);
     // A sparse update may miss a row by chance, so each peer is assumed to have sent one more entry.
     const prior = this.#measures.entryMass;

@@ -4,7 +4,7 @@ import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { matrixViewOf } from './blocks.ts';
 
-/** Received updates are sampled in this many runs of this many entries per tensor. */
+/** Received updates are sampled at 64 runs of 64 consecutive entries per tensor. */
 export const SAMPLED_RUNS = 64;
 
 const ROW_RECORDS = [
@@ -17,29 +17,31 @@ const ROW_RECORDS = [
   'skipped',
 ] as const;
 
-/** What the rule has measured about a tensor as a whole. */
+/** The learning rule's statistics for a tensor as a whole. */
 export interface Measures {
-  /** Seeds the filter. */
+  /** A counter that seeds the random projection in `dominantPart`. */
   syncs: number;
-  /** See `Agreement.surge`. */
+  /** How far the latest change exceeds the recent ones, from 0 for ordinary steps to 1 for a probable edit. */
   surge: number;
   /** Whether most rows of the latest block are trained only now and then, as in an embedding table. */
   isTable: boolean;
-  /** How far the updates of the others fall on rows that this peer trains, from 0 to 1, in the latest block that had any. */
+  /** How much other peers update the rows that this peer trains, from 0 to 1, in the latest block with updates. */
   overlap: number;
   /** The mean magnitude of an entry in this peer's latest update. */
   entryMass: number;
-  /** See `Agreement.measure`. */
+  /** How strongly the non-dominant change repeats or undoes the received updates, from 0 to 1. */
   correlation: number;
+  /** How closely the residual matches the received updates, from 0 to 1. */
   consensus: number;
-  /** The part of the latest lookahead that is due to the size of the swarm. See `Factors`. */
+  /** The part of the latest lookahead that was added because the swarm has more than four peers. */
   extraLookahead: number;
-  /** The recent peak of the mean square of a change, and the length that the last one would have in a warm-up. */
+  /** The recent peak of a change's mean square. */
   peak: number;
+  /** The relative norm that the latest change would have under a linear learning rate warm-up. */
   length: number;
 }
 
-/** All that the rule remembers about a tensor. Jobs write their own rows of the `records`, and get a copy of the `measures`. */
+/** The learning rule's state for a tensor. A job writes its own rows of `records`, and gets a copy of `measures`. */
 export interface TensorState {
   readonly records: Float32Array;
   readonly rows: number;
@@ -76,7 +78,7 @@ export function sampledRecord({ records, rows }: TensorState): Float32Array {
   return records.subarray(ROW_RECORDS.length * rows);
 }
 
-/** Combines what two jobs of one sync have measured. A sign of a common change counts wherever it was seen. */
+/** Merges the measures of two jobs of one sync. Evidence of a common change counts if either job has found it. */
 export function mergeMeasures(earlier: Measures, later: Measures): Measures {
   const highest = (name: 'peak' | 'correlation' | 'consensus') => Math.max(earlier[name], later[name]);
   return { ...later, peak: highest('peak'), correlation: highest('correlation'), consensus: highest('consensus') };

@@ -11,17 +11,17 @@ export interface AnnouncementRoutesComponents {
   readonly network: Network;
   readonly clock: Clock;
   readonly node: SwarmNode;
-  /** Called with each new announcement, including this peer's own as the others decode it. */
+  /** Called with each new announcement. This peer's own is encoded and decoded first, to match what others get. */
   readonly deliver: (author: PeerName, announcement: Announcement) => void;
   readonly supervise: (task: Promise<void>) => void;
 }
 
-/** Brings each announcement to all peers: directly, or in gossip along the feeds that carry its author's updates. */
+/** Delivers announcements (low-rank mean gradients) to all peers, directly or along the gossip routes of updates. */
 export class AnnouncementRoutes {
   readonly #components: AnnouncementRoutesComponents;
   readonly #sides: readonly Sides[];
   readonly #channels: VariateChannels;
-  /** The time of each member's latest relayed announcement. Feeds overlap while they change, so one may arrive twice. */
+  /** The time of each member's latest relayed announcement, to drop duplicates, which occur while routes change. */
   readonly #latestMs = new WeakMap<Member, number>();
 
   /** Registers a protocol handler, so it must be called before the network starts. */
@@ -48,7 +48,7 @@ export class AnnouncementRoutes {
     return training.map(({ name }) => name).filter((name) => this.isGossip || network.connected.has(name));
   }
 
-  /** Sends this peer's announcement, and returns its size. */
+  /** Sends this peer's announcement, and returns its size in bytes. */
   announce(announcement: Announcement): number {
     const { network, clock, node, deliver } = this.#components;
     const relay = { author: network.self, sentAtMs: Math.round(clock.nowMs()) };

@@ -1,28 +1,29 @@
 import { type Announcement, type Factors, factorsLength, type Sides } from '../../../protocols/variates/messages.ts';
 
-/** About this many entries of a model are sampled. */
+/** The approximate number of entries in a sample of a mean gradient, over all tensors. */
 const SAMPLED_ENTRIES = 4096;
 /** Multiples of these irrational numbers spread the samples evenly over a matrix. */
 const SPREAD = { rows: 0.754877666, columns: 0.569840291 };
-/** A mean gradient that is more than this many times as large as another peer's may hold a bad batch. */
+/** A mean gradient with over this multiple of another peer's norm is an outlier, perhaps due to a bad batch. */
 const MAX_RATIO = 4;
 
-/** An announcement with the norm of its sample, and the weight of its site relative to this peer's, which defaults to 1. */
+/** An announcement with the norm of its sampled entries, and its site's weight relative to this peer's (default 1). */
 export type Measured = Announcement & { readonly norm: number; readonly siteWeight?: number };
 
 export function measure(announcement: Announcement, sides: readonly Sides[]): Measured {
   return { ...announcement, norm: Math.sqrt(sampleOf(announcement, sides).reduce((sum, each) => sum + each ** 2, 0)) };
 }
 
-/** Returns how much of their difference two peers correct. The larger an outlier is, the less of it gets through. */
+/** Returns the fraction of their gradient difference that two peers correct. It shrinks if either is an outlier. */
 export function strengthOf(a: Measured, b: Measured): number {
   const likeness = (MAX_RATIO * Math.min(a.norm, b.norm)) / Math.max(a.norm, b.norm) || 0;
   return (Math.min(1, likeness) ** 2 * (a.strength + b.strength)) / 2;
 }
 
 /**
- * Returns what a peer adds to its gradients: the weighted mean of all announcements minus its own. Two peers correct their
- * difference with the same strength, and skip a tensor that either has omitted, so the weighted corrections sum to zero.
+ * Returns the correction that a peer adds to its gradients: the weighted mean of all announcements minus its own. Both
+ * peers of a pair use the same strength, and skip any tensor that either has omitted, so the weighted corrections sum
+ * to zero over the swarm.
  */
 export function correctionOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): Factors {
   const ours = byTensor(own, sides);
@@ -53,7 +54,7 @@ export function correctionOf(own: Measured, others: readonly Measured[], sides: 
   return { ranks, values };
 }
 
-/** Returns the same few entries of every tensor that the factors stand for. */
+/** Evaluates the low-rank approximation of every tensor at a few fixed positions. */
 export function sampleOf(factors: Factors, sides: readonly Sides[]): Float64Array {
   const count = Math.ceil(SAMPLED_ENTRIES / sides.length);
   const sample = new Float64Array(count * sides.length);

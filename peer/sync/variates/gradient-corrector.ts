@@ -10,11 +10,11 @@ import { BLOCK_ENTRIES, MAX_SIDE } from '../rule/blocks.ts';
 import { whitenRows } from '../rule/dominant-part.ts';
 import { byTensor } from './factors.ts';
 
-/** The weight of the latest gradient in the running mean. The Python clients use the same two values. */
+/** The weight of the latest gradient in the running mean. The Python clients use the same two constants. */
 export const MEAN_RATE = 0.1;
 const POWER_ITERATIONS = 2;
 
-/** The arithmetic of control variates for a flat gradient. `ControlVariates` decides the ranks and the correction. */
+/** Tracks, factorizes and corrects a flat gradient. `ControlVariates` chooses the ranks and the correction. */
 export class GradientCorrector {
   readonly #layout: TensorLayout;
   readonly #sides: readonly Sides[];
@@ -29,7 +29,10 @@ export class GradientCorrector {
     this.#random = random;
   }
 
-  /** Records `scale * gradient`, and adds the correction to that product. Zeros stay, because they may be masked. */
+  /**
+   * Adds `scale * gradient` to the running mean, and corrects `gradient` in place by `correction / scale`. Entries that
+   * are zero stay zero, because they may be masked.
+   */
   correct(gradient: Float32Array, scale: number): void {
     if (this.#mean !== null) {
       addScaled(this.#mean, this.#mean, -MEAN_RATE);
@@ -49,7 +52,10 @@ export class GradientCorrector {
     this.#mean = null;
   }
 
-  /** Approximates the mean gradient, with zeros where it is unknown. Gradients are recorded while any rank is above 0. */
+  /**
+   * Returns low-rank factors of the mean gradient, or zeros if there is none yet. Turns the tracking of gradients on if
+   * any rank is above 0, and otherwise off.
+   */
   factorize(ranks: readonly number[], recorded = this.#mean): Factors {
     this.isTracking = ranks.some(Boolean);
     if (!this.isTracking) this.reset();
@@ -68,7 +74,7 @@ export class GradientCorrector {
       for (const [, some] of stripsOf(vectors)) withWorkspace(() => addOuterProducts(correction, some));
   }
 
-  /** Yields each tensor that has a rank and fits the kernels, with a matrix whose rows are its pairs of vectors. */
+  /** Yields each tensor with a nonzero rank that fits the kernels, and its factors: a left and right vector per row. */
   *#tensors(flat: Float32Array, factors: Factors): Generator<[Matrix, Matrix]> {
     for (const [tensor, values] of byTensor(factors, this.#sides).entries()) {
       const { offset, size } = this.#layout.tensors[tensor]!;
@@ -111,7 +117,7 @@ function orthonormalizeRows(matrix: Matrix): void {
   withWorkspace(() => matrix.values.set(whitenRows(matrix, 0).values));
 }
 
-/** Yields runs of rows that fit in the kernels' workspace, each with the index of its first row. */
+/** Splits a matrix into strips of rows that fit in the kernels' workspace. Yields each with its first row's index. */
 function* stripsOf({ values, rows, columns }: Matrix): Generator<[number, Matrix]> {
   const height = Math.floor(BLOCK_ENTRIES / columns);
   for (let first = 0; first < rows; first += height) {

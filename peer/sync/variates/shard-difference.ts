@@ -1,9 +1,9 @@
 import { MovingAverage } from '../../../src/support/moving-average.ts';
 
-/** Differences are compared across this many announcements, by when a running mean has forgotten its noise. */
+/** Compared differences are this many announcements apart, so that the running means share little noise. */
 const LAG = 3;
 const SMOOTHING = 0.1;
-/** The correlations up to which a difference counts as noise, and from which it is corrected in full. */
+/** A difference counts as noise up to a correlation of `NOISE`, and is fully corrected from `FULL`. */
 const NOISE = 0.1;
 const FULL = 0.2;
 
@@ -12,17 +12,17 @@ export class ShardDifference {
   readonly #recent: Float64Array[] = [];
   readonly #correlation = new MovingAverage(SMOOTHING);
 
-  /** @param strength What is assumed until the measurements outweigh it. */
+  /** @param strength The initial strength, which later measurements gradually replace. */
   constructor(strength: number) {
     this.#correlation.add(NOISE + strength * (FULL - NOISE));
   }
 
-  /** From 0 for mixed shards to 1. */
+  /** The strength of the correction, from 0 for IID shards to 1 for a persistent difference. */
   get strength(): number {
     return Math.max(0, Math.min(1, (this.#correlation.value! - NOISE) / (FULL - NOISE)));
   }
 
-  /** Takes a sample of the difference. */
+  /** Records the current gradient difference, sampled at fixed positions. */
   add(difference: Float64Array): void {
     this.#recent.push(difference);
     if (this.#recent.length <= LAG) return;
