@@ -7,7 +7,7 @@ import { contrast, type SpeedUp, type SpeedUpRange, speedUpOf, speedUpRangeOf } 
 import { countsCompleteRuns } from './lengths.ts';
 import { baselineOf, costOf, type Row, rowsOf } from './rows.ts';
 import { scheduleWarning } from './schedules.ts';
-import { type Estimate, trimmedMean } from './trimmed-mean.ts';
+import { type Estimate, MIN_RUNS_TO_TRIM, trimmedMean } from './trimmed-mean.ts';
 import { outcomeOf, speedUpRangeText, type Verdict, verdictOf } from './verdict.ts';
 
 /** The results of one kind of replica of one system. A cost is null if too many seeds have missed the target. */
@@ -50,11 +50,13 @@ export interface Findings extends Verdict {
 export function findingsOf(comparison: Comparison, args: readonly string[]): Findings {
   const rows = rowsOf(comparison);
   const seeds = rangeText(rows.map(({ results }) => results.length));
+  const isTrimmed = rows.some(({ results }) => results.length >= MIN_RUNS_TO_TRIM);
+  const trimming = isTrimmed ? `; with ${MIN_RUNS_TO_TRIM} or more, the highest and the lowest value are dropped` : '';
   const notes = [
     countsCompleteRuns(comparison)
       ? 'Each time is that of the shortest complete run that meets the target, with join and finish.'
       : 'Times count from the first step.',
-    seeds === '1' ? 'There was one seed; pass --seeds for more.' : `Figures are means of ${seeds} seeds.`,
+    seeds === '1' ? 'There was one seed; pass --seeds for more.' : `Figures are means of ${seeds} seeds${trimming}.`,
   ];
   const verdict = verdictOf(comparison, args);
   const schedule = verdict.outcome === 'pays' ? scheduleWarning(rows[0]!, rows) : null;

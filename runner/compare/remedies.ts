@@ -10,7 +10,8 @@ export const MAX_SEEDS = 10;
 const GROWTH = 4;
 
 export function seedRemedy({ plan, isOutOfTime }: Comparison, seeds: number): Remedy {
-  if (seeds >= MAX_SEEDS) return { flags: { seeds: `${GROWTH * seeds}` } };
+  // A larger budget could not even double the seeds.
+  if (seeds > MAX_SEEDS / 2) return { flags: { seeds: `${GROWTH * seeds}` } };
   if (plan.seeds !== null) return { flags: { seeds: false } };
   return { flags: isOutOfTime ? { 'max-minutes': `${GROWTH * plan.maxMinutes}` } : { seeds: `${MAX_SEEDS}` } };
 }

@@ -42,7 +42,7 @@ export function skippedFaultsText(faults: Simulation['faults']): string {
 }
 
 export function describeFault(fault: Simulation['faults'][number]): string {
-  return `${fault.kind}${'peer' in fault ? ` [${fault.peer}]` : ''} at ${formatSeconds(fault.atMs / 1000)}`;
+  return `${fault.kind}${'peer' in fault ? ` of peer ${fault.peer}` : ''} at ${formatSeconds(fault.atMs / 1000)}`;
 }
 
 export function rangeText(values: number | readonly number[] | readonly number[][]): string {

@@ -3,7 +3,7 @@ import type { RunWarning } from '../sinks/run-warnings.ts';
 import type { SummaryLine } from './summary-line.ts';
 
 /** These report an ordinary event, or the end of a problem. Only `summary.json` lists them. */
-const ROUTINE_CODES: readonly string[] = ['TARGET_LOST', 'RECONNECTED', 'PEER_LATE', 'RUN_FINISHED'];
+const ROUTINE_CODES: readonly string[] = ['TARGET_LOST', 'RECONNECTED', 'RUN_FINISHED'];
 
 export const isRoutine = (code: string): boolean => ROUTINE_CODES.includes(code);
 

@@ -66,6 +66,15 @@ test('a model that has not held out samples of this data says that its scores ma
   ]);
 });
 
+test('a run on reordered rows warns that it cannot keep the held-out ones', async () => {
+  const data = runs.clusters('ordered.csv', 200);
+  const [header, ...rows] = readFileSync(data.path, 'utf8').split('\n');
+  const path = runs.write('reversed.csv', [header, ...rows.reverse()].join('\n'));
+  const { file } = await runs.run({ peers: 1, model: linear!, data });
+  const { warningMessages } = await runs.run({ ...STILL, model: linear!, start: file, data: { ...data, path } });
+  expect(warningMessages).toMatchObject([{ message: expect.stringContaining('other samples are held out') }]);
+});
+
 test('a released file still identifies its training rows', async () => {
   const released = (name: string) => fileURLToPath(new URL(`../released/mur-holdout/${name}`, import.meta.url));
   const { warnings } = await (await api.loadModel(released('0.mur'))).evaluate(released('rows.csv'));

@@ -10,7 +10,8 @@ const UNKNOWN_HOLDOUT =
   'start does not record which samples it held out. If it was trained on this data, the scores are too high: ' +
   'use the seed of its run, or give the data a separate test split';
 const OTHER_DATA =
-  'this data differs from that of start. If both share samples, some that were trained on may now be held out';
+  'this data is not exactly that of start, so other samples are held out. If start was trained on any of them, ' +
+  'the scores are too high: give the data a separate test split';
 
 /**
  * Records a data set's held-out samples in its preprocessing, and thereby in the model file. A run that continues from
@@ -27,7 +28,7 @@ export function withHoldoutRecord(dataset: Dataset, seed: number, saved: Referen
   if (saved === undefined || saved.isEvaluated) return recorded;
   if (earlier !== undefined) {
     const isSame = earlier.digest === holdout.digest && earlier.samples === holdout.samples;
-    return isSame ? recorded : { ...recorded, notes: [...notes, OTHER_DATA] };
+    return isSame ? recorded : { ...recorded, warnings: [...warnings, OTHER_DATA] };
   }
   // The end of a text is held out, whatever the seed.
   if (test.isText) return recorded;
