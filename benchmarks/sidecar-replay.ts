@@ -1,12 +1,12 @@
 import { tmpdir } from 'node:os';
 import { UNDESCRIBED_LEARNER } from '../peer/learner/learner-host.ts';
 import { FileSpool } from '../peer/machine/file-spool.ts';
+import { bytesOf, RegionWriter } from '../peer/replica/region.ts';
 import type { ArrivedFrame } from '../peer/replica/replica-host.ts';
 import { modelLayoutOf } from '../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../peer/sidecar/sidecar-config.ts';
 import type { Collected } from '../peer/sync/collect-entries.ts';
 import { CHUNK_VALUES, createChunk, LoopWeights } from '../peer/sync/loop-weights.ts';
-import { bytesOf, RegionWriter } from '../peer/sync/region.ts';
 import { LearningRule } from '../peer/sync/rule/learning-rule.ts';
 import { StreamedReplica } from '../peer/sync/streamed-replica.ts';
 import type { EntrySums } from '../peer/sync/update-queue.ts';

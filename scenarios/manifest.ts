@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { strategyOf } from '../peer/strategies.ts';
+import { strategyOf } from '../peer/strategies/registry.ts';
 import { perfect } from '../src/metrics.ts';
 import { modelAtFault, requireMatchingShapes } from '../trainer/data/check-sample-shape.ts';
 import { taskForData } from '../trainer/data/task-for-data.ts';

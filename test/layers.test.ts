@@ -133,9 +133,10 @@ describe('layers', () => {
   test('let only the strategy registry import a baseline', () => {
     const importers = sources.filter(
       ({ path, imports }) =>
-        !path.startsWith('peer/baselines/') && imports.some((name) => name.startsWith('peer/baselines/')),
+        !path.startsWith('peer/strategies/baselines/') &&
+        imports.some((name) => name.startsWith('peer/strategies/baselines/')),
     );
-    expect(importers.map(({ path }) => path)).toEqual(['peer/strategies.ts']);
+    expect(importers.map(({ path }) => path)).toEqual(['peer/strategies/registry.ts']);
   });
 
   test('leave benchmarks, campaigns and studies out of the package', () => {

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { CreateLearner } from '../../peer/learner/learner.ts';
 import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
 import { check } from '../../scenarios/check.ts';
 import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
 import type { Goal } from '../../src/metrics.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
+import { bytesOf } from '../../peer/replica/region.ts';
 import { type ModelTensor, shapeText } from '../../peer/sidecar/model-layout.ts';
-import { bytesOf } from '../../peer/sync/region.ts';
 import { PROBE_VALUES } from '../../protocols/tensors/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { LoopTensor } from './loop-tensors.ts';

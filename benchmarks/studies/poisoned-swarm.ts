@@ -1,7 +1,7 @@
 import { PartitionPublisher } from '../../peer/replica/publishing/partition-publisher.ts';
 import type { PublisherComponents } from '../../peer/replica/publishing/publisher.ts';
 import { partial, topKEntries } from '../../peer/strategies/partial.ts';
-import { strategies } from '../../peer/strategies.ts';
+import { strategies } from '../../peer/strategies/registry.ts';
 import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';

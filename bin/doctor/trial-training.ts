@@ -1,6 +1,6 @@
+import type { StepsResult } from '../../peer/learner/learner-runner.ts';
+import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
-import type { StepsResult } from '../../peer/learner/streamed/learner-runner.ts';
-import { LearnerRunner } from '../../peer/learner/streamed/learner-runner.ts';
 import type { WeightChanges } from '../../peer/learner/weight-store.ts';
 import type { Factors } from '../../protocols/variates/messages.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';

@@ -5,8 +5,8 @@ import { firstNotified, Notifier, Timeout, waitUntil } from '../../src/support/n
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Member } from '../membership/member.ts';
 import type { PlannedRound } from '../planner/round-planner.ts';
-import { SKEWED_LABELS } from '../replica/lookahead.ts';
 import type { ArrivedFrame, RoundConditions, TrainedRound } from '../replica/replica-host.ts';
+import { SKEWED_LABELS } from '../strategies/lookahead.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { RoundPublisherComponents } from './round-publisher.ts';
 import { maxBacklogOf, RoundPublisher } from './round-publisher.ts';

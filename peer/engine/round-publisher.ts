@@ -12,8 +12,8 @@ import type { SendAllowance } from '../planner/send-allowance.ts';
 import { MAX_STREAMED_RATE } from '../planner/stream-plan.ts';
 import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 import type { PublishedUpdate, ReplicaHost, RoundConditions, UpdatePart } from '../replica/replica-host.ts';
+import { UnpublishedWork } from '../sync/unpublished-work.ts';
 import type { SwarmNode } from './swarm-node.ts';
-import { UnpublishedWork } from './unpublished-work.ts';
 
 /** A round waits until it may use this many bytes per tensor and partition, so that it is not mostly headers. */
 const MIN_BYTES_PER_SLICE = 32;

@@ -1,6 +1,6 @@
 import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { PublishingPolicy } from '../strategies/strategy.ts';
 import type { CreateLearner } from './learner.ts';
-import type { PublishingPolicy } from './strategy.ts';
 
 /** Everything that the peers of a learner's run have in common. */
 export interface LearnerSetup {

@@ -2,9 +2,9 @@ import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { addInUnits } from '../../src/sum/delta.ts';
-import type { LookaheadConditions, LookaheadForm } from '../replica/lookahead.ts';
-import { lookaheadOf } from '../replica/lookahead.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { LookaheadConditions, LookaheadForm } from '../strategies/lookahead.ts';
+import { lookaheadOf } from '../strategies/lookahead.ts';
 
 /**
  * Holds a learner's `Lookahead` as one vector, so that each local step needs a single pass over it. Gradients are

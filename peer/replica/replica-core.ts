@@ -19,11 +19,11 @@ import { encodeCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { PoisoningDetector } from './guards/poisoning-detector.ts';
 import { hashJob } from './hash-job.ts';
 import type { Publication } from './publishing/publisher.ts';
-import type { PublicationHeader } from './publishing/update-frames.ts';
-import { applyFrame, frameOf } from './publishing/update-frames.ts';
 import type { ReplicaInit } from './replica.ts';
 import { Replica } from './replica.ts';
 import type { Adoption, ArrivedFrame, Drift, PublishedUpdate, SumCheck } from './replica-host.ts';
+import type { PublicationHeader } from './update-frames.ts';
+import { applyFrame, frameOf } from './update-frames.ts';
 
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;

@@ -2,9 +2,9 @@ import { adaptiveSignsCodec } from '../../src/codecs/adaptive-signs.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
-import type { Strategy } from '../learner/strategy.ts';
 import { type PartEncoder, PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { PublisherComponents } from '../replica/publishing/publisher.ts';
+import type { Strategy } from './strategy.ts';
 
 /** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
 const MAX_ADAPTIVE_ENTRIES = 10_000;

@@ -1,9 +1,9 @@
 import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
 import { TRELLIS_CODEC_ID, trellisCodec } from '../../src/codecs/trellis-codec.ts';
 import { sparseSignBits } from '../../src/entropy-coding/entropy.ts';
-import type { Strategy } from '../learner/strategy.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import { partial, topKEntries } from './partial.ts';
+import type { Strategy } from './strategy.ts';
 
 /**
  * Like `partial`, but each update is a trellis-coded sketch of the whole partition, the same size as a top-k update.

@@ -19,12 +19,13 @@ import { NO_PROGRESS } from '../checkpoint/checkpoint.ts';
 import type { CheckpointContent } from '../checkpoint/checkpoint-format.ts';
 import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
+import type { LeasedUpdate } from '../replica/decoded-updates.ts';
+import { DecodedUpdates } from '../replica/decoded-updates.ts';
 import { DeltaMemory } from '../replica/delta-memory.ts';
 import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import type { ExchangeSetting, Publication, Publisher, PublisherComponents } from '../replica/publishing/publisher.ts';
-import { ResidualSelector } from '../replica/publishing/residual-selector.ts';
 import { inStream, withoutEntries } from '../replica/publishing/stream-codec.ts';
-import { applyFrame } from '../replica/publishing/update-frames.ts';
+import { RegionWriter } from '../replica/region.ts';
 import type { ReplicaCoreComponents } from '../replica/replica-core.ts';
 import { ReplicaCore } from '../replica/replica-core.ts';
 import type {
@@ -38,12 +39,11 @@ import type {
   SumCheck,
   UpdatePart,
 } from '../replica/replica-host.ts';
-import type { LeasedUpdate } from './decoded-updates.ts';
-import { DecodedUpdates } from './decoded-updates.ts';
-import { RegionWriter } from './region.ts';
+import { ResidualSelector } from '../replica/residual-selector.ts';
+import { UpdateAdder } from '../replica/update-adder.ts';
+import { applyFrame } from '../replica/update-frames.ts';
+import { isClipped, requireRoom } from '../replica/weight-range.ts';
 import { PARTITION_PARAMETERS } from './stream-settings.ts';
-import { UpdateAdder } from './update-adder.ts';
-import { isClipped, requireRoom } from './weight-range.ts';
 
 export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress'>;
 

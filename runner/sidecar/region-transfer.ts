@@ -1,8 +1,8 @@
+import { bytesOf, regionOf } from '../../peer/replica/region.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { entryCountOf } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES, entriesIn, requireFiniteWeights } from '../../peer/sync/loop-weights.ts';
-import { bytesOf, regionOf } from '../../peer/sync/region.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { RequestOf } from './messages.ts';

@@ -1,9 +1,9 @@
-import { isSynchronous } from '../../peer/learner/strategy.ts';
-import type { SendCall } from '../../peer/learner/streamed/learner-link.ts';
-import type { StepsRequest } from '../../peer/learner/streamed/learner-runner.ts';
+import type { SendCall } from '../../peer/learner/learner-link.ts';
+import type { StepsRequest } from '../../peer/learner/learner-runner.ts';
 import { streamCodingCost } from '../../peer/planner/round-plan.ts';
 import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
+import { isSynchronous } from '../../peer/strategies/strategy.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { referenceCosts } from '../sidecar/estimate-loop.ts';

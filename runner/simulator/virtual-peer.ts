@@ -1,13 +1,13 @@
 import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-store.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
+import { StreamedHost } from '../../peer/learner/hosted-learner.ts';
 import type { PeerComponents } from '../../peer/learner/peer.ts';
 import { Peer } from '../../peer/learner/peer.ts';
-import { isPlanned } from '../../peer/learner/strategy.ts';
-import { StreamedHost } from '../../peer/learner/streamed/streamed-host.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
 import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
+import { isPlanned } from '../../peer/strategies/strategy.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { decodeStatus } from '../../protocols/status/messages.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';

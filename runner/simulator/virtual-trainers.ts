@@ -1,8 +1,8 @@
+import type { LearnerCall, SendCall } from '../../peer/learner/learner-link.ts';
+import { answerCall } from '../../peer/learner/learner-link.ts';
+import type { StepsRequest } from '../../peer/learner/learner-runner.ts';
+import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
-import type { LearnerCall, SendCall } from '../../peer/learner/streamed/learner-link.ts';
-import { answerCall } from '../../peer/learner/streamed/learner-link.ts';
-import type { StepsRequest } from '../../peer/learner/streamed/learner-runner.ts';
-import { LearnerRunner } from '../../peer/learner/streamed/learner-runner.ts';
 import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/learner/whole/round-runner.ts';
 import { RoundRunner } from '../../peer/learner/whole/round-runner.ts';
 import type { Clock } from '../../src/support/clock.ts';

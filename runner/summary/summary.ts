@@ -1,5 +1,5 @@
 import type { Footprint, Limit, MemoryUse, Quantiles } from '../../peer/events/events.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { manifestDigest } from '../../src/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';

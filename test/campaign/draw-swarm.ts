@@ -1,4 +1,4 @@
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
 import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { ENTRY_OVERHEAD_BYTES } from '../../src/sum/update-log.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Publication, Publisher } from '../../peer/replica/publishing/publisher.ts';
-import { ResidualSelector } from '../../peer/replica/publishing/residual-selector.ts';
 import { Replica } from '../../peer/replica/replica.ts';
-import { strategies, strategyOf } from '../../peer/strategies.ts';
+import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
+import { strategies, strategyOf } from '../../peer/strategies/registry.ts';
 import { updateCodecById } from '../../src/codecs/update-codecs.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { RoundInput, RoundOutput } from '../../peer/learner/learner-host.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
 import { VirtualReplica } from '../../runner/simulator/virtual-replica.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';

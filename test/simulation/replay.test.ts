@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type StrategyName, strategies, strategyOf } from '../../peer/strategies.ts';
+import { type StrategyName, strategies, strategyOf } from '../../peer/strategies/registry.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';

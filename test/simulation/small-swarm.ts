@@ -1,5 +1,5 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';

@@ -1,6 +1,6 @@
 /** @module-tag slow */
 import { afterAll, expect, test, vi } from 'vitest';
-import { allReduce } from '../../peer/baselines/synchronous.ts';
+import { allReduce } from '../../peer/strategies/baselines/synchronous.ts';
 import type { AllReduceResult } from '../../protocols/reduce/all-reduce.ts';
 import { allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';

@@ -3,6 +3,7 @@ import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import type { Streaming } from '../../peer/planner/time-to-result.ts';
 import { relativeStep, sampleIndex } from '../../peer/replica/guards/step-size.ts';
+import { bytesOf, RegionWriter } from '../../peer/replica/region.ts';
 import type { Pooled } from '../../peer/sidecar/evaluation/loop-evaluation.ts';
 import type { UntrainedTensors } from '../../peer/sidecar/evaluation/scored-tensors.ts';
 import type { SidecarResult } from '../../peer/sidecar/finishing/loop-ending.ts';
@@ -12,7 +13,6 @@ import { sidecarConfigOf, sidecarLimits } from '../../peer/sidecar/sidecar-confi
 import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
 import type { Collected, SparsePiece } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_VALUES, entriesIn } from '../../peer/sync/loop-weights.ts';
-import { bytesOf, RegionWriter } from '../../peer/sync/region.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import type { Scores } from '../../protocols/evaluation/messages.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';

@@ -1,5 +1,5 @@
 import { MAX_WATCHED } from '../../peer/replica/guards/poisoning-detector.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
 import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
 import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { MurmurError } from '../../src/support/errors.ts';

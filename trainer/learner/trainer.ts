@@ -1,12 +1,12 @@
 import type { EvaluationScope, Learner, LearnerScores, LocalRound } from '../../peer/learner/learner.ts';
 import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
-import { isPlanned } from '../../peer/learner/strategy.ts';
 import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../../peer/learner/whole/round-runner.ts';
 import type { LossProbe } from '../../peer/replica/guards/loss-probe.ts';
 import type { LearnerInfo } from '../../peer/replica/replica-host.ts';
 import type { StepScaling } from '../../peer/replica/step-scaling.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
+import { isPlanned } from '../../peer/strategies/strategy.ts';
 import type { ReplicaSize } from '../../peer/sync/replica-schedule.ts';
 import { REFRESHES } from '../../src/compression/schedule.ts';
 import type { Delta } from '../../src/sum/delta.ts';

@@ -1,6 +1,6 @@
-import { isPlanned } from '../../peer/learner/strategy.ts';
 import { hostMemory } from '../../peer/machine/host-memory.ts';
-import { strategyOf } from '../../peer/strategies.ts';
+import { strategyOf } from '../../peer/strategies/registry.ts';
+import { isPlanned } from '../../peer/strategies/strategy.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { trainableLayout } from '../../src/variable-layout.ts';

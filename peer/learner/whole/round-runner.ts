@@ -14,11 +14,11 @@ import { createPoisoningDetector } from '../../replica/guards/poisoning-detector
 import { relativeStep, sampleEntries } from '../../replica/guards/step-size.ts';
 import { UpdateGuard } from '../../replica/guards/update-guard.ts';
 import type { Publisher } from '../../replica/publishing/publisher.ts';
-import type { RoundTimes } from '../../replica/publishing/residual-age.ts';
-import { ResidualSelector } from '../../replica/publishing/residual-selector.ts';
 import type { Replica, ReplicaInit } from '../../replica/replica.ts';
 import { ReplicaCore } from '../../replica/replica-core.ts';
 import type { Adoption, ArrivedFrame, Drift, ReplicaInfo } from '../../replica/replica-host.ts';
+import type { RoundTimes } from '../../replica/residual-age.ts';
+import { ResidualSelector } from '../../replica/residual-selector.ts';
 import { BestWeights } from '../best-weights.ts';
 import { type EvaluationScope, type Learner, trainRound } from '../learner.ts';
 import type { ReplicaScores, RoundInput, RoundOutput, SumState } from '../learner-host.ts';

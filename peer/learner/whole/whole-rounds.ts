@@ -4,11 +4,11 @@ import { Engine } from '../../engine/engine.ts';
 import type { WaitOptions } from '../../engine/round-driver.ts';
 import type { StartupHooks } from '../../engine/startup.ts';
 import type { Completeness } from '../../membership/split-watch.ts';
+import type { Coordinator } from '../../strategies/coordinator.ts';
+import type { Strategy } from '../../strategies/strategy.ts';
 import type { CompressionSchedule } from '../compression-schedule.ts';
 import type { LearnerHost } from '../learner-host.ts';
 import type { Rounds, RoundsComponents, RoundsInit } from '../rounds.ts';
-import type { Strategy } from '../strategy.ts';
-import type { Coordinator } from './coordinator.ts';
 
 /** The rounds of a pinned plan or a baseline. Each applies, trains and encodes in one call to the replica's thread. */
 export class WholeRounds implements Rounds {

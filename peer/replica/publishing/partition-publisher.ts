@@ -5,9 +5,9 @@ import { deltaNorm, partitionRange, type Range } from '../../../src/sum/delta.ts
 import { requireFinite } from '../../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { LeasedDelta } from '../delta-memory.ts';
+import { mass, massWithout, ResidualAge } from '../residual-age.ts';
 import { PartitionSchedule } from './partition-schedule.ts';
 import type { Publication, PublicationMoment, Publisher, PublisherComponents } from './publisher.ts';
-import { mass, massWithout, ResidualAge } from './residual-age.ts';
 
 /**
  * Momentum masking helps up to this density. With a dense update it would reset all momentum. See peer/strategies/README.md.

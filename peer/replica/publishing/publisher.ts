@@ -3,8 +3,8 @@ import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { LeasedDelta } from '../delta-memory.ts';
 import type { UpdateGuard } from '../guards/update-guard.ts';
 import type { Replica } from '../replica.ts';
-import type { RoundTimes } from './residual-age.ts';
-import type { ResidualSelector } from './residual-selector.ts';
+import type { RoundTimes } from '../residual-age.ts';
+import type { ResidualSelector } from '../residual-selector.ts';
 
 /** The local steps, partitions and density of one round. */
 export interface ExchangeSetting {

@@ -13,8 +13,8 @@ import type { CreateSpool, ReadableBytes, Spool } from '../../../src/support/spo
 import { sectionOf } from '../../../src/support/spool.ts';
 import { MAX_PEERS, type SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
+import type { Region } from '../../replica/region.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
-import type { Region } from '../../sync/region.ts';
 import type { StreamedReplica } from '../../sync/streamed-replica.ts';
 import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import type { BestModelKeeper } from './best-model.ts';

@@ -1,5 +1,5 @@
 import type { ReadableBytes } from '../../../src/support/spool.ts';
-import type { Region } from '../../sync/region.ts';
+import type { Region } from '../../replica/region.ts';
 import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import { sortedByName } from '../model-layout.ts';
 import type { KeptModel } from './best-model-file.ts';

@@ -4,9 +4,9 @@ import type { LogEntry, UpdateLog } from '../../../src/sum/update-log.ts';
 import type { VersionVector } from '../../../src/sum/version-vector.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { Spool } from '../../../src/support/spool.ts';
+import { bytesOf } from '../../replica/region.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
-import { bytesOf } from '../../sync/region.ts';
 
 export interface WeightSource {
   readonly replica: Replica;

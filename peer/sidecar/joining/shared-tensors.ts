@@ -14,7 +14,7 @@ import { concatenate, type Placed, type TensorLayout } from '../../../src/sum/te
 import type { Clock } from '../../../src/support/clock.ts';
 import { type CreateSpool, PIECE_BYTES } from '../../../src/support/spool.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
-import { type Region, RegionWriter } from '../../sync/region.ts';
+import { type Region, RegionWriter } from '../../replica/region.ts';
 import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from '../model-layout.ts';
 
 const WORD_BYTES = 4;

@@ -1,5 +1,5 @@
 import { sampleEntries } from '../../replica/guards/step-size.ts';
-import { bytesOf } from '../../sync/region.ts';
+import { bytesOf } from '../../replica/region.ts';
 
 /** How a chunk of the weights has changed: the largest change of an entry, and the root mean square before and after. */
 export interface ChunkChange {

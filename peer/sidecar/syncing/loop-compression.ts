@@ -3,8 +3,8 @@ import type { ReplicaCompressor } from '../../../src/compression/named/replica-c
 import { ALTERNATE_TO, compressionProgress, REFRESHES } from '../../../src/compression/schedule.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
+import { bytesOf } from '../../replica/region.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
-import { bytesOf } from '../../sync/region.ts';
 import type { LoopSchedule } from '../loop-schedule.ts';
 
 export interface LoopCompressionComponents {

@@ -1,7 +1,7 @@
 import { partitionRange, type Range } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
+import type { RowGrid } from '../../replica/row-magnitudes.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
-import type { RowGrid } from './row-magnitudes.ts';
 
 /** The most entries in a block, and the most rows or columns. These limits bound the kernels' memory. */
 export const BLOCK_ENTRIES = 2 ** 20;

@@ -4,6 +4,7 @@ import { sumOf } from '../../../src/compute/simd/matrices.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import type { MeasuredDelta, RowGrid } from '../../replica/row-magnitudes.ts';
 import type { Destination } from '../hand-out.ts';
 import type { LoopWeights } from '../loop-weights.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
@@ -11,7 +12,6 @@ import type { Accumulated, BlockHistory } from './accumulate-job.ts';
 import { accumulateJob } from './accumulate-job.ts';
 import { type Block, blocksOf, groupBlocks } from './blocks.ts';
 import { DampedSum, type SyncConditions } from './damped-sum.ts';
-import type { MeasuredDelta, RowGrid } from './row-magnitudes.ts';
 import type { Measures } from './tensor-state.ts';
 import { createTensorState, mergeMeasures } from './tensor-state.ts';
 

@@ -3,10 +3,10 @@ import { addScaled } from '../../../src/compute/vectors.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
+import type { RowMagnitudes } from '../../replica/row-magnitudes.ts';
+import { addMagnitudes } from '../../replica/row-magnitudes.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
-import type { RowMagnitudes } from './row-magnitudes.ts';
-import { addMagnitudes } from './row-magnitudes.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 import { rowRecord } from './tensor-state.ts';
 

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type StrategyName, strategies } from '../../../peer/strategies.ts';
+import { type StrategyName, strategies } from '../../../peer/strategies/registry.ts';
 import { privateDataFolders, resolveDataPaths } from '../../../scenarios/data.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { withEpochsAsSamples } from '../../../scenarios/epochs.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { strategies } from '../../../peer/strategies.ts';
+import { strategies } from '../../../peer/strategies/registry.ts';
 import type { Scenario, ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
 import { withEpochsAsSamples } from '../../../scenarios/epochs.ts';
 import { ignoredSimulationWarning } from '../../../scenarios/ignored-settings.ts';

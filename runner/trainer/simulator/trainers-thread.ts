@@ -1,6 +1,6 @@
-import type { LearnerCall } from '../../../peer/learner/streamed/learner-link.ts';
-import { answerCall } from '../../../peer/learner/streamed/learner-link.ts';
-import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts';
+import type { LearnerCall } from '../../../peer/learner/learner-link.ts';
+import { answerCall } from '../../../peer/learner/learner-link.ts';
+import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';
 import type { Dataset } from '../../../trainer/data/dataset.ts';
 import { pathsOfShard, runDataOf } from '../../../trainer/learner/run-data.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';

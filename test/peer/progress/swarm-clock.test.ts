@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { AssumedSwarmClock } from '../../../peer/baselines/isolation.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
+import { AssumedSwarmClock } from '../../../peer/strategies/baselines/isolation.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 

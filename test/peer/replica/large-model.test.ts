@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { PartitionPublisher } from '../../../peer/replica/publishing/partition-publisher.ts';
-import { ResidualSelector } from '../../../peer/replica/publishing/residual-selector.ts';
 import { inStream } from '../../../peer/replica/publishing/stream-codec.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
+import { ResidualSelector } from '../../../peer/replica/residual-selector.ts';
 import { modelLayoutOf } from '../../../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../../peer/sidecar/sidecar-config.ts';
 import { UpdateQueue } from '../../../peer/sync/update-queue.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { bytesOf } from '../../../peer/replica/region.ts';
 import { loadBestModel } from '../../../peer/sidecar/evaluation/best-model-file.ts';
 import type { Pooled } from '../../../peer/sidecar/evaluation/loop-evaluation.ts';
-import { bytesOf } from '../../../peer/sync/region.ts';
 import { criterionOf } from '../../../runner/sidecar/loop-options.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { LoopWorld } from '../../support/loop-world.ts';

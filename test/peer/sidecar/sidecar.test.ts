@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { describe, expect, test } from 'vitest';
+import { bytesOf } from '../../../peer/replica/region.ts';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
-import { bytesOf } from '../../../peer/sync/region.ts';
 import { PARTITION_PARAMETERS } from '../../../peer/sync/stream-settings.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';

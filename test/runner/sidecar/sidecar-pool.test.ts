@@ -6,8 +6,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
 import { startThreadPool } from '../../../peer/machine/thread-pool.ts';
 import { usableCores } from '../../../peer/machine/usable-cores.ts';
-import { digestJob } from '../../../peer/sync/region.ts';
-import { addJob } from '../../../peer/sync/update-adder.ts';
+import { digestJob } from '../../../peer/replica/region.ts';
+import { addJob } from '../../../peer/replica/update-adder.ts';
 import { poolThreadsFor, startSidecarPool } from '../../../runner/sidecar/sidecar-pool.ts';
 import { inlinePool } from '../../../src/compute/job-pool.ts';
 

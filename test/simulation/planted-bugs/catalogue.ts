@@ -109,7 +109,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 1,
     changes: [
       {
-        path: 'peer/replica/publishing/update-frames.ts',
+        path: 'peer/replica/update-frames.ts',
         sound: 'sequence % FINGERPRINT_EVERY === 0',
         broken: 'sequence % FINGERPRINT_EVERY === FINGERPRINT_EVERY',
       },

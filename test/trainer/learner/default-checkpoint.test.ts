@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { answerCall } from '../../../peer/learner/streamed/learner-link.ts';
-import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts';
-import { StreamedHost } from '../../../peer/learner/streamed/streamed-host.ts';
+import { StreamedHost } from '../../../peer/learner/hosted-learner.ts';
+import { answerCall } from '../../../peer/learner/learner-link.ts';
+import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';

@@ -4,7 +4,7 @@ import { getPriority } from 'node:os';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { LearnerHost, RoundInput } from '../../../peer/learner/learner-host.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
-import { strategyOf } from '../../../peer/strategies.ts';
+import { strategyOf } from '../../../peer/strategies/registry.ts';
 import { VirtualReplica } from '../../../runner/simulator/virtual-replica.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/support/virtual-clock.ts';

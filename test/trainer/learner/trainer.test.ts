@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { ArrivedFrame } from '../../../peer/replica/replica-host.ts';
-import { strategyOf } from '../../../peer/strategies.ts';
+import { strategyOf } from '../../../peer/strategies/registry.ts';
 import { decodeFrame, encodeFrame } from '../../../protocols/updates/frame.ts';
 import { checkpointHead, savedStateOf } from '../../support/checkpoints.ts';
 import { failureOf } from '../../support/failures.ts';

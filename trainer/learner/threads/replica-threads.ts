@@ -1,5 +1,6 @@
 import { SHARE_ENV, Worker } from 'node:worker_threads';
 import type { CheckpointHead } from '../../../peer/checkpoint/checkpoint.ts';
+import type { StreamedHostComponents } from '../../../peer/learner/hosted-learner.ts';
 import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type {
   LearnerHost,
@@ -9,8 +10,7 @@ import type {
   SavedModel,
   SumState,
 } from '../../../peer/learner/learner-host.ts';
-import { transferablesOf } from '../../../peer/learner/streamed/learner-link.ts';
-import type { StreamedHostComponents } from '../../../peer/learner/streamed/streamed-host.ts';
+import { transferablesOf } from '../../../peer/learner/learner-link.ts';
 import { ThreadCalls } from '../../../peer/machine/thread-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import type { Adoption, ArrivedFrame, Drift, ReplicaInfo } from '../../../peer/replica/replica-host.ts';

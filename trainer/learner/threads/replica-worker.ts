@@ -1,7 +1,7 @@
-import type { LearnerCall } from '../../../peer/learner/streamed/learner-link.ts';
-import { answerCall, transferablesOf } from '../../../peer/learner/streamed/learner-link.ts';
-import type { LearnerTraits } from '../../../peer/learner/streamed/learner-runner.ts';
-import { LearnerRunner } from '../../../peer/learner/streamed/learner-runner.ts';
+import type { LearnerCall } from '../../../peer/learner/learner-link.ts';
+import { answerCall, transferablesOf } from '../../../peer/learner/learner-link.ts';
+import type { LearnerTraits } from '../../../peer/learner/learner-runner.ts';
+import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';
 import type { LearnerInfo } from '../../../peer/replica/replica-host.ts';
 import { requireDeviceMemory } from '../../machine/memory-needs.ts';
 import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';

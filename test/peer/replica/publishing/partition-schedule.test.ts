@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { overlaps, PartitionSchedule } from '../../../../peer/replica/publishing/partition-schedule.ts';
-import { ResidualAge } from '../../../../peer/replica/publishing/residual-age.ts';
+import { ResidualAge } from '../../../../peer/replica/residual-age.ts';
 
 const partitionCounts = fc.integer({ min: 1, max: 40 });
 

@@ -1,0 +1,165 @@
+import { inlinePool } from '../../src/compute/job-pool.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { FinishOptions, FinishReason } from '../engine/completion.ts';
+import { Engine } from '../engine/engine.ts';
+import type { WaitOptions } from '../engine/round-driver.ts';
+import type { StartupHooks } from '../engine/startup.ts';
+import type { Completeness } from '../membership/split-watch.ts';
+import type { RoundConditions } from '../replica/replica-host.ts';
+import { ClosingPasses, SLOW_LINK_HINT } from '../sync/closing/closing-passes.ts';
+import { LoopWeights } from '../sync/loop-weights.ts';
+import type { RoundReport } from '../sync/partition-sync.ts';
+import { PartitionSync } from '../sync/partition-sync.ts';
+import { streamingOf, streamPlanningOf, updatesPerPass } from '../sync/stream-settings.ts';
+import type { StreamedHost } from './hosted-learner.ts';
+import { LearnerSync } from './learner-sync.ts';
+import { matrixLayoutOf } from './matrix-layout.ts';
+import type { Rounds, RoundsComponents, RoundsInit } from './rounds.ts';
+import { WeightTransfer } from './weight-transfer.ts';
+
+/** The closing passes may lengthen a run by this fraction. */
+const CLOSING_SHARE = 0.05;
+/** Before it sees that the run is over, a peer may be busy with a few steps, a checkpoint and an evaluation. */
+const BUSY = { steps: 4, msPerParameter: 2e-3 };
+
+/** A learner's rounds under the default exchange, which it shares with own loops. */
+export class StreamedRounds implements Rounds {
+  readonly engine: Engine;
+  readonly isLockstep = false;
+  readonly #host: StreamedHost;
+  readonly #config: SwarmConfig;
+  readonly #partitions: PartitionSync;
+  readonly #sync: LearnerSync;
+  readonly #closing: ClosingPasses;
+  /** Aborts with the first error of a background task. */
+  readonly #failure = new AbortController();
+
+  constructor({ replica: host, ...components }: RoundsComponents<StreamedHost>, init: RoundsInit) {
+    const { network, clock } = components;
+    const { replica, pause } = host;
+    const layout = matrixLayoutOf(init.config.layout);
+    const config = { ...init.config, exchange: { ...init.config.exchange, partitions: updatesPerPass(layout) } };
+    const planning = {
+      ...streamPlanningOf(config, streamingOf(layout.size)),
+      budget: config.exchange.budgetBytesPerSecond,
+      maxSteps: Math.ceil(config.limits.samples / (config.peers * config.batchSize)),
+      // Waiting would hold a fast peer to the pace of a slow one.
+      mayWait: false,
+    };
+    const status = () => ({ ...init.status(), ...this.#partitions.status });
+    const engine = new Engine(
+      { ...components, replica, reader: replica, yieldThread: pause },
+      { ...init, config, planning, status },
+    );
+    const weights = new LoopWeights({ replica: replica.core.replica, pool: inlinePool, start: null }, layout, null);
+    const supervise = (task: Promise<void>) => this.#supervise(task);
+    const { compression } = init;
+    const progress = () => {
+      const samples = engine.node.metrics.swarm.samples();
+      const stepSamples = config.peers * config.batchSize;
+      const scheduled = compression.earlyStart === null ? samples : compression.progress(samples) * compression.samples;
+      return {
+        steps: scheduled / stepSamples,
+        maxSteps: Math.ceil(compression.samples / stepSamples),
+        extraSteps: compression.extension(samples) / stepSamples,
+        pace: 1,
+      };
+    };
+    const partitions = new PartitionSync(
+      { network, clock, engine, replica, weights, supervise, progress },
+      { config, layout, batchSize: null, depth: 1 },
+    );
+    const transfer = new WeightTransfer(partitions, weights, layout);
+    this.engine = engine;
+    this.#host = host;
+    this.#config = config;
+    this.#partitions = partitions;
+    this.#sync = new LearnerSync({ engine, clock, host, partitions, transfer, compression }, config);
+    this.#closing = new ClosingPasses(
+      { engine, clock, replica: replica.core.replica, pause, rule: partitions.rule, pool: inlinePool },
+      config,
+    );
+  }
+
+  async join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {
+    const onStarted = () => {
+      this.#partitions.schedule.size = this.#host.traits.replicaSize;
+      hooks.onStarted?.();
+    };
+    await this.engine.join({ ...hooks, onStarted }, signal);
+    this.#supervise(this.engine.rounds.run());
+    await this.#expel(this.#partitions.planFirst());
+  }
+
+  async train({ isOver, signal }: Omit<WaitOptions, 'isBlocked'>): Promise<void> {
+    const { rounds, node, checkpoints } = this.engine;
+    const failure = this.#failure.signal;
+    node.metrics.counters.blocked(
+      await rounds.wait({ isBlocked: () => false, isOver: () => failure.aborted || isOver(), signal }),
+    );
+    failure.throwIfAborted();
+    await this.#detectPoisoning(await this.#sync.round());
+    await checkpoints.saveIfDue();
+    await this.#expel(this.#partitions.planNext(false));
+  }
+
+  async finish(options: FinishOptions): Promise<Completeness> {
+    const signal = AbortSignal.any([options.signal, this.#failure.signal]);
+    // The votes on a target are for the shared weights as they are.
+    const isClosing = options.reason !== 'target';
+    if (isClosing) {
+      this.#partitions.planLast({ lastSteps: 0, isRunOver: true });
+      await this.#sync.flush();
+      this.#partitions.stopRecording();
+    }
+    const afterClosing = isClosing && !this.#partitions.schedule.isPrivate ? () => this.#close(signal) : undefined;
+    const busyMs = BUSY.steps * this.engine.planner.stepMs + BUSY.msPerParameter * this.#config.layout.size;
+    const completeness = await this.engine.finish({ ...options, signal, busyMs, afterClosing });
+    this.#failure.signal.throwIfAborted();
+    return completeness;
+  }
+
+  resume(): void {
+    this.engine.resume();
+    this.#supervise(this.engine.rounds.run());
+  }
+
+  async leave(reason: FinishReason | null): Promise<Completeness> {
+    // The last checkpoint then holds all steps in its residual.
+    this.#partitions.planWholeModel();
+    if (reason !== null) await this.#sync.flush();
+    return this.engine.leave(reason, true);
+  }
+
+  async #close(signal: AbortSignal): Promise<void> {
+    const { node, planner, steps } = this.engine;
+    // The others wait for a finishing peer for as long as its updates move, but not for one that still trains.
+    node.enter('finishing');
+    const limitMs = node.metrics.counters.localSteps === 0 ? 0 : CLOSING_SHARE * steps * planner.stepMs;
+    await this.#sync.guarded(() => this.#closing.run(limitMs, SLOW_LINK_HINT, signal));
+  }
+
+  async #detectPoisoning({ loss, localSteps }: RoundReport): Promise<void> {
+    const {
+      core: { detector },
+      mutex,
+    } = this.#host.replica;
+    if (detector?.onRoundEnd({ loss, samples: localSteps * this.#config.batchSize }))
+      this.engine.node.exchange.expulsions!.accuse(await mutex.run(() => detector.findHarmful()));
+  }
+
+  async #expel({ expelled = [], members }: RoundConditions): Promise<void> {
+    const {
+      core: { detector },
+      mutex,
+    } = this.#host.replica;
+    if (detector !== null) await mutex.run(() => detector.expel(expelled, members));
+  }
+
+  #supervise(task: Promise<void>): void {
+    task.catch((error) => {
+      this.#failure.abort(error);
+      this.engine.rounds.changes.notify();
+    });
+  }
+}

@@ -1,0 +1,80 @@
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { runAtOnce } from '../../src/support/sliced-task.ts';
+import type { Collected } from '../sync/collect-entries.ts';
+import type { LoopWeights } from '../sync/loop-weights.ts';
+import { createChunk, entriesIn } from '../sync/loop-weights.ts';
+import type { PartitionSync } from '../sync/partition-sync.ts';
+import type { EntrySums } from '../sync/update-queue.ts';
+import type { Upload } from './learner-runner.ts';
+import type { WeightChanges } from './weight-store.ts';
+
+/** Scratch space for received entries, which the peers of a thread share. */
+let chunk: Float32Array | undefined;
+
+/** Moves weights between a sync and the messages to and from a learner. */
+export class WeightTransfer {
+  readonly #weights: LoopWeights;
+  readonly #sync: PartitionSync;
+  readonly #layout: TensorLayout;
+  /** Whether the learner has yet to get the next weights of the last sync's range. */
+  #isDownloadDue = true;
+
+  constructor(sync: PartitionSync, weights: LoopWeights, layout: TensorLayout) {
+    this.#sync = sync;
+    this.#weights = weights;
+    this.#layout = layout;
+  }
+
+  /** Begins the planned sync, and adds the learner's change to the residual. Throws TRAINING_DIVERGED. */
+  upload({ values, scaling, mask, momentum }: Upload, steps: number): void {
+    const sync = this.#sync;
+    sync.begin(steps, scaling);
+    this.#isDownloadDue = true;
+    for (const [tensor, rows] of momentum) sync.rule.setGradient(tensor, rows);
+    runAtOnce(sync.rule.upload(values, sync.range.low));
+    if (mask === null) return;
+    // Earlier steps of the pruned entries are no longer worth their bits.
+    const residual = this.#weights.residual(sync.range);
+    for (let i = 0; i < mask.length; i++) residual[i]! *= mask[i]!;
+  }
+
+  /** Makes the next download replace all of the learner's weights, and so drop its steps. */
+  revert(): void {
+    this.#sync.planWholeModel();
+    this.upload(
+      { values: this.#weights.handedOut(0, this.#layout.size), scaling: 'linear', mask: null, momentum: new Map() },
+      0,
+    );
+  }
+
+  /** Returns the next weights of the last sync's range, unless the learner has them. */
+  download(): WeightChanges['replaced'] {
+    if (!this.#isDownloadDue) return null;
+    this.#isDownloadDue = false;
+    const { low, high } = this.#sync.range;
+    const values = new Float32Array(high - low);
+    runAtOnce(this.#sync.rule.handOut({ low, high }, { values, isCorrection: false }));
+    return { offset: low, values };
+  }
+
+  /** Returns the received entries that the learner lacks. Call it after `download`. */
+  collect(): WeightChanges['added'] {
+    chunk ??= createChunk();
+    const { tensors, size } = this.#layout;
+    const { positions, values } = entriesIn(chunk);
+    const added: EntrySums[] = [];
+    for (let low: number | null = 0; low !== null; ) {
+      const { pieces, next }: Collected = runAtOnce(
+        this.#weights.collect({ positions, values }, [{ low, high: size }]),
+      );
+      let k = 0;
+      for (const { tensor, count } of pieces) {
+        const { offset } = tensors[tensor]!;
+        for (const end = k + count; k < end; k++) positions[k]! += offset;
+      }
+      if (k > 0) added.push({ positions: positions.slice(0, k), values: values.slice(0, k) });
+      low = next;
+    }
+    return added;
+  }
+}

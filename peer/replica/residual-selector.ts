@@ -1,0 +1,33 @@
+import { TopKSelector } from '../../src/codecs/top-k.ts';
+import type { Range } from '../../src/sum/delta.ts';
+import { SLICE_SIZE } from '../../src/sum/tensor-layout.ts';
+import type { Random } from '../../src/support/random.ts';
+import type { ExchangeConfig } from '../../src/swarm-config.ts';
+import type { Replica } from './replica.ts';
+
+/** Top-k selection from a replica's residual. */
+export class ResidualSelector {
+  readonly #replica: Replica;
+  readonly #random: Random;
+  /** The length of the longest possible partition. */
+  readonly #longest: number;
+  #selector: TopKSelector | null = null;
+
+  constructor(replica: Replica, random: Random, { control, partitions }: ExchangeConfig) {
+    this.#replica = replica;
+    this.#random = random;
+    // The planner gives a learner one partition.
+    this.#longest = Math.min(SLICE_SIZE, Math.ceil(replica.size / (control === 'fixed' ? partitions : 1)));
+  }
+
+  /**
+   * Returns the positions of approximately the `wanted` largest entries by magnitude, in ascending order.
+   *
+   * @param base The start of the slice from which the range and the positions count.
+   */
+  topK(range: Range, wanted: number, mask: Uint8Array | null, base = 0): Uint32Array {
+    this.#selector ??= new TopKSelector(this.#longest);
+    const residual = this.#replica.residual.subarray(base);
+    return this.#selector.select(residual, range, wanted, this.#random, mask?.subarray(base) ?? null);
+  }
+}

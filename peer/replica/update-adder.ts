@@ -1,0 +1,85 @@
+import { extentOf } from '../../src/codecs/gaps.ts';
+import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import { Carries } from '../../src/sum/carries.ts';
+import type { Delta, Range } from '../../src/sum/delta.ts';
+import { addInUnits, intersects } from '../../src/sum/delta.ts';
+import { LinearHash } from '../../src/sum/fingerprint.ts';
+import type { AddedDelta } from '../../src/sum/replicated-sum.ts';
+import { addDelta } from '../../src/sum/replicated-sum.ts';
+import type { SlicedTask } from '../../src/support/sliced-task.ts';
+import type { UpdateKind } from '../sync/rule/row-sharing.ts';
+import type { LeasedDelta } from './delta-memory.ts';
+import type { Replica } from './replica.ts';
+import type { MeasuredDelta, RowGrid } from './row-magnitudes.ts';
+import { rowMagnitudesOf } from './row-magnitudes.ts';
+
+interface AddInput {
+  readonly delta: Delta;
+  readonly sum: Int32Array;
+  /** Null for a received update. */
+  readonly residual: Float32Array | null;
+  readonly unit: number;
+  readonly hashSeed: number;
+  readonly grids: readonly RowGrid[];
+}
+
+export const addJob: Job<AddInput, Required<Pick<AddedDelta & MeasuredDelta, 'added' | 'rows'>>> = {
+  name: 'add',
+  run({ delta, sum, residual, unit, hashSeed, grids }) {
+    const carries = new Carries();
+    addDelta(sum, delta, carries);
+    if (residual !== null) addInUnits(residual, delta, -unit);
+    const added = { fingerprint: new LinearHash(hashSeed).ofDelta(delta), carries: carries.entries() };
+    return { added, rows: grids.map((grid) => rowMagnitudesOf(delta, grid)) };
+  },
+};
+
+/** Does the arithmetic of applying updates on a pool's threads, so that the replica only has to record them. */
+export class UpdateAdder {
+  /** Returns the matrices in a range whose rows the rule measures. */
+  gridsIn: (range: Range) => readonly RowGrid[] = () => [];
+  readonly #pool: JobPool;
+  readonly #replica: Replica;
+  readonly #hashSeed: number;
+
+  constructor(pool: JobPool, replica: Replica, hashSeed: number) {
+    this.#pool = pool;
+    this.#replica = replica;
+    this.#hashSeed = hashSeed;
+  }
+
+  /** Passes each update to `apply` in order, and then releases its delta. Without threads, `apply` does the arithmetic too. */
+  *add<T extends { readonly delta: LeasedDelta }>(
+    updates: readonly T[],
+    kind: UpdateKind,
+    apply: (update: T) => void,
+  ): SlicedTask {
+    const { sum, residual, unit } = this.#replica;
+    const arrays = {
+      sum: sum.values,
+      residual: kind === 'published' ? residual : null,
+      unit,
+      hashSeed: this.#hashSeed,
+    };
+    if (this.#pool.threads === 0) for (const update of updates) apply(update);
+    else {
+      for (const run of disjointRuns(updates)) {
+        yield* this.#pool.forEach(run, addJob, {
+          prepare: ({ delta: { lease: _, ...delta } }) => ({ ...arrays, delta, grids: this.gridsIn(extentOf(delta)) }),
+          conclude: (output, update) => apply({ ...update, delta: { ...update.delta, ...output } }),
+        });
+      }
+    }
+    for (const { delta } of updates) delta.lease?.release();
+  }
+}
+
+/** Splits updates into consecutive groups, within which none overlap. */
+function disjointRuns<T extends { readonly delta: Delta }>(updates: readonly T[]): T[][] {
+  const runs: T[][] = [[]];
+  for (const update of updates) {
+    if (runs.at(-1)!.some(({ delta }) => intersects(extentOf(delta), extentOf(update.delta)))) runs.push([]);
+    runs.at(-1)!.push(update);
+  }
+  return runs;
+}

@@ -1,0 +1,244 @@
+import { setMaxListeners } from 'node:events';
+import type { Network } from '../../../protocols/network.ts';
+import { type AllReduceAlgorithm, allReduceAlgorithms } from '../../../protocols/reduce/all-reduce.ts';
+import type { Contribution } from '../../../protocols/reduce/messages.ts';
+import { ReduceChannels } from '../../../protocols/reduce/reduce-channels.ts';
+import { FrameReader, type UpdateReader } from '../../../protocols/updates/update-reader.ts';
+import type { UpdateSource } from '../../../protocols/updates/update-source.ts';
+import { subtractFrom } from '../../../src/compute/simd/elementwise.ts';
+import { fixedPointUnit, isWithin } from '../../../src/sum/fixed-point.ts';
+import type { Identity } from '../../../src/sum/identity.ts';
+import { type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
+import type { Clock } from '../../../src/support/clock.ts';
+import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
+import type { Feeds } from '../../feeds/feeds.ts';
+import type { Inbox } from '../../feeds/inbox.ts';
+import type { Member } from '../../membership/member.ts';
+import type { Members } from '../../membership/members.ts';
+import type { CreateCoordinator } from '../coordinator.ts';
+import { framesOfSum } from './local-frames.ts';
+
+/** The timeout for all peers to join the collective, and for the last reduction to finish. */
+const TIMEOUT_MS = 30_000;
+
+/** Transforms the sum of a round's updates in place, in fixed point and identically on every peer. */
+export type OuterStep = (sum: Int32Array) => void;
+
+/** Returns a coordinator that sums the updates of all peers after each round, with the algorithm `sum`. */
+export function reducingBy(sum: AllReduceAlgorithm, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
+  return ({ config, createFeeds, admits, onInvalid, ...components }) => {
+    const { layout, peers, exchange } = config;
+    // This reader decodes only this peer's own frames, so caching would not help.
+    const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
+    const outerStep = createOuterStep?.(layout.size) ?? null;
+    const feeds = new Collective(
+      { ...components, reader, direct: createFeeds() },
+      { sum, planned: peers, size: layout.size, outerStep, admits, onInvalid },
+    );
+    return {
+      feeds,
+      roundEnded: (update) => feeds.published(update!.origin, update!.bytes),
+      get isBlocking() {
+        return feeds.isReducing;
+      },
+      get isLockstep() {
+        return feeds.isActive;
+      },
+      pause: () => feeds.dissolve(),
+    };
+  };
+}
+
+export interface CollectiveComponents {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly members: Members;
+  readonly inbox: Inbox;
+  readonly identity: Identity;
+  readonly source: UpdateSource;
+  readonly reader: UpdateReader;
+  /** The feeds that deliver the remaining updates after the collective is dissolved. */
+  readonly direct: Feeds;
+}
+
+export interface CollectiveInit {
+  readonly sum: AllReduceAlgorithm;
+  /** The planned number of peers. */
+  readonly planned: number;
+  /** The number of parameters. */
+  readonly size: number;
+  /** Applied to each sum. If null, the sum is used unchanged. */
+  readonly outerStep: OuterStep | null;
+  readonly admits: (peer: PeerName) => Promise<boolean>;
+  readonly onInvalid: (peer: PeerName, problem: string) => void;
+}
+
+/**
+ * Conventional synchronous training: after each round, all peers sum their updates and apply the result. The collective
+ * is dissolved permanently as soon as any peer leaves or finishes. Direct feeds then deliver the remaining updates, so
+ * that all peers finish with the same weights.
+ */
+export class Collective implements Feeds {
+  readonly #components: CollectiveComponents;
+  readonly #init: CollectiveInit;
+  readonly #channels: ReduceChannels;
+  readonly #end = new AbortController();
+  readonly #releaseDirect: () => void;
+  #peers: readonly PeerName[] | null = null;
+  #turn = 0;
+  #adding: Promise<void> = Promise.resolve();
+  /** Whether a reduction is in progress. The next round must wait for it. */
+  isReducing = false;
+
+  /** Registers a protocol handler, so it must be called before the network starts. */
+  constructor(components: CollectiveComponents, init: CollectiveInit) {
+    this.#components = components;
+    this.#init = init;
+    this.#channels = new ReduceChannels(components.network, { ...init, peers: init.planned });
+    this.#releaseDirect = components.direct.hold();
+    // A parameter server adds one listener per peer, and Node.js warns about more than ten by default.
+    setMaxListeners(0, this.#end.signal);
+    void this.#watch();
+  }
+
+  follow(owner: PeerName): void {
+    this.#components.direct.follow(owner);
+  }
+
+  onMissing(origin: OriginKey, sequence: number): void {
+    this.#components.direct.onMissing(origin, sequence);
+  }
+
+  isCaughtUp(owner: PeerName): boolean {
+    if (this.#end.signal.aborted) return this.#components.direct.isCaughtUp(owner);
+    return this.#components.network.connected.has(owner);
+  }
+
+  get count(): number {
+    return this.#components.direct.count + (this.#peers === null ? 0 : 1);
+  }
+
+  uses(source: PeerName): boolean {
+    return this.#components.direct.uses(source) || (this.#peers?.includes(source) ?? false);
+  }
+
+  hold(): () => void {
+    return this.#components.direct.hold();
+  }
+
+  /** Whether the collective is still active, so that all peers have the same weights after each round. */
+  get isActive(): boolean {
+    return !this.#end.signal.aborted;
+  }
+
+  /** Starts a reduction with the update that this peer has just published. */
+  published(origin: OriginKey, bytes: Uint8Array): void {
+    if (this.#end.signal.aborted) return;
+    this.isReducing = true;
+    this.#adding = this.#add(origin, bytes);
+  }
+
+  /**
+   * Waits for the current reduction and dissolves the collective. If that reduction fails, the direct feeds deliver
+   * this peer's last update.
+   */
+  async dissolve(): Promise<void> {
+    const timeout = new Timeout(this.#components.clock, TIMEOUT_MS);
+    await Promise.race([this.#adding, timeout.wait()]);
+    timeout.cancel();
+    this.#release();
+  }
+
+  async stop(): Promise<void> {
+    this.#release();
+    await Promise.all([this.#adding, this.#components.direct.stop()]);
+  }
+
+  async #add(origin: OriginKey, bytes: Uint8Array): Promise<void> {
+    const { clock, inbox, reader } = this.#components;
+    const { signal } = this.#end;
+    this.#peers ??= await this.#gather();
+    const { delta, frame } = reader.read(origin, bytes, clock.nowMs());
+    try {
+      const share: Contribution = { origin, samples: frame.samples };
+      const addends = {
+        channels: this.#channels,
+        peers: this.#peers,
+        turn: this.#turn++,
+        own: delta.values,
+        share,
+        signal,
+      };
+      const { total, shares } = await allReduceAlgorithms[this.#init.sum](addends);
+      this.#init.outerStep?.(total);
+      // This peer has already applied its own update.
+      subtractFrom(total, delta.values);
+      validateSum(total, shares, this.#peers);
+      for (const [origin, sumFrame] of framesOfSum(shares.slice(1), total, frame, inbox.arrived)) {
+        inbox.acceptUnlogged(origin, sumFrame);
+      }
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      this.#release();
+    }
+    this.isReducing = false;
+    inbox.arrivals.notify();
+  }
+
+  /**
+   * Waits for all planned peers, since some start slightly earlier than others, and returns their sorted names.
+   * Dissolves the collective on a timeout, or if the others have already completed a reduction without this peer.
+   */
+  async #gather(): Promise<PeerName[]> {
+    const { network, clock, members, inbox, identity } = this.#components;
+    const timeout = new Timeout(clock, TIMEOUT_MS);
+    const isWhole = () => members.live().length + 1 >= this.#init.planned;
+    while (!isWhole() && !timeout.hasElapsed && !this.#end.signal.aborted) {
+      await firstNotified([members.changes, timeout], this.#end.signal);
+    }
+    timeout.cancel();
+    const published = inbox.taken.get(identity.origin);
+    const hasBegun = members.live().some(({ status }) => (status?.published ?? 0) > published);
+    if (!isWhole() || hasBegun) this.#release();
+    return [network.self, ...members.live().map(({ name }) => name)].sort();
+  }
+
+  /**
+   * Dissolves the collective once any peer dies, subscribes to a direct feed, or stops before the current reduction.
+   */
+  async #watch(): Promise<void> {
+    const { members, inbox, source, identity } = this.#components;
+    const { signal } = this.#end;
+    const isOver = ({ name, live, status }: Member) => {
+      if (!live || source.serves(name)) return true;
+      const hasStopped = status?.state === 'finishing' || status?.state === 'left';
+      return hasStopped && status.published < inbox.taken.get(identity.origin);
+    };
+    while (!signal.aborted && ![...members.all()].some(isOver)) {
+      await firstNotified([members.changes, source.progress], signal);
+    }
+    this.#release();
+  }
+
+  #release(): void {
+    if (this.#end.signal.aborted) return;
+    this.#end.abort();
+    this.#channels.stop();
+    this.#releaseDirect();
+  }
+}
+
+/**
+ * Validates a sum, which any peer that forwarded it may have altered. The sum has the same bounds as a single update.
+ * Throws MESSAGE_INVALID.
+ */
+function validateSum(sum: Int32Array, shares: readonly Contribution[], peers: readonly PeerName[]): void {
+  const invalid = (field: string, problem: string) =>
+    new MurmurError({ code: 'MESSAGE_INVALID', message: 'sum', field, problem });
+  const names = new Set(shares.map(({ origin }) => peerOf(origin)));
+  if (shares.length !== peers.length || !peers.every((name) => names.has(name))) {
+    throw invalid('shares', 'must contain exactly one entry per peer');
+  }
+  if (!isWithin(sum)) throw invalid('values', 'are out of bounds');
+}

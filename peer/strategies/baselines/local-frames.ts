@@ -1,0 +1,37 @@
+import type { Contribution } from '../../../protocols/reduce/messages.ts';
+import type { Frame } from '../../../protocols/updates/frame.ts';
+import { denseInt32Codec } from '../../../src/codecs/dense.ts';
+import { fixedPointValuesCodec, writeValues } from '../../../src/codecs/fixed-point-values.ts';
+import type { OriginKey } from '../../../src/sum/origin.ts';
+import type { VersionVector } from '../../../src/sum/version-vector.ts';
+import { bytesOfEntries } from '../../../src/support/bytes.ts';
+import type { FrameTimes } from '../../progress/delay-meter.ts';
+
+type FrameHeader = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 'residualMs'>;
+
+/** Wraps a change to the whole model in a frame, so that a baseline can pass it to the replica through the inbox. */
+export function denseFrame(change: Int32Array, header: FrameHeader): Frame {
+  return wholeModelFrame(denseInt32Codec.id, bytesOfEntries(change), header);
+}
+
+/**
+ * Yields the next frame of each peer that contributed to a reduction. The individual updates cannot be recovered from
+ * their sum, so the first frame carries the whole sum and the others are empty.
+ */
+export function* framesOfSum(
+  shares: readonly Contribution[],
+  sum: Int32Array,
+  { publishedAtMs, residualMs }: FrameTimes,
+  arrived: VersionVector,
+): Generator<[OriginKey, Frame]> {
+  const empty = writeValues(new Uint32Array(0), new Int32Array(0), { low: 0, high: sum.length });
+  for (const [index, { origin, samples }] of shares.entries()) {
+    const from = arrived.get(origin);
+    const header = { from, to: from + 1, samples, publishedAtMs, residualMs };
+    yield [origin, index === 0 ? denseFrame(sum, header) : wholeModelFrame(fixedPointValuesCodec.id, empty, header)];
+  }
+}
+
+function wholeModelFrame(code: number, payload: Uint8Array, header: FrameHeader): Frame {
+  return { ...header, partition: 0, partitions: 1, magnitudes: [], code, payload, fingerprint: null, signature: null };
+}

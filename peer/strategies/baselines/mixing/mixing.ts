@@ -1,0 +1,119 @@
+import { ModelChannels, type ModelChannelsInit } from '../../../../protocols/models/model-channels.ts';
+import { type Network, streamClosed } from '../../../../protocols/network.ts';
+import { isFailure } from '../../../../src/support/errors.ts';
+import type { Notifier } from '../../../../src/support/notifier.ts';
+import { type Random, seededRandom } from '../../../../src/support/random.ts';
+import type { CatchingUp } from '../../../exchange/delivery.ts';
+import type { Feeds } from '../../../feeds/feeds.ts';
+import type { Inbox } from '../../../feeds/inbox.ts';
+import type { Members } from '../../../membership/members.ts';
+import type { Coordinator, CreateCoordinator } from '../../coordinator.ts';
+import { withoutUpdates } from '../isolation.ts';
+import { AsynchronousServer } from './asynchronous-server.ts';
+import { FragmentAverages } from './fragment-averages.ts';
+import type { Mixer, MixerComponents } from './mixer.ts';
+import { OwnModel, type OwnModelComponents } from './own-model.ts';
+import { PairAverages } from './pair-averages.ts';
+
+/** The algorithms by which peers without a shared sum combine their models. */
+export type MixingName = 'pairs' | 'fragments' | 'server' | 'server-by-age';
+
+const mixers: Readonly<Record<MixingName, (components: MixerComponents) => Mixer>> = {
+  pairs: (components) => new PairAverages(components),
+  fragments: (components) => new FragmentAverages(components),
+  server: (components) => new AsynchronousServer(components, () => 1),
+  // The weight is 1 if the workers send their updates in strict rotation, and lower for staler updates.
+  'server-by-age': (components) =>
+    new AsynchronousServer(components, (staleness, workers) => workers / (staleness + 1)),
+};
+
+/** Returns a coordinator that combines the peers' models with the algorithm `name`. */
+export function mixingBy(name: MixingName): CreateCoordinator {
+  return ({ config, admits, onInvalid, ...components }) => {
+    const random = seededRandom(config.seed).fork('mixing').fork(components.identity.peer);
+    return new Mixing(name, { ...components, random }, { size: config.layout.size, admits, onInvalid });
+  };
+}
+
+export interface MixingComponents extends OwnModelComponents {
+  readonly inbox: Inbox;
+  readonly network: Network;
+  readonly members: Members;
+  readonly random: Random;
+}
+
+/** Runs a `Mixer` alongside training, for baselines in which each peer has its own model. */
+class Mixing implements Coordinator {
+  readonly feeds: Feeds;
+  readonly catchUp: CatchingUp;
+  readonly #channels: ModelChannels;
+  readonly #mixer: Mixer;
+  readonly #arrivals: Notifier;
+  #isBusy = false;
+  #isPaused = false;
+
+  /** Registers a protocol handler, so it must be called before the network starts. */
+  constructor(name: MixingName, components: MixingComponents, init: Omit<ModelChannelsInit, 'receive'>) {
+    const { network, members, random, inbox } = components;
+    ({ feeds: this.feeds, catchUp: this.catchUp } = withoutUpdates());
+    this.#arrivals = inbox.arrivals;
+    this.#channels = new ModelChannels(network, {
+      ...init,
+      receive: async (part, from) => {
+        if (this.#isPaused) throw streamClosed(from, 'sent a model after this peer stopped training');
+        return this.#mixer.received(part, from).catch((error) => {
+          // Calls to the replica fail while it is stopping.
+          throw this.#isPaused ? streamClosed(from, 'sent a model after this peer stopped training') : error;
+        });
+      },
+      admits: init.admits,
+    });
+    this.#mixer = mixers[name]({
+      model: new OwnModel(components),
+      channels: this.#channels,
+      self: network.self,
+      others: () =>
+        members
+          .live()
+          .map(({ name: peer }) => peer)
+          .filter((peer) => network.connected.has(peer))
+          .sort(),
+      random,
+    });
+  }
+
+  /** Starts an exchange, unless the previous one is still in progress. */
+  roundEnded(): void {
+    if (this.#isBusy || this.#isPaused) return;
+    this.#isBusy = true;
+    this.#mixer
+      .trained()
+      .catch((error) => {
+        // Failures are expected if either peer has left or finished.
+        if (!this.#isPaused && !isFailure(error)) throw error;
+      })
+      .finally(() => {
+        this.#isBusy = false;
+        this.#arrivals.notify();
+      });
+  }
+
+  /** Whether the next round must wait. */
+  get isBlocking(): boolean {
+    return (this.#isBusy && this.#mixer.isAwaited) || this.#mixer.isAhead === true;
+  }
+
+  /** Stops exchanging models until `resume` is called. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+  }
+
+  stop(): void {
+    this.pause();
+    this.#channels.stop();
+  }
+}

@@ -1,0 +1,16 @@
+import type { Delivery, DeliveryComponents } from '../exchange/delivery.ts';
+import type { LearnerHost } from '../learner/learner-host.ts';
+
+/** Hooks into a learner's training loop, for a baseline that exchanges weights with its own protocol. */
+export interface Coordinator extends Delivery {
+  /** Whether the next round must wait. The coordinator notifies `inbox.arrivals` when this changes. */
+  readonly isBlocking?: boolean;
+  /** Whether all peers currently hold identical weights after each round. */
+  readonly isLockstep?: boolean;
+  /** Called when the peer stops training. `resume` follows if the swarm trains on. */
+  pause?(): Promise<void> | void;
+  resume?(): void;
+}
+
+/** Called before the network starts, so that the coordinator can register its protocols. */
+export type CreateCoordinator = (components: DeliveryComponents & { readonly replica: LearnerHost }) => Coordinator;
