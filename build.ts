@@ -26,7 +26,7 @@ const LINE_LIMIT = 120;
  */
 const entries = [
   'bin/murmur.ts',
-  'trainer/learner/threads/replica-threads.ts',
+  'trainer/learner/threads/learner-threads.ts',
   'trainer/learner/threads/start-thread.ts',
   'trainer/compute/probe-process.ts',
   'runner/sidecar/sidecar-process.ts',

@@ -1,14 +1,14 @@
 import { tmpdir } from 'node:os';
-import { UNDESCRIBED_LEARNER } from '../peer/learner/learner-host.ts';
 import { FileSpool } from '../peer/machine/file-spool.ts';
 import { bytesOf, RegionWriter } from '../peer/replica/region.ts';
-import type { ArrivedFrame } from '../peer/replica/replica-host.ts';
+import { ReplicaHost } from '../peer/replica/replica-host.ts';
+import type { ArrivedFrame } from '../peer/replica/update-frames.ts';
 import { modelLayoutOf } from '../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../peer/sidecar/sidecar-config.ts';
 import type { Collected } from '../peer/sync/collect-entries.ts';
 import { CHUNK_VALUES, createChunk, LoopWeights } from '../peer/sync/loop-weights.ts';
 import { LearningRule } from '../peer/sync/rule/learning-rule.ts';
-import { StreamedReplica } from '../peer/sync/streamed-replica.ts';
+import { UpdateEncoder } from '../peer/sync/update-encoder.ts';
 import type { EntrySums } from '../peer/sync/update-queue.ts';
 import { MAX_BATCH_BYTES } from '../protocols/updates/constants.ts';
 import { allocateFloats, inlinePool } from '../src/compute/job-pool.ts';
@@ -28,7 +28,8 @@ const run = <T>(task: SlicedTask<T>) => runInSlices(task, () => undefined);
 
 /** A sidecar's work on partitions and updates, without a loop or a network. Its steps are noise. */
 export class ReplayedSidecar {
-  readonly replica: StreamedReplica;
+  readonly host: ReplicaHost;
+  readonly #encoder: UpdateEncoder;
   readonly #weights: LoopWeights;
   readonly #rule: LearningRule;
   readonly #size: number;
@@ -56,23 +57,27 @@ export class ReplayedSidecar {
     const createSpool = () => new FileSpool(tmpdir());
     const nothing = async () => {};
     const random = seededRandom(name);
-    this.replica = new StreamedReplica(
-      { clock: systemClock, createSpool, pool, pause: nothing, client: { start: async () => UNDESCRIBED_LEARNER } },
-      { config, origin: new Identity(name, () => 1n).origin, random },
+    const start = async () => ({ backend: 'replay', shardSamples: 0, testSamples: 0, dataDigest: null });
+    this.host = new ReplicaHost(
+      { clock: systemClock, createSpool, pool, pause: nothing, client: { start } },
+      { config, origin: new Identity(name, () => 1n).origin },
     );
+    this.#encoder = new UpdateEncoder({ host: this.host, pool, clock: systemClock, random }, config);
     const writer = new RegionWriter(createSpool());
     for (let at = 0; at < layout.size; at += CHUNK_VALUES) writer.append(bytesOf(createChunk()));
-    const start = writer.finish();
-    this.#weights = new LoopWeights({ replica: this.replica.core.replica, pool, start: () => start }, layout, null);
+    const initial = writer.finish();
+    this.#weights = new LoopWeights({ replica: this.host.replica, pool, start: () => initial }, layout, null);
     this.#rule = new LearningRule(layout, this.#weights);
-    this.replica.core.onPublished = (delta) => this.#rule.published(delta);
-    this.replica.core.onReceived = (delta) => {
-      this.#rule.received(delta);
-      this.#weights.queue.add(delta);
-    };
+    this.host.addListener({
+      gridsIn: (range) => this.#rule.gridsIn(range),
+      onPublished: (delta) => this.#rule.published(delta),
+      onReceived: (delta) => {
+        this.#rule.received(delta);
+        this.#weights.queue.add(delta);
+      },
+    });
     this.#size = layout.size;
     this.#updates = Math.ceil(config.exchange.partitions / PARTITIONS);
-    this.replica.adder.gridsIn = (range) => this.#rule.gridsIn(range);
     this.#stage = allocateFloats(pool, Math.ceil(layout.size / PARTITIONS));
     const room = Math.max(CHUNK_VALUES, this.#stage.length);
     this.#entries = {
@@ -112,7 +117,7 @@ export class ReplayedSidecar {
       const [shift, count] = [Math.floor(this.#random.uniform() * CHUNK_VALUES), range.high - range.low];
       await run(this.#rule.upload(this.#noise.subarray(shift, shift + count), range.low));
       rounds.push(await this.#publish(partition, rate));
-      await this.replica.absorb((await arrived).flat());
+      await this.host.absorb((await arrived).flat());
       for (let from: number | null = 0; from !== null; ) {
         const { next }: Collected = await run(this.#weights.collect(this.#entries, [{ low: from, high: this.#size }]));
         from = next;
@@ -126,13 +131,15 @@ export class ReplayedSidecar {
     const partitions = PARTITIONS * this.#updates;
     const parts = Array.from({ length: this.#updates }, (_, index) => ({
       partition: partition * this.#updates + index,
-      ownSamples: 0,
+      partitions,
+      samples: 0,
     }));
-    const setting = { localSteps: 1, partitions, density: 1, rate, isStreamed: true };
     const frames: ArrivedFrame[] = [];
-    for (const batch of batchesOf(parts, this.replica.width))
-      for (const { frame } of await this.replica.publish(setting, batch))
-        frames.push({ origin: this.replica.core.replica.origin, bytes: frame!.bytes });
+    for (const batch of batchesOf(parts, this.host.width)) {
+      const updates = await Promise.all(batch.map((part) => this.#encoder.encode(part, { rate, isStreamed: true })));
+      for (const { bytes } of await this.host.publish(updates))
+        frames.push({ origin: this.host.replica.origin, bytes });
+    }
     return frames;
   }
 
@@ -141,8 +148,8 @@ export class ReplayedSidecar {
     const entries: ArrivedFrame[] = [];
     const framesPerMessage = Math.max(1, Math.floor(MAX_BATCH_BYTES / frames[0]!.bytes.length));
     for (const message of batchesOf(frames, framesPerMessage)) {
-      await Promise.all(message.map(({ bytes }) => this.replica.prepareFrame?.(bytes)));
-      for (const { origin, bytes } of message) entries.push(this.replica.read(origin, bytes, Date.now()).entry);
+      await Promise.all(message.map(({ bytes }) => this.host.prepareFrame?.(bytes)));
+      for (const { origin, bytes } of message) entries.push(this.host.read(origin, bytes, Date.now()).entry);
     }
     return entries;
   }

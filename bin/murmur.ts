@@ -40,8 +40,8 @@ async function argumentsToCome(): Promise<readonly string[]> {
   const message = once(process, 'message') as Promise<
     [{ readonly args: readonly string[]; readonly variables?: object }]
   >;
-  const { prepareReplicaThread } = await import('../trainer/learner/threads/replica-threads.ts');
-  prepareReplicaThread();
+  const { prepareLearnerThread } = await import('../trainer/learner/threads/learner-threads.ts');
+  prepareLearnerThread();
   await import('./peer.ts');
   await import('../trainer/learner/run-peers.ts');
   await import('../protocols/transports/libp2p/network.ts');

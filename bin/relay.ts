@@ -65,6 +65,7 @@ export const relayCommand = new Command('relay')
       const forwarder = new RelayForwarder({ network, clock: systemClock }, flags.budget, (peer, problem) =>
         print(`dropped an invalid message from ${peer}: ${problem}`),
       );
+      forwarder.start();
       await network.start();
       print(`relay listening on ${network.addresses.join(', ')}`);
       await stopped;

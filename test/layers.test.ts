@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** Each layer imports only itself and the layers before it. */
 const layers = ['src', 'protocols', 'peer', 'trainer', 'scenarios', 'runner', 'api', 'bin'];
-/** The same rule inside `peer/`. `.` stands for the files directly in it. */
+/** The same rule inside `peer/`. */
 const peerLayers = [
   'events',
   'membership',
@@ -20,10 +20,8 @@ const peerLayers = [
   'forwarding',
   'engine',
   'sync',
-  'learner',
   'strategies',
-  'baselines',
-  '.',
+  'learner',
   'machine',
   'sidecar',
 ];
@@ -102,10 +100,7 @@ describe('layers', () => {
   });
 
   test('inside peer/ import one way', () => {
-    const rank = (path: string) => {
-      const [, folder, file] = path.split('/');
-      return peerLayers.indexOf(file === undefined ? '.' : folder!);
-    };
+    const rank = (path: string) => peerLayers.indexOf(path.split('/')[1]!);
     const inPeer = sources.filter(({ path }) => path.startsWith('peer/'));
     expect(inPeer.filter(({ path }) => rank(path) < 0).map(({ path }) => path)).toEqual([]);
     const upward = inPeer.flatMap(({ path, imports }) =>

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
-import type { CreateLearner } from '../../peer/learner/learner.ts';
-import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
+import type { CreateLearner, LearnerSetup } from '../../peer/learner/learner.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { check } from '../../scenarios/check.ts';
 import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
@@ -105,7 +104,7 @@ export function resolveSwarm({ tensors, shapes = {}, createLearner, ...given }: 
     maxUpdateNorm: null,
     manifest,
   };
-  return { config, strategy, start, createLearner };
+  return { config, start, createLearner };
 }
 
 /** Splits a shared sum into named tensors. */

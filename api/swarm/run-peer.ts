@@ -1,18 +1,14 @@
 import { randomBytes } from 'node:crypto';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { StreamedHost } from '../../peer/learner/hosted-learner.ts';
-import type { SendCall } from '../../peer/learner/learner-link.ts';
-import { answerCall } from '../../peer/learner/learner-link.ts';
+import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
+import type { SendCall } from '../../peer/learner/learner-calls.ts';
+import { answerCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
-import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
-import type { PeerComponents } from '../../peer/learner/peer.ts';
 import { Peer } from '../../peer/learner/peer.ts';
-import { InlineHost } from '../../peer/learner/whole/inline-host.ts';
-import { RoundRunner } from '../../peer/learner/whole/round-runner.ts';
 import { yieldWhenDue } from '../../peer/machine/yield-when-due.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
-import { isPlanned, uploadBudgetOf } from '../../peer/strategies/strategy.ts';
+import { uploadBudgetOf } from '../../peer/strategies/strategy.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
@@ -49,23 +45,7 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
   const network = await createLibp2pNetwork({ listen, announce: [], sharedKey: key, allowed: null, budget });
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const shard = new OwnShard(options.shard ?? null);
-  const replica = createHost(swarm, shard, identity);
-  const peer = new Peer(
-    { network, clock: systemClock, replica },
-    { config: swarm.config, strategy, shard, identity, join, emit: onEvent, signal },
-  );
-  const report = await peer.run();
-  const { values } = await replica.sumState();
-  return { report, tensors: tensorsOf(values, swarm.config) };
-}
-
-function createHost(swarm: LearnerSetup, shard: OwnShard, { origin }: Identity): PeerComponents['replica'] {
-  const { exchange } = swarm.config;
   const clock = systemClock;
-  if (!isPlanned(strategyOf(exchange), exchange))
-    return new InlineHost(
-      (checkpoint) => new RoundRunner({ ...swarm, clock }, { shard: shard.number, origin, checkpoint }),
-    );
   let runner: LearnerRunner | undefined;
   const send: SendCall = async (call) => {
     // A synchronous learner would otherwise block all network I/O.
@@ -73,7 +53,13 @@ function createHost(swarm: LearnerSetup, shard: OwnShard, { origin }: Identity):
     runner ??= new LearnerRunner(swarm, clock, shard.number);
     return answerCall(runner, call);
   };
-  return new StreamedHost({ clock, send, pause: yieldWhenDue }, { ...swarm, origin, shard });
+  const learner = new HostedLearner({ clock, send, pause: yieldWhenDue }, { ...swarm, origin: identity.origin });
+  const peer = new Peer(
+    { network, clock, learner },
+    { config: swarm.config, shard, identity, join, emit: onEvent, signal },
+  );
+  const report = await peer.run();
+  return { report, tensors: tensorsOf(learner.host.replica.sum.values, swarm.config) };
 }
 
 function checkOptions({ shard = 0, key }: RunPeerOptions, peers: number): void {

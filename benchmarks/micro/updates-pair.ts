@@ -25,6 +25,7 @@ export async function updatesPair(frameBytes: number, frames: number): Promise<P
     { network: server, clock: systemClock, log },
     { layout: layoutOf([]), unit: 1, identity, admits: () => true, onRemoteCount: () => {}, onInvalid: unexpected },
   );
+  source.start();
   await Promise.all([server.start(), client.start()]);
   await client.dial(server.addresses[0]!);
 

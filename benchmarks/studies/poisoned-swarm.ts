@@ -1,8 +1,11 @@
-import { PartitionPublisher } from '../../peer/replica/publishing/partition-publisher.ts';
-import type { PublisherComponents } from '../../peer/replica/publishing/publisher.ts';
+import type { CreateLearner } from '../../peer/learner/learner.ts';
+import type { BatchLosses, LossProbe } from '../../peer/replica/guards/loss-probe.ts';
 import { partial, topKEntries } from '../../peer/strategies/partial.ts';
 import { strategies } from '../../peer/strategies/registry.ts';
-import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
+import type { Strategy } from '../../peer/strategies/strategy.ts';
+import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
+import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
+import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
@@ -12,6 +15,7 @@ import type { BackendName } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { loadDataset } from '../../trainer/data/load.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 
 /** How a malicious peer transforms each value of its honest update. */
 export const attacks = {
@@ -50,16 +54,16 @@ export interface PoisonedOutcome {
 const BATCH = 32;
 const STEP_MS = 10;
 
+const constantLosses = (): BatchLosses => async () => [1, 1, 1, 1];
+/** Keeps a malicious peer's own guard from rejecting its updates. */
+const BLIND_PROBE: LossProbe = { validation: constantLosses, shard: constantLosses, trials: constantLosses };
+
 /** Simulates a swarm in which some peers send poisoned updates. */
 export async function runPoisoned(swarm: PoisonedSwarm, cacheFolder: string): Promise<PoisonedOutcome> {
   const name = 'poisoned';
-  strategies.set(name, {
-    ...partial,
-    createPublisher: (components) =>
-      components.phase < swarm.peers - swarm.poisoners
-        ? partial.createPublisher(components)
-        : poisoner(components, swarm),
-  });
+  const isHonest = (shard: number) => shard < swarm.peers - swarm.poisoners;
+  const poison = poisoner(swarm);
+  strategies.set(name, { ...partial, encode: (part) => (isHonest(part.shard) ? topKEntries(part) : poison(part)) });
   const manifest = await manifestOf(resolveScenario(definitionOf(swarm, name)), process.cwd());
   const dataset = await loadDataset(manifest.data, swarm.seed, { disk: nodeDisk, cacheFolder });
   const samples = evaluationSamples(dataset, 1, seededRandom(swarm.seed));
@@ -67,7 +71,11 @@ export async function runPoisoned(swarm: PoisonedSwarm, cacheFolder: string): Pr
   try {
     const model = { stepMs: STEP_MS, evaluationMs: 0 };
     const link = { latencyMs: 1 };
-    const { reports, events } = await runVirtualSwarm({ compute, dataset, samples }, { manifest, link, model });
+    const setup = trainerSetupOf({ compute: shareEvaluations(compute), dataset, samples }, manifest);
+    const createLearner: CreateLearner = (weights, shard) =>
+      Object.assign(setup.createLearner(weights, shard), isHonest(shard) ? {} : { lossProbe: BLIND_PROBE });
+    const trainers = inlineTrainers(() => ({ ...setup, createLearner }));
+    const { reports, events } = await runVirtualPeers(trainers, { config: setup.config, link, model });
     const honest = reports.slice(0, swarm.peers - swarm.poisoners);
     const warnings = events.flatMap((event) =>
       event.type === 'warning' && event.code === 'PEER_EXPELLED' ? [event] : [],
@@ -101,17 +109,17 @@ function definitionOf(
   };
 }
 
-/** A publisher that trains honestly but sends manipulated updates. */
-function poisoner(components: PublisherComponents, { attack, since, samples, peers, seed }: PoisonedSwarm) {
-  const { config, replica, phase } = components;
-  const { layout } = config;
-  const honest = topKEntries(components);
-  const random = seededRandom(seed).fork(phase);
-  const roundsBefore = (since * samples) / (peers * BATCH * config.exchange.localSteps);
-  let rounds = 0;
-  return new PartitionPublisher({ ...components, guard: undefined }, async (part) => {
-    const update = await honest(part);
-    if (rounds++ < roundsBefore) return update;
+/** Returns an encoder for peers that train honestly but send manipulated updates. */
+function poisoner({ attack, since, samples, peers, seed }: PoisonedSwarm): Strategy['encode'] {
+  const random = seededRandom(seed).fork('poison');
+  return (part) => {
+    const {
+      config: { layout, exchange },
+      replica,
+    } = part;
+    const update = topKEntries(part);
+    if (replica.sum.vector.get(replica.origin) < (since * samples) / (peers * BATCH * exchange.localSteps))
+      return update;
     const { positions, values } = update.delta;
     const hostile = new Float32Array(replica.size);
     positions!.forEach((position, i) => {
@@ -124,5 +132,5 @@ function poisoner(components: PublisherComponents, { attack, since, samples, pee
       replica.residual[position]! += (coded.delta.values[i]! - values[i]!) * replica.unit;
     });
     return { code: signMagnitudeCodec.id, ...coded };
-  });
+  };
 }

@@ -35,6 +35,7 @@ export async function peerFindings(clock: Clock, { manifest, addresses, relays, 
   const network = await createLibp2pNetwork({ listen: [], sharedKey: key, relays });
   const hello = manifest && new Hello({ network, clock }, manifestDigests(manifest));
   const clockLead = manifest && watchClockLead(network, clock, manifest);
+  hello?.start();
   await network.start();
   const dial = (address: string) => network.dial(address, AbortSignal.timeout(DIAL_WITHIN_MS));
   const met: PeerName[] = [];

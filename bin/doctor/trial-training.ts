@@ -1,6 +1,6 @@
+import type { LearnerSetup } from '../../peer/learner/learner.ts';
 import type { StepsResult } from '../../peer/learner/learner-runner.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
-import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
 import type { WeightChanges } from '../../peer/learner/weight-store.ts';
 import type { Factors } from '../../protocols/variates/messages.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
@@ -83,7 +83,7 @@ export class TrialTraining {
     const synced = partitionOf(this.#steps++);
     const round = {
       steps: 1,
-      site: { weight: 1, peers: 2 },
+      scale: { weight: 1, peers: 2 },
       swarmSamples: 10_000 + this.#steps,
       phase: { isMixed: false, isDense: false },
     };

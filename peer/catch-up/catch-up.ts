@@ -20,7 +20,8 @@ import { whileLive } from '../membership/failure-detector.ts';
 import { byCapacity } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { Drift, ReplicaHost } from '../replica/replica-host.ts';
+import type { ReplicaHost } from '../replica/replica-host.ts';
+import type { Drift } from '../replica/update-frames.ts';
 import { type AdoptionPlan, adoptionOf, countsOf, droppedUpdates, mayAdopt, planAdoption } from './adoption.ts';
 import { LogGaps } from './log-gaps.ts';
 

@@ -27,8 +27,8 @@ export interface FinishOptions {
    * calls the function once none does. It may publish more.
    */
   readonly afterTraining?: () => Promise<void>;
-  /** Publishes more of the residual after the closing rounds. */
-  readonly afterClosing?: (() => Promise<void>) | undefined;
+  /** Publishes the rest of the residual, before the other peers learn that this one is finishing. */
+  readonly close?: (() => Promise<void>) | undefined;
 }
 
 /** Describes what a peer that is not finishing yet is doing. */
@@ -50,19 +50,10 @@ export class Completion {
     this.#planned = planned;
   }
 
-  /** Publishes the closing rounds, and waits until all peers in reach have the same updates. */
-  async finish({
-    reason,
-    signal,
-    overtime,
-    busyMs = 0,
-    afterTraining,
-    afterClosing,
-  }: FinishOptions): Promise<Completeness> {
+  /** Waits until all peers in reach have the same updates. */
+  async finish({ reason, signal, overtime, busyMs = 0, afterTraining, close }: FinishOptions): Promise<Completeness> {
     const { node, rounds } = this.#components;
-    // The votes on a target are for the model as it is.
-    if (reason !== 'target') await rounds.close(signal);
-    await afterClosing?.();
+    await close?.();
     if (afterTraining !== undefined) signal.throwIfAborted();
     this.#begin(reason);
     const companions = node.members.live();

@@ -1,5 +1,6 @@
 import type { Status } from '../../protocols/status/messages.ts';
 import { peerOf } from '../../src/sum/origin.ts';
+import { isGossip } from '../../src/swarm-config.ts';
 import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
 import type { OwnLoopRun } from '../events/events.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
@@ -8,7 +9,8 @@ import type { Completeness } from '../membership/split-watch.ts';
 import type { RoundPlannerInit } from '../planner/round-planner.ts';
 import { RoundPlanner } from '../planner/round-planner.ts';
 import { SendAllowance } from '../planner/send-allowance.ts';
-import type { ReplicaHost, SumCheck } from '../replica/replica-host.ts';
+import type { ReplicaHost } from '../replica/replica-host.ts';
+import type { SumCheck } from '../replica/replica-snapshots.ts';
 import type { RunIdentity } from './checkpointer.ts';
 import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS } from './checkpointer.ts';
 import type { FinishOptions, FinishReason } from './completion.ts';
@@ -18,6 +20,7 @@ import type { StartupHooks } from './startup.ts';
 import { startUp } from './startup.ts';
 import type { SwarmNodeComponents, SwarmNodeInit } from './swarm-node.ts';
 import { SwarmNode } from './swarm-node.ts';
+import { Uplink } from './uplink.ts';
 
 export interface EngineComponents extends SwarmNodeComponents {
   readonly replica: ReplicaHost;
@@ -25,11 +28,11 @@ export interface EngineComponents extends SwarmNodeComponents {
   readonly arePeersStarting?: (() => boolean) | undefined;
   /** Stores the peer's checkpoints. If omitted, no checkpoints are written. */
   readonly checkpoints?: CheckpointStore | undefined;
-  /** Awaited between the slices of long work, if the replica shares this thread with the network. */
-  readonly yieldThread?: () => Promise<void>;
+  /** Awaited between the slices of long work, so that the network can run. */
+  readonly yieldThread: () => Promise<void>;
 }
 
-export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress'> {
+export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress' | 'onArrival'> {
   readonly run: RunIdentity;
   readonly planning: Omit<RoundPlannerInit, 'parameters' | 'batchSize' | 'logBytes' | 'isGossip'>;
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
@@ -47,6 +50,7 @@ export class Engine {
   readonly node: SwarmNode;
   readonly rounds: RoundDriver;
   readonly planner: RoundPlanner;
+  readonly uplink: Uplink;
   readonly checkpoints: Checkpointer;
   readonly #components: EngineComponents;
   readonly #init: EngineInit;
@@ -54,14 +58,19 @@ export class Engine {
   readonly #forwarder: Forwarder;
   readonly #choice: ForwarderChoice;
 
-  /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: EngineComponents, init: EngineInit) {
-    const { network, clock, replica, checkpoints: store = null, yieldThread: pause = async () => {} } = components;
+    const { network, clock, replica, checkpoints: store = null, yieldThread: pause } = components;
     const { config, planning, run, shard, identity, checkpointSeconds = DEFAULT_CHECKPOINT_SECONDS } = init;
     const node = new SwarmNode(components, {
       ...init,
       sendsReceipts: planning.pinned === undefined,
       statePlace: store?.place,
+      onArrival: (origin, { to, publishedAtMs }, bytes) => {
+        this.#forwarder.arrived(origin, to, bytes);
+        // In gossip, the delay grows with the number of hops, and says little about the downlink.
+        if (!isGossip(config))
+          this.node.metrics.bottleneck.arrived(peerOf(origin), { publishedAtMs, bytes }, clock.nowMs());
+      },
       progress: () => ({
         ...init.status(),
         isStopped: this.#completion.isStopped,
@@ -82,12 +91,6 @@ export class Engine {
         onInvalid: reporter.invalid,
       },
     );
-    exchange.onArrival = (origin, { to, publishedAtMs }, bytes) => {
-      forwarder.arrived(origin, to, bytes);
-      // In gossip, the delay grows with the number of hops, and says little about the downlink.
-      if (exchange.fingerTable === null)
-        metrics.bottleneck.arrived(peerOf(origin), { publishedAtMs, bytes }, clock.nowMs());
-    };
     const planner = new RoundPlanner(
       { ...metrics, clock, reporter, source, budget: () => forwarder.ownBudget },
       { ...planning, parameters, batchSize: config.batchSize, logBytes, isGossip: exchange.fingerTable !== null },
@@ -99,7 +102,8 @@ export class Engine {
     const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
     this.node = node;
     this.planner = planner;
-    this.rounds = new RoundDriver({ node, clock, replica, planner, allowance, checkpoints, pause }, config);
+    this.uplink = new Uplink({ node, clock, planner, allowance }, parameters);
+    this.rounds = new RoundDriver({ node, clock, host: replica, planner, uplink: this.uplink, checkpoints }, config);
     this.#components = components;
     this.#init = init;
     this.checkpoints = checkpoints;
@@ -128,6 +132,8 @@ export class Engine {
    */
   async join(hooks: StartupHooks, signal: AbortSignal, details?: { readonly run: OwnLoopRun }): Promise<void> {
     const { node } = this;
+    this.#components.replica.addListener({ onCoded: (ms) => this.rounds.coded(ms) });
+    this.#forwarder.start();
     await node.listen(details);
     await startUp(
       { ...this.#components, node, checkpoints: this.checkpoints },

@@ -15,7 +15,7 @@ import type { Bottleneck } from '../progress/bottleneck.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { SumCheck } from '../replica/replica-host.ts';
+import type { SumCheck } from '../replica/replica-snapshots.ts';
 
 /** The minimum interval between progress events. */
 const PROGRESS_MS = 1_000;

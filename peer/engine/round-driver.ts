@@ -1,18 +1,18 @@
-import type { Range } from '../../src/sum/delta.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import type { Clock } from '../../src/support/clock.ts';
 import { Mutex } from '../../src/support/mutex.ts';
-import { firstNotified, Notifier, Timeout, waitUntil } from '../../src/support/notifier.ts';
+import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Member } from '../membership/member.ts';
-import type { PlannedRound } from '../planner/round-planner.ts';
-import type { ArrivedFrame, RoundConditions, TrainedRound } from '../replica/replica-host.ts';
-import { SKEWED_LABELS } from '../strategies/lookahead.ts';
+import type { PlannedRound, RoundPlanner } from '../planner/round-planner.ts';
+import type { TrainedRound } from '../progress/counters.ts';
+import type { ReplicaHost } from '../replica/replica-host.ts';
+import { SKEWED_LABELS } from '../replica/shard-conflict.ts';
 import type { Checkpointer } from './checkpointer.ts';
-import type { RoundPublisherComponents } from './round-publisher.ts';
-import { maxBacklogOf, RoundPublisher } from './round-publisher.ts';
+import type { SwarmNode } from './swarm-node.ts';
+import type { Uplink } from './uplink.ts';
+import { maxBacklogOf, RECHECK_MS } from './uplink.ts';
 
-/** The interval at which a round that is held back checks its allowance again. */
-const RECHECK_MS = 250;
 /** A synchronous round waits only for peers that are at most this many rounds behind. */
 const AWAITED_ROUNDS = 2;
 /** Deliveries that take longer pause a learner even if only two are in flight. */
@@ -20,10 +20,30 @@ const LONG_QUEUE_MS = 250;
 /** After waiting this long for a slow peer, the driver warns about it. */
 const LATE_MS = 10_000;
 
-export interface RoundDriverComponents extends Omit<RoundPublisherComponents, 'mutex' | 'betweenPartitions'> {
+export interface RoundDriverComponents {
+  readonly node: SwarmNode;
+  readonly clock: Clock;
+  readonly host: ReplicaHost;
+  readonly planner: RoundPlanner;
+  readonly uplink: Uplink;
   readonly checkpoints: Checkpointer;
-  /** Awaited between two updates that are coded in the background. */
-  readonly pause: () => Promise<void>;
+}
+
+/** The state of the swarm at the start of a round. */
+export interface RoundConditions {
+  /** The number of contributing peers, including this one. */
+  readonly members: number;
+  /** The peers that were expelled since the last round. */
+  readonly expelled: readonly PeerName[];
+}
+
+/** What a client publishes between its rounds. */
+export interface BackgroundWork {
+  readonly isIdle: boolean;
+  /** Notified when there is new work. */
+  readonly added: Notifier;
+  /** Starts to publish an update. Returns null if none is due or allowed now. */
+  publishNext(): Promise<void> | null;
 }
 
 /** What else holds up a client's next round, and when it no longer cares. */
@@ -33,20 +53,17 @@ export interface WaitOptions {
   readonly signal: AbortSignal;
 }
 
-/**
- * Drives the rounds of every kind of peer. A client calls `begin`, takes the planned steps, calls `end`, and then `wait`.
- * The replica either publishes the steps with the round, or leaves them for `stream`.
- */
+/** Drives the rounds of every kind of peer. A client calls `begin`, takes the planned steps, calls `end`, and then `wait`. */
 export class RoundDriver {
-  /** Notified after updates have been applied, and after each round that is published in the background. */
+  /** Notified after updates have been applied, and after each update that is published in the background. */
   readonly changes = new Notifier();
   readonly #components: RoundDriverComponents;
   readonly #config: SwarmConfig;
-  readonly #publisher: RoundPublisher;
+  /** Held while the shared sum and the inbox must agree. */
   readonly #mutex = new Mutex();
-  readonly #wake = new Notifier();
-  /** Set while `run` is active. */
+  /** Set once `run` has been called. */
   #background: AbortController | null = null;
+  #work: BackgroundWork | null = null;
   /** The plans of the round that is being trained, and of the one before it. */
   #plan: PlannedRound;
   #endedPlan: PlannedRound;
@@ -56,14 +73,8 @@ export class RoundDriver {
   readonly #late = new Set<PeerName>();
 
   constructor(components: RoundDriverComponents, config: SwarmConfig) {
-    const betweenPartitions = async () => {
-      await components.pause();
-      if (this.hasUnapplied) await this.absorb();
-      return !this.isStopped;
-    };
     this.#components = components;
     this.#config = config;
-    this.#publisher = new RoundPublisher({ ...components, mutex: this.#mutex, betweenPartitions }, config);
     this.#plan = { localSteps: 1, partitions: config.exchange.partitions, density: 1, waits: false, passRounds: 1 };
     this.#endedPlan = this.#plan;
   }
@@ -73,19 +84,9 @@ export class RoundDriver {
     return this.#plan;
   }
 
-  /** See `RoundPublisher.isStalled`. */
-  get isStalled(): boolean {
-    return this.#publisher.isStalled(this.#plan.partitions, this.#plan.passRounds);
-  }
-
   /** Whether `stop` has ended the background exchange. */
   get isStopped(): boolean {
     return this.#background?.signal.aborted ?? false;
-  }
-
-  /** Whether there is nothing left to publish. */
-  get isIdle(): boolean {
-    return this.#publisher.isIdle;
   }
 
   /** Whether any received update or snapshot has not been applied yet. */
@@ -97,21 +98,18 @@ export class RoundDriver {
   /** Plans the next round. */
   begin(): RoundConditions {
     const { node, clock, planner } = this.#components;
-    const { swarm } = node.metrics;
-    const expelled = node.exchange.expulsions?.decide();
-    this.#plan = planner.plan(swarm.samples());
+    const expelled = node.exchange.expulsions?.decide() ?? [];
+    this.#plan = planner.plan(node.metrics.swarm.samples());
     this.#beganMs = clock.nowMs();
-    return { ...this.#conditions(), ...(expelled && { expelled }) };
+    return { members: node.split.contributing(), expelled };
   }
 
-  /** Records the steps of the current round, and sends their update if it has one. */
+  /** Records the steps of the current round. */
   end(round: TrainedRound): void {
     const { node, clock, planner } = this.#components;
     const { swarm, delays, counters } = node.metrics;
-    const { published, localSteps, computeMs } = round;
-    if (round.harmful !== undefined) node.exchange.expulsions?.accuse(round.harmful);
+    const { localSteps, computeMs } = round;
     if (round.discarded !== undefined) node.reporter.discarded(node.shard.number, round.discarded);
-    node.reporter.drifted(round.drifts);
     delays.round(clock.nowMs() - this.#beganMs);
     counters.round(round, clock.nowMs());
     swarm.trained(round.samples);
@@ -121,30 +119,28 @@ export class RoundDriver {
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
     this.#waitedMs = 0;
     this.#endedPlan = this.#plan;
-    this.#publisher.work.addSteps();
-    if (published !== undefined) this.#publisher.sendRound(published);
   }
 
-  /**
-   * Publishes the partition of a streamed round, after `end`. An earlier plan may have chosen the number of partitions.
-   * Returns the time that the encoding took. Throws TRAINING_DIVERGED.
-   */
-  async stream({ index, count }: { readonly index: number; readonly count: number }): Promise<number> {
-    const { rate, passRounds } = this.#plan;
-    const encodingMs = await this.#publisher.stream(
-      this.#conditions(),
-      index,
-      count,
-      rate! * Math.min(count, passRounds),
-    );
-    // An update may have been clipped.
-    if (!this.isIdle) this.#wake.notify();
-    return encodingMs;
+  /** Runs a task that publishes, while nothing else changes the shared sum. Its time counts as coding. */
+  exclusively<T>(task: () => Promise<T>): Promise<T> {
+    const { clock, host } = this.#components;
+    return this.#mutex.run(async () => {
+      const startMs = clock.nowMs();
+      const result = await host.mutex.run(task);
+      this.coded(clock.nowMs() - startMs);
+      return result;
+    });
   }
 
-  /** Records time that the client has spent on decoding or applying updates. */
+  /** Records time that was spent on encoding, decoding or applying updates. */
   coded(ms: number): void {
-    this.#publisher.coded(ms);
+    this.#components.node.metrics.counters.codecMs += ms;
+  }
+
+  /** Records the time that a client took to upload and download one of a pass's `passRounds` partitions. */
+  copied(ms: number, passRounds: number): void {
+    this.coded(ms);
+    this.#components.planner.streamCosts.copied(ms, 1 / passRounds);
   }
 
   /**
@@ -155,12 +151,12 @@ export class RoundDriver {
    *   unacknowledged updates, and while this peer is too far behind another.
    */
   async wait(bound?: WaitOptions): Promise<number> {
-    const { node, clock, planner } = this.#components;
+    const { node, clock, planner, uplink } = this.#components;
     const { inbox, source, catchUp } = node.exchange;
     const startMs = clock.nowMs();
     const patience = this.#endedPlan.waits ? [new Timeout(clock, this.#endedPlan.localSteps * planner.stepMs)] : [];
     const isPatient = () => patience[0]?.hasElapsed === false && this.#expectsUpdates();
-    const isHeld = () => bound !== undefined && (bound.isBlocked() || this.#publisher.backlog() > this.#maxBacklog);
+    const isHeld = () => bound !== undefined && (bound.isBlocked() || uplink.backlog() > this.#maxBacklog);
     // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
     if (isHeld()) inbox.acknowledge();
     const late = new Timeout(clock, LATE_MS);
@@ -175,77 +171,48 @@ export class RoundDriver {
     return clock.nowMs() - startMs;
   }
 
-  /** Publishes and applies updates in the background until `stop` is called. Throws TRAINING_DIVERGED. */
-  run(): Promise<void> {
+  /** Applies received updates, and publishes the client's `work`, until `stop` is called. Throws TRAINING_DIVERGED. */
+  async run(work: BackgroundWork): Promise<void> {
+    const { node, clock } = this.#components;
+    const { inbox, source } = node.exchange;
     this.#background = new AbortController();
-    return this.#exchange(this.#background.signal);
+    this.#work = work;
+    const { signal } = this.#background;
+    while (!signal.aborted) {
+      const publishing = work.publishNext();
+      if (publishing !== null) {
+        await publishing;
+        this.changes.notify();
+      } else if (this.hasUnapplied) await this.absorb();
+      else {
+        const recheck = work.isIdle ? [] : [new Timeout(clock, RECHECK_MS)];
+        await firstNotified([work.added, inbox.arrivals, source.progress, ...recheck], signal);
+        recheck[0]?.cancel();
+      }
+    }
   }
 
   stop(): void {
     this.#background?.abort();
   }
 
-  /** Records that a range of the residual holds a jump, which must be published in full before the peer finishes. */
-  addJump(range: Range): void {
-    this.#publisher.work.addJump(range);
-  }
-
-  /** Whether a range of the residual holds a jump that has not been published yet. */
-  hasJump(range: Range): boolean {
-    return this.#publisher.work.hasJump(range);
-  }
-
   /**
-   * Publishes pending jumps, and the whole residual if the peer is alone, until `signal` aborts. A pinned plan publishes
-   * nothing after its last round.
+   * Applies the downloaded snapshot, if there is one, and then the received updates.
+   *
+   * @param acknowledges Whether to acknowledge them at once. Otherwise the feeds do so after every few updates.
    */
-  async close(signal: AbortSignal): Promise<void> {
-    if (this.#components.planner.isPinned) return;
-    this.#publisher.work.close(this.#components.node.members.live().length === 0);
-    this.#wake.notify();
-    await waitUntil(() => this.isIdle, this.changes, signal);
-  }
-
-  /** Waits until the budget allows another update, and at most this many are still in flight. */
-  async awaitRoom(inFlight: number, signal: AbortSignal): Promise<void> {
-    const { node, clock, allowance } = this.#components;
-    while (!signal.aborted && !this.isStopped && !this.#publisher.hasRoom(inFlight)) {
-      const recheck = new Timeout(clock, Math.min(RECHECK_MS, allowance.refillMs ?? RECHECK_MS));
-      await firstNotified([node.exchange.source.progress, recheck], signal);
-      recheck.cancel();
-    }
-  }
-
-  /** Publishes a partition at this rate, outside of any round. Returns the size of the update. See `ExchangeSetting.isStreamed`. */
-  publishAt(partition: number, rate: number, isStreamed = false): Promise<number> {
-    return this.#publisher.publishAt(
-      { ...this.#conditions(), setting: { ...this.#plan, isStreamed } },
-      partition,
-      rate,
-    );
-  }
-
-  /** Removes the received updates from the inbox, for a replica that applies them at the start of its round. */
-  takeArrived(): readonly ArrivedFrame[] {
-    const { node, clock } = this.#components;
-    const nowMs = clock.nowMs();
-    return node.exchange.inbox.take((times) => node.metrics.delays.applied(times, nowMs));
-  }
-
-  /** Applies the downloaded snapshot, if there is one, and then the received updates. */
-  async absorb(): Promise<void> {
-    const { node, clock, replica, checkpoints } = this.#components;
-    const { exchange, reporter, identity } = node;
+  async absorb(acknowledges = true): Promise<void> {
+    const { node, clock, host, checkpoints } = this.#components;
+    const { exchange, reporter, identity, metrics } = node;
     await this.#mutex.run(async () => {
       const { origin } = identity;
       if (exchange.catchUp.ready) reporter.drifted(await exchange.catchUp.adopt());
       // The last checkpoint's shared sum has updates that will now be published again, so a resume would add them twice.
       if (identity.origin !== origin) await checkpoints.saveNow();
-      const arrived = this.takeArrived();
-      exchange.inbox.acknowledge();
-      const startMs = clock.nowMs();
-      reporter.drifted(await replica.absorb(arrived));
-      if (!replica.timesAbsorbing) this.coded(clock.nowMs() - startMs);
+      const nowMs = clock.nowMs();
+      const arrived = exchange.inbox.take((times) => metrics.delays.applied(times, nowMs));
+      if (acknowledges) exchange.inbox.acknowledge();
+      reporter.drifted(await host.absorb(arrived));
     });
     this.changes.notify();
   }
@@ -262,35 +229,6 @@ export class RoundDriver {
     );
   }
 
-  #conditions(): RoundConditions {
-    const { split, sites, metrics } = this.#components.node;
-    return {
-      members: split.contributing(),
-      site: sites.share(split.contributing()),
-      swarmSamples: metrics.swarm.samples(),
-      ownSamples: metrics.swarm.own,
-      delayRounds: metrics.delays.delayRounds(),
-      setting: this.#plan,
-    };
-  }
-
-  async #exchange(signal: AbortSignal): Promise<void> {
-    const { node, clock } = this.#components;
-    const { inbox, source } = node.exchange;
-    while (!signal.aborted) {
-      const publishing = this.#publisher.publishNext(() => this.#conditions());
-      if (publishing !== null) {
-        await publishing;
-        this.changes.notify();
-      } else if (this.hasUnapplied) await this.absorb();
-      else {
-        const recheck = this.isIdle ? [] : [new Timeout(clock, RECHECK_MS)];
-        await firstNotified([this.#wake, inbox.arrivals, source.progress, ...recheck], signal);
-        recheck[0]?.cancel();
-      }
-    }
-  }
-
   /** Whether an update of the last round is still on its way, from another peer or through the background task. */
   #expectsUpdates(): boolean {
     const { members, metrics } = this.#components.node;
@@ -298,14 +236,14 @@ export class RoundDriver {
     const awaited = AWAITED_ROUNDS * this.#endedPlan.localSteps * this.#config.batchSize;
     const isDue = ({ status, samples }: Member) =>
       (status?.state === 'ready' || status?.state === 'training') && samples < own && samples >= own - awaited;
-    return members.live().some(isDue) || this.hasUnapplied || !this.isIdle;
+    return members.live().some(isDue) || this.hasUnapplied || this.#work?.isIdle === false;
   }
 
   /** Warns once about each peer that is blocking this round. */
   #warnOfSlowPeers(): void {
     const { members, reporter } = this.#components.node;
     for (const member of members.live()) {
-      const backlog = this.#publisher.backlog((peer) => peer === member.name && members.isAwaited(peer));
+      const backlog = this.#components.uplink.backlog((peer) => peer === member.name && members.isAwaited(peer));
       if (this.#late.has(member.name) || backlog <= this.#maxBacklog) continue;
       this.#late.add(member.name);
       const problem = `has not yet applied ${backlog} updates from this peer, so training is paused`;

@@ -42,7 +42,7 @@ export interface SwarmNodeComponents
   readonly readStatus?: typeof decodeStatus;
 }
 
-export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'createDelivery'> {
+export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'createDelivery' | 'onArrival'> {
   readonly config: SwarmConfig;
   /** Replaces the default count of the swarm's samples. */
   readonly createSwarmClock?: ((members: Members, config: SwarmConfig) => SwarmClock) | undefined;
@@ -67,8 +67,7 @@ export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'cre
   readonly onStatus?: (from: PeerName) => void;
 }
 
-/**
- * The network side of a peer: membership, status messages and the exchange of updates. */
+/** The network side of a peer: membership, status messages and the exchange of updates. */
 export class SwarmNode {
   readonly reporter: EventReporter;
   readonly shard: OwnShard;
@@ -86,13 +85,13 @@ export class SwarmNode {
   readonly #init: SwarmNodeInit;
   readonly #network: Network;
   readonly #clock: Clock;
+  readonly #hello: Hello;
   readonly #neighbors: Neighbors;
   readonly #board: StatusBoard;
   /** Aborts if another process turns out to be running with this peer's identity. */
   readonly #duplicate = new AbortController();
   #state: PeerState = 'joining';
 
-  /** Registers protocol handlers on the network. Nothing starts until `listen` is called. */
   constructor({ memory, readStatus, ...components }: SwarmNodeComponents, init: SwarmNodeInit) {
     const { network, clock } = components;
     const { config, shard, identity, emit } = init;
@@ -123,7 +122,6 @@ export class SwarmNode {
     this.conflicts = new PeerConflicts(members, reporter, { planned: config.peers, shard });
     const lacks = (origin: OriginKey, sequence: number) => this.exchange.lacks(origin, sequence);
     this.split = new SplitWatch({ network, clock, members, reporter, lacks });
-    servePaths(network, () => ({ shard: shard.known, members: memberPaths({ network, members }) }));
     const hello = new Hello({ network, clock }, manifestDigests(config.manifest), init.explainMismatch);
     const connector = new Connector(
       { network, clock, members, hello },
@@ -142,6 +140,7 @@ export class SwarmNode {
           reporter.warn('PEER_SHUNNED', `temporarily banned peer ${peer} for sending invalid messages`),
       },
     );
+    this.#hello = hello;
     this.connector = connector;
     const swarm = init.createSwarmClock?.(members, config) ?? new SwarmClock(members, config.limits.samples);
     const meters = {
@@ -194,12 +193,17 @@ export class SwarmNode {
   }
 
   /**
-   * Binds the listening addresses and starts sending status messages. Throws ADDRESS_UNAVAILABLE.
+   * Registers the protocols, binds the listening addresses and starts sending status messages. Throws ADDRESS_UNAVAILABLE.
    *
    * @param details Extra fields of the `listening` event.
    */
   async listen(details: Pick<Extract<PeerEvent, { type: 'listening' }>, 'run'> = {}): Promise<void> {
     const { config, shard } = this.#init;
+    servePaths(this.#network, () => ({ shard: shard.known, members: memberPaths(this.metrics) }));
+    this.#hello.start();
+    this.connector.start();
+    this.exchange.start();
+    this.#board.subscribe();
     await this.#network.start();
     const { addresses } = this.#network;
     const manifest = manifestDigest(config.manifest);

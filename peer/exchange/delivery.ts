@@ -9,7 +9,7 @@ import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ArrivedFrame } from '../replica/replica-host.ts';
+import type { ArrivedFrame } from '../replica/update-frames.ts';
 
 /** What the engine needs of `CatchUp`. */
 export type CatchingUp = Pick<CatchUp, keyof CatchUp>;
@@ -20,6 +20,8 @@ export interface Delivery {
   readonly catchUp?: CatchingUp;
   /** Called after each round, with the update that it published, if any. */
   roundEnded?(update: ArrivedFrame | null): void;
+  /** Registers its protocol handlers, before the network starts. */
+  start?(): void;
   stop?(): void;
 }
 

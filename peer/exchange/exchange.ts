@@ -28,7 +28,8 @@ import { FingerTable } from '../membership/finger-table.ts';
 import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ArrivedFrame, PublishedUpdate, ReplicaHost } from '../replica/replica-host.ts';
+import type { ReplicaHost } from '../replica/replica-host.ts';
+import type { ArrivedFrame, PublishedFrame } from '../replica/update-frames.ts';
 import type { CatchingUp, Delivery, DeliveryComponents } from './delivery.ts';
 import { DuplicateDetector } from './duplicate-identity.ts';
 
@@ -70,11 +71,12 @@ export interface ExchangeInit {
   readonly config: SwarmConfig;
   /** Whether to confirm the arrival of each update, from which its publisher measures the link. */
   readonly sendsReceipts: boolean;
-  /** Called before the network starts, so that it can register protocols. */
   readonly createDelivery?: ((components: DeliveryComponents) => Delivery) | undefined;
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes: number | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
+  /** Called for each update that is received, after it has been logged. */
+  readonly onArrival: InboxInit['onArrival'];
   /** Called if another process is running with this peer's identity. */
   readonly onDuplicate: () => void;
   /** Broadcasts this peer's status message immediately. */
@@ -97,8 +99,6 @@ export class Exchange {
   readonly fingerTable: FingerTable | null;
   /** The node that this peer has asked to forward its updates. It may subscribe without being a member. */
   forwarder: PeerName | null = null;
-  /** Called for each update that is received, after it has been logged. */
-  onArrival: InboxInit['onArrival'] = () => {};
   readonly #components: ExchangeComponents;
   readonly #delivery: Delivery;
   readonly #replicaSource: SnapshotSource;
@@ -110,7 +110,6 @@ export class Exchange {
   /** Signs an outgoing frame if the run requires signatures. */
   #signed = (_origin: OriginKey, frame: Uint8Array) => frame;
 
-  /** Registers protocol handlers, so it must be called before the network starts. */
   constructor(components: ExchangeComponents, init: ExchangeInit) {
     const { config, sendsReceipts, logBytes, onInvalid, onDuplicate, announce } = init;
     const { network, clock, identity, members, connector, swarm, reporter } = components;
@@ -149,7 +148,7 @@ export class Exchange {
       if (identity.isOfAnotherProcess(origin) && duplicates.record(publishedAtMs, clock.nowMs())) onDuplicate();
       if (identity.isFormer(origin)) swarm.recordOwn(samples);
       else swarm.recordPeer(peer, samples);
-      this.onArrival(origin, frame, bytes);
+      init.onArrival(origin, frame, bytes);
     };
     const plain = components.reader ?? new FrameReader(layout, unit);
     const guard = { run: manifestDigest(config.manifest), signer: network.signer };
@@ -197,6 +196,13 @@ export class Exchange {
       );
   }
 
+  /** Registers the protocol handlers. Call it before the network starts. */
+  start(): void {
+    this.source.start();
+    this.#replicaSource.start();
+    this.#delivery.start?.();
+  }
+
   /** The peers that this peer accuses of poisoning, or undefined if peers trust each other. */
   get accused(): readonly PeerName[] | undefined {
     return this.expulsions?.accused;
@@ -221,7 +227,7 @@ export class Exchange {
   }
 
   /** Logs the update of a finished round, if it has one, and sends it to the subscribers. */
-  endRound(frame: PublishedUpdate['frame']): void {
+  endRound(frame: PublishedFrame | null): void {
     const update = frame === null ? null : this.#publish(frame.sequence, frame.bytes);
     this.#delivery.roundEnded?.(update);
   }

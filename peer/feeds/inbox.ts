@@ -11,7 +11,7 @@ import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { FrameTimes } from '../progress/delay-meter.ts';
-import type { ArrivedFrame } from '../replica/replica-host.ts';
+import type { ArrivedFrame } from '../replica/update-frames.ts';
 
 export interface InboxComponents {
   readonly clock: Clock;

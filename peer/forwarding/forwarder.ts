@@ -52,11 +52,14 @@ export class Forwarder {
   readonly #publishers = new Map<PeerName, Publisher>();
   #isStopped = false;
 
-  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(components: ForwarderComponents, init: ForwarderInit) {
     this.#components = components;
     this.#init = init;
-    components.network.handle(FORWARD_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#components.network.handle(FORWARD_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
       void this.#serve(channel);
     });
   }

@@ -24,7 +24,7 @@ export class RelayForwarder {
   readonly #source: UpdateSource;
   readonly #forwarder: Forwarder;
 
-  /** Registers protocol handlers, so it must be called before the network starts. The key is the only access control. */
+  /** The network's key is the only access control. */
   constructor(
     { network, clock }: { network: Network; clock: Clock },
     budget: number,
@@ -41,6 +41,12 @@ export class RelayForwarder {
       { network, clock, source: this.#source },
       { budget, admits, onInvalid, fetch: (...args) => this.#fetch(...args) },
     );
+  }
+
+  /** Registers the protocol handlers. Call it before the network starts. */
+  start(): void {
+    this.#source.start();
+    this.#forwarder.start();
   }
 
   stop(): void {

@@ -14,7 +14,7 @@ export class BestWeights {
   }
 
   /** Keeps a copy of the evaluated shared sum if its validation loss is the lowest so far. */
-  offer(loss: number, swarmSamples: number, current = this.#sum.snapshot()): void {
+  offer(loss: number, swarmSamples: number, current: SumSnapshot): void {
     this.swarmSamples = swarmSamples;
     if (!(loss < this.#loss)) return;
     const values = this.#best?.values ?? new Int32Array(current.values.length);

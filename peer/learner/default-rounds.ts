@@ -1,20 +1,22 @@
 import { inlinePool } from '../../src/compute/job-pool.ts';
+import type { Delta } from '../../src/sum/delta.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { peerRandom } from '../../src/swarm-config.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
 import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import type { RoundConditions } from '../replica/replica-host.ts';
+import { ResidualAge } from '../replica/residual-age.ts';
 import { ClosingPasses, SLOW_LINK_HINT } from '../sync/closing/closing-passes.ts';
 import { LoopWeights } from '../sync/loop-weights.ts';
-import type { RoundReport } from '../sync/partition-sync.ts';
 import { PartitionSync } from '../sync/partition-sync.ts';
 import { streamingOf, streamPlanningOf, updatesPerPass } from '../sync/stream-settings.ts';
-import type { StreamedHost } from './hosted-learner.ts';
+import { UpdateEncoder } from '../sync/update-encoder.ts';
+import type { HostedLearner } from './hosted-learner.ts';
 import { LearnerSync } from './learner-sync.ts';
 import { matrixLayoutOf } from './matrix-layout.ts';
-import type { Rounds, RoundsComponents, RoundsInit } from './rounds.ts';
+import type { PeerComponents, Rounds, RoundsInit } from './rounds.ts';
 import { WeightTransfer } from './weight-transfer.ts';
 
 /** The closing passes may lengthen a run by this fraction. */
@@ -23,10 +25,10 @@ const CLOSING_SHARE = 0.05;
 const BUSY = { steps: 4, msPerParameter: 2e-3 };
 
 /** A learner's rounds under the default exchange, which it shares with own loops. */
-export class StreamedRounds implements Rounds {
+export class DefaultRounds implements Rounds {
   readonly engine: Engine;
   readonly isLockstep = false;
-  readonly #host: StreamedHost;
+  readonly #learner: HostedLearner;
   readonly #config: SwarmConfig;
   readonly #partitions: PartitionSync;
   readonly #sync: LearnerSync;
@@ -34,9 +36,10 @@ export class StreamedRounds implements Rounds {
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
 
-  constructor({ replica: host, ...components }: RoundsComponents<StreamedHost>, init: RoundsInit) {
+  constructor({ learner, ...components }: PeerComponents, init: RoundsInit) {
     const { network, clock } = components;
-    const { replica, pause } = host;
+    const { host, pause } = learner;
+    const { replica } = host;
     const layout = matrixLayoutOf(init.config.layout);
     const config = { ...init.config, exchange: { ...init.config.exchange, partitions: updatesPerPass(layout) } };
     const planning = {
@@ -48,10 +51,10 @@ export class StreamedRounds implements Rounds {
     };
     const status = () => ({ ...init.status(), ...this.#partitions.status });
     const engine = new Engine(
-      { ...components, replica, reader: replica, yieldThread: pause },
+      { ...components, replica: host, reader: host, yieldThread: pause },
       { ...init, config, planning, status },
     );
-    const weights = new LoopWeights({ replica: replica.core.replica, pool: inlinePool, start: null }, layout, null);
+    const weights = new LoopWeights({ replica, pool: inlinePool, start: null }, layout, null);
     const supervise = (task: Promise<void>) => this.#supervise(task);
     const { compression } = init;
     const progress = () => {
@@ -65,30 +68,32 @@ export class StreamedRounds implements Rounds {
         pace: 1,
       };
     };
+    const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
+    const guard = (delta: Delta) => learner.guard.checkHarm(delta);
+    const encoder = new UpdateEncoder({ host, pool: inlinePool, clock, random, guard, age: new ResidualAge() }, config);
     const partitions = new PartitionSync(
-      { network, clock, engine, replica, weights, supervise, progress },
+      { network, clock, engine, host, encoder, weights, pause, supervise, progress },
       { config, layout, batchSize: null, depth: 1 },
     );
     const transfer = new WeightTransfer(partitions, weights, layout);
     this.engine = engine;
-    this.#host = host;
+    this.#learner = learner;
     this.#config = config;
     this.#partitions = partitions;
-    this.#sync = new LearnerSync({ engine, clock, host, partitions, transfer, compression }, config);
-    this.#closing = new ClosingPasses(
-      { engine, clock, replica: replica.core.replica, pause, rule: partitions.rule, pool: inlinePool },
-      config,
-    );
+    this.#sync = new LearnerSync({ engine, clock, learner, partitions, transfer, compression }, config);
+    this.#closing = new ClosingPasses({ engine, clock, replica, pause, partitions, pool: inlinePool }, config);
   }
 
   async join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {
     const onStarted = () => {
-      this.#partitions.schedule.size = this.#host.traits.replicaSize;
+      this.#partitions.schedule.size = this.#learner.traits.replicaSize;
+      this.#learner.phase = this.#partitions.schedule;
       hooks.onStarted?.();
     };
+    this.#partitions.start();
     await this.engine.join({ ...hooks, onStarted }, signal);
-    this.#supervise(this.engine.rounds.run());
-    await this.#expel(this.#partitions.planFirst());
+    this.#supervise(this.engine.rounds.run(this.#partitions.flusher));
+    await this.#learner.expel(this.#partitions.planFirst());
   }
 
   async train({ isOver, signal }: Omit<WaitOptions, 'isBlocked'>): Promise<void> {
@@ -98,9 +103,8 @@ export class StreamedRounds implements Rounds {
       await rounds.wait({ isBlocked: () => false, isOver: () => failure.aborted || isOver(), signal }),
     );
     failure.throwIfAborted();
-    await this.#detectPoisoning(await this.#sync.round());
+    await this.#sync.round();
     await checkpoints.saveIfDue();
-    await this.#expel(this.#partitions.planNext(false));
   }
 
   async finish(options: FinishOptions): Promise<Completeness> {
@@ -110,18 +114,18 @@ export class StreamedRounds implements Rounds {
     if (isClosing) {
       this.#partitions.planLast({ lastSteps: 0, isRunOver: true });
       await this.#sync.flush();
-      this.#partitions.stopRecording();
+      this.#partitions.stop();
     }
-    const afterClosing = isClosing && !this.#partitions.schedule.isPrivate ? () => this.#close(signal) : undefined;
+    const close = isClosing ? () => this.#close(signal) : undefined;
     const busyMs = BUSY.steps * this.engine.planner.stepMs + BUSY.msPerParameter * this.#config.layout.size;
-    const completeness = await this.engine.finish({ ...options, signal, busyMs, afterClosing });
+    const completeness = await this.engine.finish({ ...options, signal, busyMs, close });
     this.#failure.signal.throwIfAborted();
     return completeness;
   }
 
   resume(): void {
     this.engine.resume();
-    this.#supervise(this.engine.rounds.run());
+    this.#supervise(this.engine.rounds.run(this.#partitions.flusher));
   }
 
   async leave(reason: FinishReason | null): Promise<Completeness> {
@@ -133,27 +137,12 @@ export class StreamedRounds implements Rounds {
 
   async #close(signal: AbortSignal): Promise<void> {
     const { node, planner, steps } = this.engine;
+    await this.#partitions.flusher.close(signal);
+    if (this.#partitions.schedule.isPrivate) return;
     // The others wait for a finishing peer for as long as its updates move, but not for one that still trains.
     node.enter('finishing');
     const limitMs = node.metrics.counters.localSteps === 0 ? 0 : CLOSING_SHARE * steps * planner.stepMs;
     await this.#sync.guarded(() => this.#closing.run(limitMs, SLOW_LINK_HINT, signal));
-  }
-
-  async #detectPoisoning({ loss, localSteps }: RoundReport): Promise<void> {
-    const {
-      core: { detector },
-      mutex,
-    } = this.#host.replica;
-    if (detector?.onRoundEnd({ loss, samples: localSteps * this.#config.batchSize }))
-      this.engine.node.exchange.expulsions!.accuse(await mutex.run(() => detector.findHarmful()));
-  }
-
-  async #expel({ expelled = [], members }: RoundConditions): Promise<void> {
-    const {
-      core: { detector },
-      mutex,
-    } = this.#host.replica;
-    if (detector !== null) await mutex.run(() => detector.expel(expelled, members));
   }
 
   #supervise(task: Promise<void>): void {

@@ -5,7 +5,7 @@ import type { Members } from '../membership/members.ts';
 import { CompressionSchedule } from './compression-schedule.ts';
 import { evaluationInterval } from './evaluation-interval.ts';
 import type { EvaluationScope } from './learner.ts';
-import type { ReplicaScores } from './learner-host.ts';
+import type { ReplicaScores } from './learner-runner.ts';
 
 /** If another peer confirms the target, this peer evaluates early, once this fraction of the interval has passed. */
 const EAGER_SHARE = 0.25;

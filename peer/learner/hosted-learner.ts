@@ -1,70 +1,75 @@
 import { inlinePool } from '../../src/compute/job-pool.ts';
-import type { Delta } from '../../src/sum/delta.ts';
 import { requireRange } from '../../src/sum/fixed-point.ts';
-import type { OriginKey } from '../../src/sum/origin.ts';
-import type { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
+import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
-import { runAtOnce } from '../../src/support/sliced-task.ts';
+import { Mutex } from '../../src/support/mutex.ts';
 import { copyOfBytes } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
-import { peerRandom } from '../../src/swarm-config.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint.ts';
-import type { OwnShard } from '../membership/shard-assignment.ts';
+import type { RoundConditions } from '../engine/round-driver.ts';
+import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';
 import { createPoisoningDetector } from '../replica/guards/poisoning-detector.ts';
 import { UpdateGuard } from '../replica/guards/update-guard.ts';
-import type { LearnerInfo } from '../replica/replica-host.ts';
-import type { ClientState, ReplicaClient, StreamedReplicaComponents } from '../sync/streamed-replica.ts';
-import { StreamedReplica } from '../sync/streamed-replica.ts';
+import type { LearnerInfo, ReplicaClient } from '../replica/replica-client.ts';
+import type { ReplicaHostComponents } from '../replica/replica-host.ts';
+import { ReplicaHost } from '../replica/replica-host.ts';
+import type { ClientState } from '../replica/replica-snapshots.ts';
 import { BestWeights } from './best-weights.ts';
-import type { EvaluationScope } from './learner.ts';
-import type { ModelHost, ReplicaScores, SavedModel, SumState } from './learner-host.ts';
-import type { SendCall } from './learner-link.ts';
-import { LearnerLink } from './learner-link.ts';
-import type { LearnerTraits } from './learner-runner.ts';
-import type { LearnerSetup } from './learner-setup.ts';
-import type { SharedCopy } from './streamed/own-weights.ts';
+import type { EvaluationScope, LearnerSetup } from './learner.ts';
+import type { LearnerMethod, ResultOf, SendCall } from './learner-calls.ts';
+import type { LearnerRunner, LearnerTraits, ReplicaScores } from './learner-runner.ts';
+import type { SharedCopy } from './local-weights.ts';
 
-export interface StreamedHostComponents
-  extends Pick<StreamedReplicaComponents, 'clock' | 'reader' | 'createReplica' | 'onPublished' | 'pause'> {
+/** The result of saving a peer's `.mur` model file. */
+export interface SavedModel {
+  /** The path of the file, or null if no file was requested or writing failed. */
+  readonly file: string | null;
+  readonly replicaBytes: number;
+  /** The reason why writing failed. */
+  readonly problem?: string;
+}
+
+export interface HostedLearnerComponents
+  extends Pick<ReplicaHostComponents, 'clock' | 'reader' | 'createReplica' | 'onPublished' | 'pause'>,
+    Pick<ReplicaClient, 'prepare'> {
   readonly send: SendCall;
-  /** See `ReplicaHost.prepare`. */
-  readonly prepare?: () => Promise<void>;
   /** Stores the contents of a model file. If omitted, the model is not saved. */
   readonly storeModel?: (bytes: Uint8Array) => Promise<SavedModel>;
 }
 
-export interface StreamedHostInit extends Pick<LearnerSetup, 'config' | 'start'> {
+export interface HostedLearnerInit extends Pick<LearnerSetup, 'config' | 'start'> {
   readonly origin: OriginKey;
-  readonly shard: OwnShard;
 }
 
-/** Hosts a learner's replica under the default exchange. The replica stays on the network thread, wherever the learner runs. */
-export class StreamedHost implements ModelHost {
-  readonly replica: StreamedReplica;
-  readonly learner: LearnerLink;
+/** A learner as its peer sees it: its replica, which stays on the network thread, and calls to wherever it runs. */
+export class HostedLearner {
+  readonly host: ReplicaHost;
   readonly pause: () => Promise<void>;
-  readonly #components: StreamedHostComponents;
+  /** While the peer fine-tunes in private, its residual counts as part of its model. */
+  phase: { readonly isPrivate: boolean } = { isPrivate: false };
+  readonly #components: HostedLearnerComponents;
   readonly #config: SwarmConfig;
   readonly #best: BestWeights;
+  readonly #calls = new Mutex();
   #started: { readonly traits: LearnerTraits; readonly guard: UpdateGuard } | null = null;
+  /** The interval of `Learner.sharedRefreshes` in which the learner last got the shared sum. */
+  #refreshedIn = -1;
 
-  constructor(components: StreamedHostComponents, init: StreamedHostInit) {
+  constructor(components: HostedLearnerComponents, init: HostedLearnerInit) {
     const client: ReplicaClient = {
       prepare: async () => components.prepare?.(),
       start: (checkpoint) => this.#start(checkpoint),
       state: () => this.#state(),
     };
-    const guard = { check: (delta: Delta) => this.guard.checkHarm(delta) };
-    const random = peerRandom(init.config.seed, init.shard.known ?? 0).fork('selection');
-    this.replica = new StreamedReplica(
-      { ...components, client, guard, pool: inlinePool, createSpool: () => new MemorySpool() },
-      { ...init, random, measuresResidual: true },
+    this.host = new ReplicaHost(
+      { ...components, client, pool: inlinePool, createSpool: () => new MemorySpool() },
+      init,
     );
-    this.learner = new LearnerLink(components.send);
     this.pause = components.pause;
     this.#components = components;
     this.#config = init.config;
-    this.#best = new BestWeights(this.#sum);
+    this.#best = new BestWeights(this.host.replica.sum);
   }
 
   /** Available once the replica has started. */
@@ -77,78 +82,104 @@ export class StreamedHost implements ModelHost {
     return this.#started!.guard;
   }
 
-  readShared(): Promise<SharedCopy> {
-    return this.replica.mutex.run(() => ({ sum: this.#sum.values.slice(), offset: this.#copyOffset() }));
+  /** Calls the learner's `LearnerRunner`. Calls run one at a time, in order. */
+  call<Method extends LearnerMethod>(
+    method: Method,
+    ...[argument]: Parameters<LearnerRunner[Method]>
+  ): Promise<ResultOf<Method>> {
+    return this.#calls.run(() => this.#components.send({ method, argument })) as Promise<ResultOf<Method>>;
+  }
+
+  /** Returns a copy of the shared sum if the learner needs a fresh one at this point of the compression schedule. */
+  async sharedIfDue(progress: number): Promise<SharedCopy | null> {
+    const { sharedRefreshes } = this.traits;
+    if (sharedRefreshes !== null) {
+      const interval = Math.floor(progress * sharedRefreshes);
+      if (interval <= this.#refreshedIn) return null;
+      this.#refreshedIn = interval;
+    }
+    return this.#readShared();
+  }
+
+  /** Discards the unpublished steps after a divergence, and returns its cause. Rethrows any other error, or a repeated one. */
+  async recover(error: unknown): Promise<string> {
+    if (!isFailure(error) || error.failure.code !== 'TRAINING_DIVERGED') throw error;
+    this.host.replica.discardResidual();
+    await this.call('reset');
+    if (!this.guard.rejected(error)) throw error;
+    return error.failure.problem;
+  }
+
+  /** Returns the peers whose updates harm the model, or null unless the poisoning detector is due after this round. */
+  async findHarmful(loss: number, samples: number): Promise<readonly PeerName[] | null> {
+    const { detector, mutex } = this.host;
+    return detector?.onRoundEnd({ loss, samples }) ? mutex.run(() => detector.findHarmful()) : null;
+  }
+
+  /** Undoes the recent updates of the peers that have been expelled. */
+  async expel({ expelled, members }: RoundConditions): Promise<void> {
+    const { detector, mutex } = this.host;
+    if (detector !== null) await mutex.run(() => detector.expel(expelled, members));
   }
 
   /** Scores a copy of the shared sum, so that the exchange goes on meanwhile. */
   async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
-    const sum = this.#sum;
-    const { fingerprintHolds, ...scored } = await this.replica.mutex.run(() => ({
+    const { sum } = this.host.replica;
+    const { fingerprintHolds, ...scored } = await this.host.mutex.run(() => ({
       ...sum.snapshot(),
       values: sum.values.slice(),
       fingerprintHolds: sum.isConsistent(),
     }));
     requireRange(scored.values);
-    const scores = await this.learner.call('evaluate', {
-      shared: { sum: scored.values, offset: this.#copyOffset() },
-      scope,
-      swarmSamples,
-    });
+    const shared = { sum: scored.values, offset: this.#copyOffset() };
+    const scores = await this.call('evaluate', { shared, scope, swarmSamples });
     if (scope === 'subset') this.#best.offer(scores.loss, swarmSamples, scored);
     return { ...scores, fingerprintHolds };
   }
 
-  sumState(): Promise<SumState> {
-    return this.replica.mutex.run(() => ({
-      ...runAtOnce(this.replica.core.check()),
-      values: this.#sum.values.slice(),
-    }));
-  }
-
   async saveModel(): Promise<SavedModel> {
-    const bytes = await this.learner.call('save', await this.readShared());
+    const bytes = await this.call('save', await this.#readShared());
     return this.#components.storeModel?.(bytes) ?? { file: null, replicaBytes: bytes.length };
   }
 
+  /** Restores the best evaluated weights if the current ones are worse. Call it after a failure, just before saving. */
   async rollBack(): Promise<void> {
     const { swarmSamples } = this.#best;
-    const { loss } = await this.learner.call('evaluate', {
-      shared: await this.readShared(),
-      scope: 'subset',
-      swarmSamples,
-    });
-    await this.replica.mutex.run(() => this.#best.restoreIfBetterThan(loss));
+    const { loss } = await this.call('evaluate', { shared: await this.#readShared(), scope: 'subset', swarmSamples });
+    await this.host.mutex.run(() => this.#best.restoreIfBetterThan(loss));
   }
 
-  /** Does nothing, because the learner's thread belongs to the process. */
-  async stop(): Promise<void> {}
-
-  get #sum(): ReplicatedSum {
-    return this.replica.core.replica.sum;
+  #readShared(): Promise<SharedCopy> {
+    return this.host.mutex.run(() => ({ sum: this.host.replica.sum.values.slice(), offset: this.#copyOffset() }));
   }
 
   #copyOffset(): Float32Array | null {
-    return this.replica.isPrivate ? this.replica.core.replica.residual.slice() : null;
+    return this.phase.isPrivate ? this.host.replica.residual.slice() : null;
   }
 
   async #start(checkpoint: Checkpoint | null): Promise<LearnerInfo> {
-    const { core } = this.replica;
-    const saved = checkpoint && {
-      optimizer: copyOfBytes(checkpoint.optimizer),
-      drawn: checkpoint.progress.drawn,
-    };
-    const traits = await this.learner.call('start', saved);
-    const probe = traits.hasLossProbe ? this.learner.lossProbe() : null;
-    this.#started = { traits, guard: new UpdateGuard(core.replica, probe) };
-    if (this.#config.exchange.untrusted) core.detector = createPoisoningDetector(core.replica, probe);
+    const { host } = this;
+    const saved = checkpoint && { optimizer: copyOfBytes(checkpoint.optimizer), drawn: checkpoint.progress.drawn };
+    const traits = await this.call('start', saved);
+    const probe = traits.hasLossProbe ? this.#lossProbe() : null;
+    this.#started = { traits, guard: new UpdateGuard(host.replica, probe) };
+    if (this.#config.exchange.untrusted) host.detector = createPoisoningDetector(host.replica, probe);
     return traits.info;
   }
 
   async #state(): Promise<ClientState> {
     // An unreadable checkpoint must never replace a good one.
-    requireRange(this.#sum.values);
-    const { optimizer, drawn } = await this.learner.call('state');
+    requireRange(this.host.replica.sum.values);
+    const { optimizer, drawn } = await this.call('state');
     return { optimizer, progress: { round: 0, drawn, atMs: this.#components.clock.nowMs() } };
+  }
+
+  /** Returns a proxy for `Learner.lossProbe`. */
+  #lossProbe(): LossProbe {
+    const draw = (kind: keyof LossProbe) => (): BatchLosses => {
+      let calls = 0;
+      return (weights) => this.call('losses', { kind, draws: calls++ === 0, weights });
+    };
+    return { validation: draw('validation'), shard: draw('shard'), trials: draw('trials') };
   }
 }

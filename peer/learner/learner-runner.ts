@@ -1,5 +1,6 @@
 import type { Factors } from '../../protocols/variates/messages.ts';
-import type { Range } from '../../src/sum/delta.ts';
+import type { Scores } from '../../src/metrics.ts';
+import type { Delta, Range } from '../../src/sum/delta.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
@@ -9,41 +10,40 @@ import { peerRandom } from '../../src/swarm-config.ts';
 import { readFloats } from '../checkpoint/checkpoint.ts';
 import type { SiteShare } from '../membership/site-weights.ts';
 import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';
-import type { LearnerInfo } from '../replica/replica-host.ts';
+import type { LearnerInfo } from '../replica/replica-client.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
-import type { ReplicaPhase, ReplicaSize } from '../sync/replica-schedule.ts';
+import type { ReplicaSize } from '../sync/replica-schedule.ts';
 import { LINEAR_PEERS } from '../sync/rule/factors.ts';
 import type { SyncedTensor } from '../sync/synced-tensor.ts';
 import { GradientCorrector } from '../sync/variates/gradient-corrector.ts';
 import { HostWeightStore } from './host-weight-store.ts';
-import { type EvaluationScope, type Learner, type LocalRound, trainRound } from './learner.ts';
-import type { ReplicaScores } from './learner-host.ts';
-import { UNDESCRIBED_LEARNER, withDefaultScores } from './learner-host.ts';
-import type { LearnerSetup } from './learner-setup.ts';
+import type { EvaluationScope, Learner, LearnerSetup, LocalRound } from './learner.ts';
+import type { SharedCopy } from './local-weights.ts';
 import { LocalWeights } from './local-weights.ts';
-import { LookaheadBuffer } from './lookahead-buffer.ts';
 import { matrixLayoutOf } from './matrix-layout.ts';
-import type { SharedCopy } from './streamed/own-weights.ts';
-import { OwnWeights } from './streamed/own-weights.ts';
 import type { RowSample, WeightChanges, WeightStore } from './weight-store.ts';
 
 /** The number of rows of Muon's momentum that stand for a matrix. */
 const MOMENTUM_ROWS = 64;
 
+const UNDESCRIBED_LEARNER: LearnerInfo = { backend: 'custom', shardSamples: 0, testSamples: 0, dataDigest: null };
+
 /** What a peer needs to know about its learner. */
 export interface LearnerTraits {
   readonly info: LearnerInfo;
   readonly hasLossProbe: boolean;
+  readonly hasOnPublished: boolean;
+  readonly labelSkew: number;
   readonly replicaSize: ReplicaSize | null;
   /** See `Learner`. Null stands for every call. */
   readonly sharedRefreshes: number | null;
 }
 
 export interface StepsRequest
-  extends Pick<LocalRound, 'steps' | 'swarmSamples' | 'compressionProgress'>,
+  extends Pick<LocalRound, 'steps' | 'swarmSamples' | 'compressionProgress' | 'phase'>,
     WeightChanges {
-  readonly site: SiteShare;
-  readonly phase: ReplicaPhase;
+  /** The factor on the learning rate, or the peer's share of the swarm, from which the default exchange derives it. */
+  readonly scale: number | SiteShare;
   /** A copy of the shared sum, if the learner needs a fresh one. */
   readonly shared: SharedCopy | null;
   /** The correction of the gradients, if it has changed. */
@@ -70,6 +70,21 @@ export interface Upload {
   readonly momentum: ReadonlyMap<number, Float32Array>;
 }
 
+/** The result of evaluating the shared weights in the form in which they would be saved. */
+export interface ReplicaScores extends Scores {
+  /** The accuracy of the local weights. Null except in the final evaluation of a task that has an accuracy. */
+  readonly latentAccuracy: number | null;
+  /** The size that the model file would have, or null if the target does not limit it. */
+  readonly replicaBytes: number | null;
+  /** See `LearnerScores`. */
+  readonly isCompressed?: boolean | undefined;
+  /** Whether the whole test set was used. */
+  readonly whole: boolean;
+  readonly tookMs: number;
+  /** Whether the fingerprint of the shared sum matches the updates that were applied to it. */
+  readonly fingerprintHolds: boolean;
+}
+
 export interface LossRequest {
   readonly kind: keyof LossProbe;
   /** Whether to draw new minibatches. Otherwise the previous ones of this kind are used again. */
@@ -78,18 +93,19 @@ export interface LossRequest {
 }
 
 /**
- * The learner's side of the default exchange. It holds the weights and the optimizer state, and decides nothing. It may run
+ * The learner's side of every strategy. It holds the weights and the optimizer state, and decides nothing. It may run
  * in another thread, so each method takes one argument of plain data.
  */
 export class LearnerRunner {
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #batchSize: number;
-  readonly #weights: OwnWeights;
   readonly #variates: GradientCorrector;
   readonly #learner: Learner;
   readonly #store: WeightStore;
   readonly #batches = new Map<keyof LossProbe, BatchLosses>();
+  /** The latest copy of the shared sum that the peer has sent. */
+  #shared: SharedCopy;
   #drawn = 0;
 
   constructor(
@@ -97,61 +113,50 @@ export class LearnerRunner {
     clock: Pick<Clock, 'nowMs'>,
     shard: number,
   ) {
-    const weights = new OwnWeights(start, config);
-    if (!hasWeightStore?.(shard)) weights.readShared(weights.values);
     this.#clock = clock;
     this.#layout = matrixLayoutOf(config.layout);
     this.#batchSize = config.batchSize;
-    this.#weights = weights;
+    this.#shared = { sum: start, offset: null };
     this.#variates = new GradientCorrector(this.#layout, peerRandom(config.seed, shard).fork('variates'));
-    this.#learner = createLearner(
-      new LocalWeights(config.layout, weights, new LookaheadBuffer(1, weights), this.#variates),
-      shard,
-    );
+    const weights = new LocalWeights(config, this.#variates, () => this.#shared);
+    if (!hasWeightStore?.(shard)) weights.readShared(weights.values);
+    this.#learner = createLearner(weights, shard);
     this.#store = this.#learner.weightStore ?? new HostWeightStore(weights.values, this.#learner);
   }
 
   /** Restores the learner's part of a checkpoint, if there is one. Throws MESSAGE_INVALID. */
   async start(saved: { readonly optimizer: Uint8Array; readonly drawn: number } | null): Promise<LearnerTraits> {
-    const { info = UNDESCRIBED_LEARNER, lossProbe, sharedRefreshes = null, replicaSize = null } = this.#learner;
+    const {
+      info = UNDESCRIBED_LEARNER,
+      lossProbe,
+      labelSkew = 0,
+      sharedRefreshes = null,
+      replicaSize = null,
+    } = this.#learner;
     if (saved !== null) {
       await this.#store.restoreState((vectors) => runAtOnce(readFloats('optimizer', saved.optimizer, vectors)));
       this.#drawn = saved.drawn;
       this.#learner.skipSamples?.(saved.drawn);
     }
-    return { info, hasLossProbe: lossProbe !== undefined, sharedRefreshes, replicaSize };
+    const hasOnPublished = this.#learner.onPublished !== undefined;
+    return { info, hasLossProbe: lossProbe !== undefined, hasOnPublished, labelSkew, sharedRefreshes, replicaSize };
   }
 
-  async train({
-    steps,
-    swarmSamples,
-    compressionProgress,
-    site,
-    phase,
-    shared,
-    correction,
-    synced,
-    ...changes
-  }: StepsRequest): Promise<StepsResult> {
+  async train({ replaced, added, scale, shared, correction, synced, ...round }: StepsRequest): Promise<StepsResult> {
     const learner = this.#learner;
-    const weights = this.#weights;
     const startMs = this.#clock.nowMs();
-    await this.#store.change(changes);
-    if (shared !== null) weights.shared = shared;
+    await this.#store.change({ replaced, added });
+    this.#shared = shared ?? this.#shared;
     if (correction !== null) {
       this.#variates.setCorrection(correction);
       await this.#store.setCorrection?.(this.#variates.correction);
     }
-    const loss = await trainRound(learner, {
-      steps,
-      swarmSamples,
-      compressionProgress,
-      phase,
-      ...learningRateScalesOf(learner.stepScaling ?? 'linear', site),
-    });
-    this.#drawn += steps * this.#batchSize;
+    await learner.deviceResidual?.syncToDevice();
+    const loss = await learner.train({ ...round, ...learningRateScalesOf(learner.stepScaling ?? 'linear', scale) });
+    await learner.deviceResidual?.syncToHost();
+    this.#drawn += round.steps * this.#batchSize;
     const { stepSize, upload } = await this.#read(synced);
-    return { loss, stepSize: stepSize / Math.sqrt(steps), upload, tookMs: this.#clock.nowMs() - startMs };
+    return { loss, stepSize: stepSize / Math.sqrt(round.steps), upload, tookMs: this.#clock.nowMs() - startMs };
   }
 
   /** Applies the changes, and returns all weights. */
@@ -163,6 +168,12 @@ export class LearnerRunner {
   /** See `GradientCorrector.factorize`. */
   async factorize(ranks: readonly number[]): Promise<Factors> {
     return this.#variates.factorize(ranks, await this.#store.readMeanGradient?.());
+  }
+
+  /** Tells the learner about an update of a pinned plan. */
+  async published(update: { delta: Delta; isSparse: boolean; masksMomentum: boolean }): Promise<void> {
+    if (update.masksMomentum) this.#learner.maskMomentum?.(update.delta);
+    await this.#learner.onPublished?.(update.delta, update.isSparse);
   }
 
   /** Clears the optimizer state and the mean gradient, after steps have been discarded. */
@@ -186,14 +197,20 @@ export class LearnerRunner {
     swarmSamples: number;
   }): Promise<Omit<ReplicaScores, 'fingerprintHolds'>> {
     const startMs = this.#clock.nowMs();
-    this.#weights.shared = shared;
+    this.#shared = shared;
     const scores = await this.#learner.evaluate(scope, swarmSamples);
-    return { ...withDefaultScores(scores, scope), tookMs: this.#clock.nowMs() - startMs };
+    return {
+      latentAccuracy: null,
+      replicaBytes: null,
+      whole: scope !== 'subset',
+      ...scores,
+      tookMs: this.#clock.nowMs() - startMs,
+    };
   }
 
   /** Returns the model file for this shared sum, or an empty array if the learner has no `save` method. */
   async save(shared: SharedCopy): Promise<Uint8Array> {
-    this.#weights.shared = shared;
+    this.#shared = shared;
     return (await this.#learner.save?.()) ?? new Uint8Array();
   }
 
@@ -229,12 +246,14 @@ export class LearnerRunner {
 
 /**
  * A scenario's learning rate is that of one optimizer on the batches of all peers. A normalized step on one peer's batch is
- * more noise and less signal than that, so it has to be longer. See ../README.md.
+ * more noise and less signal than that, so it has to be longer. See README.md.
  */
 function learningRateScalesOf(
   scaling: StepScaling,
-  { weight, peers }: SiteShare,
+  scale: StepsRequest['scale'],
 ): Pick<LocalRound, 'learningRateScale' | 'minLearningRateScale'> {
+  if (typeof scale === 'number') return { learningRateScale: scale };
+  const { weight, peers } = scale;
   return scaling === 'adaptive'
     ? { learningRateScale: weight * Math.min(peers, LINEAR_PEERS) ** (1 / 4) }
     : { learningRateScale: weight, minLearningRateScale: 1 / peers };

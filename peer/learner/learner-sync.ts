@@ -1,20 +1,18 @@
 import type { Factors } from '../../protocols/variates/messages.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import { isFailure } from '../../src/support/errors.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { PartitionSync, RoundReport } from '../sync/partition-sync.ts';
 import type { CompressionSchedule } from './compression-schedule.ts';
-import type { StreamedHost } from './hosted-learner.ts';
+import type { HostedLearner } from './hosted-learner.ts';
 import type { Upload } from './learner-runner.ts';
-import type { SharedCopy } from './streamed/own-weights.ts';
 import type { WeightTransfer } from './weight-transfer.ts';
 
 export interface LearnerSyncComponents {
   readonly engine: Engine;
   readonly clock: Clock;
-  readonly host: StreamedHost;
+  readonly learner: HostedLearner;
   readonly partitions: PartitionSync;
   readonly transfer: WeightTransfer;
   readonly compression: CompressionSchedule;
@@ -34,8 +32,6 @@ export class LearnerSync {
   readonly #config: SwarmConfig;
   /** The correction of the gradients that the learner has yet to get. */
   #correction: Factors | null = null;
-  /** The interval of `Learner.sharedRefreshes` in which the learner last got the shared sum. */
-  #refreshedIn = -1;
   #copyMs = 0;
   #hasWarned = false;
 
@@ -45,56 +41,54 @@ export class LearnerSync {
   }
 
   /** Trains and publishes the planned round. Throws TRAINING_DIVERGED if this peer must stop training. */
-  async round(): Promise<RoundReport> {
-    const { host, partitions, transfer } = this.#components;
+  async round(): Promise<void> {
+    const { engine, learner, partitions, transfer } = this.#components;
     const { report, stepSize, upload } = await this.#takeSteps();
     const { loss, localSteps } = report;
+    const samples = localSteps * this.#config.batchSize;
     const isUploaded = await this.guarded(async () => {
-      await host.guard.checkLoss(loss, localSteps * this.#config.batchSize);
+      await learner.guard.checkLoss(loss, samples);
       requireFinite(stepSize);
-      host.guard.checkStep(stepSize);
+      learner.guard.checkStep(stepSize);
       this.#copying(() => transfer.upload(upload, localSteps));
+      return true;
     });
-    partitions.advance(localSteps);
-    partitions.copied(this.#copyMs);
+    engine.rounds.copied(this.#copyMs, partitions.partition?.count ?? 1);
     this.#copyMs = 0;
-    partitions.endRound(report);
-    const isPublished = await this.guarded(() => partitions.publish());
-    if (isUploaded && isPublished) host.guard.accepted();
+    const committed = await this.guarded(() => partitions.commit(report));
+    if (isUploaded && committed) learner.guard.accepted();
     await this.#updateVariates();
     this.#warnIfUncorrected();
-    return report;
+    const harmful = await learner.findHarmful(loss, samples);
+    if (harmful !== null) engine.node.exchange.expulsions!.accuse(harmful);
+    await learner.expel(committed ?? partitions.planNext(false));
   }
 
   /** Adds the steps that no round has synced yet to the residual. A sync of the whole model must have been planned. */
   async flush(): Promise<void> {
-    const { host, transfer } = this.#components;
-    const upload = await host.learner.call('readAll', { replaced: transfer.download(), added: transfer.collect() });
+    const { learner, transfer } = this.#components;
+    const upload = await learner.call('readAll', { replaced: transfer.download(), added: transfer.collect() });
     await this.guarded(async () => transfer.upload(upload, 0));
   }
 
   /**
-   * Runs an action, and returns whether it succeeded. If it finds that training has diverged, everything that is unpublished
-   * is discarded. Throws TRAINING_DIVERGED if that keeps happening.
+   * Returns the result of an action. If that finds that training has diverged, everything that is unpublished is discarded,
+   * and the result is null. Throws TRAINING_DIVERGED if that keeps happening.
    */
-  async guarded(action: () => Promise<unknown>): Promise<boolean> {
-    const { engine, host, transfer } = this.#components;
+  async guarded<T>(action: () => Promise<T>): Promise<T | null> {
+    const { engine, learner, transfer } = this.#components;
     try {
-      await action();
-      return true;
+      return await action();
     } catch (error) {
-      if (!isFailure(error) || error.failure.code !== 'TRAINING_DIVERGED') throw error;
-      host.replica.core.discardResidual();
+      const problem = await learner.recover(error);
       transfer.revert();
-      await host.learner.call('reset');
-      if (!host.guard.rejected(error)) throw error;
-      engine.node.reporter.discarded(engine.node.shard.number, error.failure.problem);
-      return false;
+      engine.node.reporter.discarded(engine.node.shard.number, problem);
+      return null;
     }
   }
 
   async #takeSteps(): Promise<TakenSteps> {
-    const { engine, clock, host, partitions, transfer, compression } = this.#components;
+    const { engine, clock, learner, partitions, transfer, compression } = this.#components;
     const { batchSize, limits, layout } = this.#config;
     const { steps: plannedSteps, collectSteps, partition } = partitions.next;
     const members = engine.node.split.contributing();
@@ -107,7 +101,7 @@ export class LearnerSync {
       const steps = Math.min(collectSteps, localSteps - taken);
       const swarmSamples = firstSamples + taken * members * batchSize;
       const compressionProgress = compression.progress(swarmSamples);
-      const shared = await this.#sharedIfDue(compressionProgress);
+      const shared = await learner.sharedIfDue(compressionProgress);
       const changes = this.#copying(() => ({ replaced: transfer.download(), added: transfer.collect() }));
       const synced = taken + steps < localSteps ? null : (partition ?? { low: 0, high: layout.size });
       const { isMixed, isDense } = partitions.schedule;
@@ -117,13 +111,13 @@ export class LearnerSync {
         steps,
         swarmSamples,
         compressionProgress,
-        site: engine.node.sites.share(members),
+        scale: engine.node.sites.share(members),
         shared,
         synced,
         correction: this.#correction,
       };
       const calledMs = clock.nowMs();
-      const { loss, tookMs, upload, ...result } = await host.learner.call('train', request);
+      const { loss, tookMs, upload, ...result } = await learner.call('train', request);
       this.#correction = null;
       report.loss += (loss * steps) / localSteps;
       report.computeMs += tookMs;
@@ -135,26 +129,15 @@ export class LearnerSync {
     }
   }
 
-  async #sharedIfDue(progress: number): Promise<SharedCopy | null> {
-    const { host } = this.#components;
-    const { sharedRefreshes } = host.traits;
-    if (sharedRefreshes !== null) {
-      const interval = Math.floor(progress * sharedRefreshes);
-      if (interval <= this.#refreshedIn) return null;
-      this.#refreshedIn = interval;
-    }
-    return host.readShared();
-  }
-
   async #updateVariates(): Promise<void> {
     const {
-      host,
+      learner,
       partitions: { variates },
     } = this.#components;
     if (variates === null) return;
     const { announce, correction } = variates.takeOrders();
     if (correction) this.#correction = { ranks: correction, values: variates.correction };
-    if (announce) variates.upload((await host.learner.call('factorize', announce)).values, 0, announce);
+    if (announce) variates.upload((await learner.call('factorize', announce)).values, 0, announce);
   }
 
   #warnIfUncorrected(): void {

@@ -1,8 +1,9 @@
 import type { Scores } from '../../src/metrics.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { LossProbe } from '../replica/guards/loss-probe.ts';
-import type { LearnerInfo } from '../replica/replica-host.ts';
+import type { LearnerInfo } from '../replica/replica-client.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
 import type { ReplicaPhase, ReplicaSize } from '../sync/replica-schedule.ts';
 import type { LocalWeights } from './local-weights.ts';
@@ -61,6 +62,8 @@ export interface Learner {
    * @param isSparse Whether the update is a top-k update with a density of at most 0.5.
    */
   onPublished?(delta: Delta, isSparse: boolean): Promise<void>;
+  /** Clears the momentum of the entries in a sparse update of a pinned plan, so that they are not pushed twice. */
+  maskMomentum?(delta: Delta): void;
   /** Measures losses so that the peer can detect harmful updates. Required if `exchange.untrusted` is set. */
   readonly lossProbe?: LossProbe;
   /** Set this if the learner keeps its weights on a device under the default exchange, instead of in `LocalWeights`. */
@@ -71,6 +74,16 @@ export interface Learner {
 
 /** Creates the learner of one peer. `shard` is the index of the data shard that the peer trains on. */
 export type CreateLearner = (weights: LocalWeights, shard: number) => Learner;
+
+/** Everything that the peers of a learner's run have in common. */
+export interface LearnerSetup {
+  readonly config: SwarmConfig;
+  /** The initial weights in fixed point. Not modified. */
+  readonly start: Int32Array;
+  readonly createLearner: CreateLearner;
+  /** Whether the learner of a shard will have a `weightStore`. Its weights then take no host memory. */
+  readonly hasWeightStore?: (shard: number) => boolean;
+}
 
 /** The parameters of one call to `Learner.train`. */
 export interface LocalRound {
@@ -115,9 +128,9 @@ export interface LearnerScores extends Scores {
   readonly isCompressed?: boolean | undefined;
 }
 
-/** A residual that is kept in GPU memory during `Learner.train`. */
+/** Weights that are kept in GPU memory during `Learner.train`. */
 export interface DeviceResidual {
-  /** Copies the residual and the optimizer state from host memory to the device, before `train`. */
+  /** Copies the weights and the optimizer state from host memory to the device, before `train`. */
   syncToDevice(): Promise<void>;
   /** Copies them back, after `train`. */
   syncToHost(): Promise<void>;
@@ -126,12 +139,4 @@ export interface DeviceResidual {
   entries(fallback: any, random: Random): unknown;
   /** @deprecated Never called. */
   assertSynced(): void;
-}
-
-/** Runs a learner's steps, and returns their mean loss. */
-export async function trainRound(learner: Learner, round: LocalRound): Promise<number> {
-  await learner.deviceResidual?.syncToDevice();
-  const loss = await learner.train(round);
-  await learner.deviceResidual?.syncToHost();
-  return loss;
 }

@@ -1,44 +1,87 @@
-import { addScaled } from '../../src/compute/vectors.ts';
+import { writeFloats } from '../../src/compute/simd/elementwise.ts';
+import { addScaled, type UnprunedIndices } from '../../src/compute/vectors.ts';
+import { type Fingerprint, LinearHash } from '../../src/sum/fingerprint.ts';
+import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { GradientCorrector } from '../sync/variates/gradient-corrector.ts';
-import type { LookaheadBuffer } from './lookahead-buffer.ts';
-import { writeLocalWeights } from './lookahead-buffer.ts';
+
+/** A copy of the shared sum, and of what a peer has added to it in private. */
+export interface SharedCopy {
+  readonly sum: Int32Array;
+  readonly offset: Float32Array | null;
+}
+
+/** An optimizer that subtracts its step from `weights` in place. */
+interface FusedOptimizer<Input> {
+  step(input: Input, weights: Float32Array, kept: UnprunedIndices): void;
+  readonly latest?: Float32Array;
+}
+
+/** The weights in the form of a replica whose shared sum is zero, and whose residual holds them. */
+interface ReplicaView extends Pick<LocalWeights, 'readShared' | 'fingerprint'> {
+  readonly size: number;
+  readonly unit: number;
+  readonly sum: { readonly values: Int32Array };
+  readonly residual: Float32Array;
+  applyStep<Input>(optimizer: FusedOptimizer<Input>, input: Input, kept?: UnprunedIndices): void;
+}
 
 /** A learner's access to the weights of its peer. Every array is a flat vector of `layout.size` elements. */
 export class LocalWeights {
   readonly layout: TensorLayout;
-  /** Low-level access for learners that fuse the optimizer step with the residual update. */
-  readonly replica: Replica;
-  readonly lookahead: LookaheadBuffer;
+  /** This peer's own weights. An optimizer may change them in place, instead of calling `applyStep`. */
+  readonly values: Float32Array;
+  /** @deprecated Use `values`. */
+  readonly lookahead: { readonly ahead: Float32Array; readonly factor: number; onStep(step: Float32Array): void };
+  readonly #config: SwarmConfig;
+  readonly #variates: GradientCorrector;
+  readonly #shared: () => SharedCopy;
+  #view: ReplicaView | undefined;
 
-  readonly #variates: GradientCorrector | null;
-
-  constructor(
-    layout: TensorLayout,
-    replica: Replica,
-    lookahead: LookaheadBuffer,
-    variates: GradientCorrector | null = null,
-  ) {
+  constructor(config: SwarmConfig, variates: GradientCorrector, shared: () => SharedCopy) {
+    this.layout = config.layout;
+    this.values = new Float32Array(config.layout.size);
+    this.lookahead = { ahead: this.values, factor: 1, onStep() {} };
+    this.#config = config;
     this.#variates = variates;
-    this.layout = layout;
-    this.replica = replica;
-    this.lookahead = lookahead;
+    this.#shared = shared;
+  }
+
+  /** @deprecated Use `values`. */
+  get replica(): ReplicaView {
+    this.#view ??= {
+      size: this.layout.size,
+      unit: this.#unit,
+      sum: { values: new Int32Array(this.layout.size) },
+      residual: this.values,
+      applyStep: (optimizer, input, kept = null) => optimizer.step(input, this.values, kept),
+      readShared: (into) => this.readShared(into),
+      fingerprint: () => this.fingerprint(),
+    };
+    return this.#view;
   }
 
   /** Whether control variates need the mean gradient at the moment. */
   get tracksGradients(): boolean {
-    return this.#variates?.isTracking ?? false;
+    return this.#variates.isTracking;
   }
 
   /** Writes this peer's own weights to `into`. Compute gradients at these weights. */
   readLocal(into: Float32Array): void {
-    writeLocalWeights(this.replica, this.lookahead, into, null);
+    into.set(this.values);
   }
 
   /** Writes the shared weights to `into`. They are identical on all peers that have applied the same updates. */
   readShared(into: Float32Array): void {
-    this.replica.readShared(into);
+    const { sum, offset } = this.#shared();
+    writeFloats(into, sum, this.#unit);
+    if (offset !== null) addScaled(into, offset, 1);
+  }
+
+  /** Returns a hash of the shared weights. */
+  fingerprint(): Fingerprint {
+    return new LinearHash(this.#config.seed).ofVector(this.#shared().sum);
   }
 
   /**
@@ -48,7 +91,7 @@ export class LocalWeights {
    * @param scale The factor by which the optimizer will multiply the gradient to clip it.
    */
   correctGradient(gradient: Float32Array, scale = 1): void {
-    this.#variates?.correct(gradient, scale);
+    this.#variates.correct(gradient, scale);
   }
 
   /**
@@ -56,7 +99,10 @@ export class LocalWeights {
    * reaches the shared weights when it is published.
    */
   applyStep(step: Float32Array): void {
-    this.replica.applyStep({ latest: step, step: (_, residual) => addScaled(residual, step, -1) }, null);
-    this.lookahead.onStep(step);
+    addScaled(this.values, step, -1);
+  }
+
+  get #unit(): number {
+    return fixedPointUnit(this.#config.exchange.latticeBits);
   }
 }

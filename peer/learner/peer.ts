@@ -2,29 +2,24 @@ import { manifestDigest } from '../../src/run-identity.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { requireSameRun } from '../checkpoint/saved-manifest.ts';
 import type { Engine, EngineInit } from '../engine/engine.ts';
-import type { Metrics } from '../engine/metrics.ts';
 import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
 import type { PeerReport } from '../events/events.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import type { Strategy } from '../strategies/strategy.ts';
-import { isSynchronous } from '../strategies/strategy.ts';
+import { strategyOf } from '../strategies/registry.ts';
+import { isPlanned, isSynchronous } from '../strategies/strategy.ts';
 import { CompressionSchedule } from './compression-schedule.ts';
-import { StreamedRounds } from './default-rounds.ts';
+import { DefaultRounds } from './default-rounds.ts';
 import { EvaluationPlan } from './evaluation-plan.ts';
-import { StreamedHost } from './hosted-learner.ts';
-import type { LearnerHost, ReplicaScores, SavedModel } from './learner-host.ts';
-import type { Rounds, RoundsComponents, RoundsInit } from './rounds.ts';
+import type { SavedModel } from './hosted-learner.ts';
+import type { ReplicaScores } from './learner-runner.ts';
+import { PinnedRounds } from './pinned-rounds.ts';
+import type { PeerComponents, Rounds, RoundsInit } from './rounds.ts';
 import { Scoreboard } from './scoreboard.ts';
 import { collectVotes } from './target-vote.ts';
 import { TrainingLoop } from './training-loop.ts';
-import { WholeRounds } from './whole/whole-rounds.ts';
-
-/** The replica is a `StreamedHost` if the run uses the default exchange. See `isPlanned`. */
-export type PeerComponents = RoundsComponents<StreamedHost | LearnerHost>;
 
 export interface PeerInit
   extends Pick<EngineInit, 'config' | 'shard' | 'identity' | 'join' | 'emit' | 'logBytes' | 'checkpointSeconds'> {
-  readonly strategy: Strategy;
   /** Abort this signal to stop the peer early. */
   readonly signal: AbortSignal;
 }
@@ -40,17 +35,16 @@ interface Outcome {
 export class Peer {
   readonly #components: PeerComponents;
   readonly #init: PeerInit;
-  readonly #engine: Engine;
+  readonly engine: Engine;
   readonly #loop: TrainingLoop;
   readonly #plan: EvaluationPlan;
   readonly #scoreboard: Scoreboard;
   readonly #overtime = new AbortController();
   readonly #rounds: Rounds;
 
-  /** Registers protocol handlers on the network. Nothing starts until `run` is called. */
   constructor(components: PeerComponents, init: PeerInit) {
-    const { replica } = components;
-    const { config, strategy, signal } = init;
+    const { config, signal } = init;
+    const strategy = strategyOf(config.exchange);
     const { exchange, manifest } = config;
     const compression = new CompressionSchedule(config);
     const common: RoundsInit = {
@@ -65,30 +59,20 @@ export class Peer {
         compressionStart: compression.earlyStart ?? undefined,
       }),
     };
-    const rounds =
-      replica instanceof StreamedHost
-        ? new StreamedRounds({ ...components, replica }, common)
-        : new WholeRounds({ ...components, replica }, common, strategy);
+    const rounds = isPlanned(strategy, exchange)
+      ? new DefaultRounds(components, common)
+      : new PinnedRounds(components, common, strategy);
     const { engine } = rounds;
     this.#rounds = rounds;
     this.#components = components;
     this.#init = init;
-    this.#engine = engine;
+    this.engine = engine;
     this.#plan = new EvaluationPlan(config, isSynchronous(strategy, exchange), compression);
     this.#scoreboard = new Scoreboard(engine.node.metrics, engine.node.reporter, config.target);
     this.#loop = new TrainingLoop(
-      { rounds, replica, plan: this.#plan, compression },
+      { rounds, learner: components.learner, plan: this.#plan, compression },
       { config, overtime: this.#overtime.signal, signal, onScores: (...args) => this.#scored(...args) },
     );
-  }
-
-  /** The components that hold the peer's counters and progress. */
-  get metrics(): Metrics {
-    return this.#engine.node.metrics;
-  }
-
-  get planner(): Engine['planner'] {
-    return this.#engine.planner;
   }
 
   /**
@@ -96,19 +80,19 @@ export class Peer {
    * method returns or throws. Throws TRAINING_DIVERGED and the errors of `Engine.join`.
    */
   async run(): Promise<PeerReport> {
-    const { clock, replica } = this.#components;
+    const { clock } = this.#components;
     const cancel = clock.after(this.#init.config.limits.seconds * 1000, () => this.#overtime.abort());
     try {
-      return await this.#engine.node.unlessDuplicate(this.#live());
+      return await this.engine.node.unlessDuplicate(this.#live());
     } finally {
       cancel();
-      await this.#engine.stop().finally(() => replica.stop());
+      await this.engine.stop();
     }
   }
 
   async #live(): Promise<PeerReport> {
     const { config, signal } = this.#init;
-    const { metrics, reporter, tasks } = this.#engine.node;
+    const { metrics, reporter, tasks } = this.engine.node;
     const end = AbortSignal.any([signal, this.#overtime.signal]);
     await this.#rounds.join({ onSettled: (shard) => this.#plan.begin(shard) }, end);
     tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
@@ -118,7 +102,7 @@ export class Peer {
     const rest = { ...completeness, file, replicaBytes, denseBytes, invalidMessages: reporter.invalidMessages };
     const { isCompressed } = scores;
     if (isCompressed === false) this.#warnOfUnfinishedCompression();
-    const sumState = await this.#components.replica.sumState();
+    const sumState = await this.#components.learner.host.sumState();
     const report = reportOf(metrics, scores, sumState, {
       ...rest,
       ...(isCompressed !== undefined && { isCompressed }),
@@ -129,7 +113,7 @@ export class Peer {
 
   /** The target applies to the saved model, so all peers resume training if the last updates made the model miss it. */
   async #train(): Promise<Outcome> {
-    const engine = this.#engine;
+    const engine = this.engine;
     const { signal } = this.#init;
     while (true) {
       const reason = await this.#loop.run();
@@ -143,7 +127,7 @@ export class Peer {
       const scores = await this.#evaluateFinal();
       // Other peers may hold a different model, so this one cannot speak for the swarm.
       if (completeness.cutOff) return { scores, completeness, saved: await this.#save() };
-      const holds = this.#plan.recordFinalScores(scores, this.metrics.swarm.samples());
+      const holds = this.#plan.recordFinalScores(scores, this.engine.node.metrics.swarm.samples());
       const isReached = await this.#vote(holds, reason === 'target');
       if (isReached) this.#scoreboard.converged(stopped);
       if (isReached || reason !== 'target') return { scores, completeness, saved: await this.#save() };
@@ -158,19 +142,19 @@ export class Peer {
 
   /** Evaluates the model in the form in which it would be saved. */
   async #evaluateFinal(): Promise<ReplicaScores> {
-    const swarmSamples = this.metrics.swarm.samples();
-    const scores = await this.#components.replica.evaluate('final', swarmSamples);
+    const swarmSamples = this.engine.node.metrics.swarm.samples();
+    const scores = await this.#components.learner.evaluate('final', swarmSamples);
     this.#scored(scores, swarmSamples);
     return scores;
   }
 
   /** Announces this peer's vote on the target, and returns the majority's result. */
   async #vote(holds: boolean, mayGoOn: boolean): Promise<boolean> {
-    const { node } = this.#engine;
+    const { node } = this.engine;
     const { members, inbox, swarm } = node.metrics;
     const { config, signal } = this.#init;
     const goesOn = !holds && mayGoOn;
-    if (goesOn) await this.#engine.renewOrigin();
+    if (goesOn) await this.engine.renewOrigin();
     node.enter(goesOn ? 'ready' : 'left');
     const verdict = () => this.#plan.verdict(members, inbox.taken.digest(), swarm.samples());
     const vote = { planned: config.peers, verdict, announce: () => node.announce(), signal };
@@ -179,15 +163,15 @@ export class Peer {
 
   /** Delivers the remaining valid updates, saves the last good state, and rethrows the error. The others keep training. */
   async #fail(error: unknown): Promise<never> {
-    const { replica } = this.#components;
-    const { isDuplicate, reporter } = this.#engine.node;
+    const { learner } = this.#components;
+    const { isDuplicate, reporter } = this.engine.node;
     // After an identity clash, the components have already stopped and the model file belongs to the other process.
     if (isDuplicate) throw error;
     if (isFailure(error, 'TRAINING_DIVERGED')) reporter.warn(error.code, `stopped training: ${error.message}`);
     // The failure may have broken the compute backend. Whatever else fails now, the first error is the one to report.
-    const steps = [() => this.#rounds.leave(null), () => this.#engine.checkpoints.saveNow(), () => replica.rollBack()];
+    const steps = [() => this.#rounds.leave(null), () => this.engine.checkpoints.saveNow(), () => learner.rollBack()];
     for (const step of steps) await step().catch(() => {});
-    const saved = await replica.saveModel().catch(() => null);
+    const saved = await learner.saveModel().catch(() => null);
     if (saved?.file) reporter.warn('LAST_GOOD_MODEL', `saved the last good model to ${saved.file}`);
     if (saved?.file && this.#init.config.compresses && !this.#scoreboard.isCompressed)
       this.#warnOfUnfinishedCompression();
@@ -196,23 +180,23 @@ export class Peer {
 
   #warnOfUnfinishedCompression(): void {
     const problem = 'training ended before the model had its density or size, so its file is larger';
-    this.#engine.node.reporter.warn('COMPRESSION_UNFINISHED', `${problem}; train longer, or use murmur shrink`);
+    this.engine.node.reporter.warn('COMPRESSION_UNFINISHED', `${problem}; train longer, or use murmur shrink`);
   }
 
   /** Announces the departure, and writes the final checkpoint and the model file. */
   async #save(): Promise<SavedModel> {
-    const { node } = this.#engine;
+    const { node } = this.engine;
     node.leave();
-    await this.#engine.checkpoints.saveNow();
-    const saved = await this.#components.replica.saveModel();
+    await this.engine.checkpoints.saveNow();
+    const saved = await this.#components.learner.saveModel();
     if (saved.problem !== undefined) node.reporter.warn('REPLICA_NOT_WRITTEN', saved.problem);
     return saved;
   }
 
   #scored(scores: ReplicaScores, swarmSamples: number): void {
     this.#scoreboard.scored(scores, swarmSamples);
-    this.#engine.heal(scores);
+    this.engine.heal(scores);
     // Announce the result now, because other peers are waiting for confirmation of the target.
-    if (scores.whole) this.#engine.node.announce();
+    if (scores.whole) this.engine.node.announce();
   }
 }

@@ -4,8 +4,9 @@ import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import type { CompressionSchedule } from './compression-schedule.ts';
+import type { HostedLearner } from './hosted-learner.ts';
 
-/** How a learner's steps reach the other peers: by the default exchange, or in the whole rounds of a pinned plan or a baseline. */
+/** How a learner's steps reach the other peers: by the default exchange, or in the fixed rounds of a pinned plan or a baseline. */
 export interface Rounds {
   readonly engine: Engine;
   /** Whether all peers currently hold identical weights after each round. */
@@ -22,9 +23,9 @@ export interface Rounds {
   leave(reason: FinishReason | null): Promise<Completeness>;
 }
 
-export interface RoundsComponents<Host>
-  extends Omit<EngineComponents, 'replica' | 'allocate' | 'pause' | 'yieldThread'> {
-  readonly replica: Host;
+export interface PeerComponents
+  extends Omit<EngineComponents, 'replica' | 'reader' | 'allocate' | 'pause' | 'yieldThread'> {
+  readonly learner: HostedLearner;
 }
 
 export interface RoundsInit extends Omit<EngineInit, 'planning'> {

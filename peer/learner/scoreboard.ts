@@ -1,7 +1,7 @@
 import type { Target } from '../../src/metrics.ts';
 import { type Metrics, progressOf, reportedScores } from '../engine/metrics.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
-import type { ReplicaScores } from './learner-host.ts';
+import type { ReplicaScores } from './learner-runner.ts';
 
 /** The time and the counters at which this peer saw the swarm reach its target. */
 export interface Milestone {

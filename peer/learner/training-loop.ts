@@ -3,12 +3,13 @@ import type { FinishReason } from '../engine/completion.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { CompressionSchedule } from './compression-schedule.ts';
 import type { EvaluationPlan } from './evaluation-plan.ts';
-import type { ModelHost, ReplicaScores } from './learner-host.ts';
+import type { HostedLearner } from './hosted-learner.ts';
+import type { ReplicaScores } from './learner-runner.ts';
 import type { Rounds } from './rounds.ts';
 
 export interface TrainingLoopComponents {
   readonly rounds: Rounds;
-  readonly replica: ModelHost;
+  readonly learner: HostedLearner;
   readonly plan: EvaluationPlan;
   readonly compression: CompressionSchedule;
 }
@@ -71,7 +72,7 @@ export class TrainingLoop {
   }
 
   async #evaluate(): Promise<void> {
-    const { rounds, plan, replica, compression } = this.#components;
+    const { rounds, plan, learner, compression } = this.#components;
     const { engine, isLockstep } = rounds;
     const { swarm, counters } = engine.node.metrics;
     // Peers in lockstep evaluate identical weights, so they need no vote unless they compress them. A peer that stopped
@@ -79,7 +80,7 @@ export class TrainingLoop {
     if (isLockstep && engine.rounds.hasUnapplied) await engine.rounds.absorb();
     const swarmSamples = swarm.samples();
     const { earlyStart } = compression;
-    const scores = await plan.evaluate(swarmSamples, (scope) => replica.evaluate(scope, swarmSamples));
+    const scores = await plan.evaluate(swarmSamples, (scope) => learner.evaluate(scope, swarmSamples));
     const isAgreed = isLockstep && !this.#init.config.compresses && plan.confirmedAtSamples === swarmSamples;
     if (isAgreed) this.#agreedAtRound = counters.rounds;
     for (const score of scores) this.#init.onScores(score, swarmSamples);

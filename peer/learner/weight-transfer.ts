@@ -25,13 +25,12 @@ export class WeightTransfer {
     this.#layout = layout;
   }
 
-  /** Begins the planned sync, and adds the learner's change to the residual. Throws TRAINING_DIVERGED. */
+  /** Adds the learner's change in the planned range to the residual. Throws TRAINING_DIVERGED. */
   upload({ values, scaling, mask, momentum }: Upload, steps: number): void {
     const sync = this.#sync;
-    sync.begin(steps, scaling);
     this.#isDownloadDue = true;
     for (const [tensor, rows] of momentum) sync.rule.setGradient(tensor, rows);
-    runAtOnce(sync.rule.upload(values, sync.range.low));
+    runAtOnce(sync.upload(values, sync.next.partition?.low ?? 0, { steps, scaling }));
     if (mask === null) return;
     // Earlier steps of the pruned entries are no longer worth their bits.
     const residual = this.#weights.residual(sync.range);
@@ -53,7 +52,7 @@ export class WeightTransfer {
     this.#isDownloadDue = false;
     const { low, high } = this.#sync.range;
     const values = new Float32Array(high - low);
-    runAtOnce(this.#sync.rule.handOut({ low, high }, { values, isCorrection: false }));
+    runAtOnce(this.#sync.download({ low, high }, { values, isCorrection: false }));
     return { offset: low, values };
   }
 

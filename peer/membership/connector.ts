@@ -56,7 +56,6 @@ export class Connector {
   /** Dials peers that are known but not connected. */
   readonly dialer: Dialer;
 
-  /** Registers a connection listener, so it must be called before the network starts. */
   constructor(components: { network: Network; hello: Hello; clock: Clock; members: Members }, init: ConnectorInit) {
     this.#network = components.network;
     this.#hello = components.hello;
@@ -70,6 +69,11 @@ export class Connector {
       onOutOfReach: (peer) => init.dialsAll && init.onOutOfReach(peer),
       bans: (peer) => this.#peerBans.isBanned(peer),
     });
+  }
+
+  /** Listens for connections. Call it before the network starts. */
+  start(): void {
+    this.dialer.start();
     this.#network.onConnection((peer, connected) => {
       if (!connected) this.#forget(peer);
       else if (this.#peerBans.recordConnection(peer)) this.#ban(peer);

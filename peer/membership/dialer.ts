@@ -53,14 +53,17 @@ export class Dialer {
   /** Peers that have already been reported as alive but unreachable. */
   readonly #outOfReach = new Set<PeerName>();
 
-  /** Registers a connection listener, so it must be called before the network starts. */
   constructor({ network, clock, members }: DialerComponents, init: DialerInit) {
     this.#network = network;
     this.#clock = clock;
     this.#members = members;
     this.#init = init;
     this.#tasks = new PeriodicTasks(clock);
-    network.onConnection((peer, connected) => {
+  }
+
+  /** Listens for connections. Call it before the network starts. */
+  start(): void {
+    this.#network.onConnection((peer, connected) => {
       if (!connected) return;
       this.#failed.delete(peer);
       this.#outOfReach.delete(peer);

@@ -9,7 +9,6 @@ import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
-import type { ExchangeSetting } from '../replica/publishing/publisher.ts';
 import { type ExchangeEstimate, estimateOf } from './estimate.ts';
 import { GossipWindow } from './gossip-window.ts';
 import { type Link, LinkEstimate } from './link-estimate.ts';
@@ -65,6 +64,18 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
   readonly isGossip: boolean;
   /** The limit on the average upload rate in bytes per second, or null for none. */
   readonly budget: number | null;
+}
+
+/** The local steps, partitions and density of one round. */
+export interface ExchangeSetting {
+  /** The number of optimizer steps in the round (H in docs/algorithm.md). */
+  readonly localSteps: number;
+  /** The number of equal slices of the parameter vector (p). Each round publishes one slice. */
+  readonly partitions: number;
+  /** The fraction of the slice's entries that is sent (d). */
+  readonly density: number;
+  /** The size of the update in bits per parameter, or infinity to empty the residual. Omitted in a pinned plan. */
+  readonly rate?: number | undefined;
 }
 
 export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
@@ -188,7 +199,7 @@ export class RoundPlanner {
   /** Records a round's time per step, and how long training paused for reasons other than coding and waiting. */
   recordSteps(stepMs: number, fixedMs: number): void {
     // Cap the sample, because one long pause, such as an evaluation, says little about the next round.
-    this.#stepMs.add(Math.min(stepMs, 4 * (this.#stepMs.value ?? stepMs)));
+    this.#stepMs.add(Math.min(stepMs, 4 * (this.#stepMs.value || stepMs)));
     this.#fixedMs.add(fixedMs);
     if (this.estimate !== null) this.#loopWork.add(loopWorkOf(this.estimate.plan, this.#init.parameters));
   }

@@ -1,8 +1,23 @@
 import { payloadBytes } from '../../protocols/updates/frame.ts';
-import type { TrainedRound } from '../replica/replica-host.ts';
 
 /** The window over which throughput is measured. */
 const RATE_SPAN_MS = 5_000;
+
+/** The local steps of one round. */
+export interface TrainedRound {
+  readonly samples: number;
+  readonly localSteps: number;
+  readonly loss: number;
+  /** A label for reports, such as `2 x residual`. */
+  readonly lookahead: string;
+  readonly computeMs: number;
+  /** The time for which training stopped apart from coding and waiting. Defaults to 0. */
+  readonly pausedMs?: number;
+  /** How far the shard is from IID, in [0, 1]: the measured conflict. Defaults to 0. */
+  readonly skew?: number | undefined;
+  /** The reason why the round's steps were discarded. Omitted if they were kept. */
+  readonly discarded?: string;
+}
 
 /** A peer's running totals of rounds, bytes and time. */
 export class Counters {
@@ -24,7 +39,6 @@ export class Counters {
     this.rounds++;
     this.localSteps += output.localSteps;
     this.computeMs += output.computeMs;
-    this.codecMs += output.codecMs;
     this.loss = output.loss;
     this.lookahead = output.lookahead;
     this.#samples += output.samples;

@@ -1,18 +1,25 @@
 import { decodeFrame } from '../../protocols/updates/frame.ts';
 import type { DecodedUpdate, FrameReader, UpdateReader } from '../../protocols/updates/update-reader.ts';
+import type { SliceContext } from '../../src/codecs/slices.ts';
 import { narrowed, sliceContextOf } from '../../src/codecs/slices.ts';
-import { updateCodecById } from '../../src/codecs/update-codecs.ts';
-import type { JobPool } from '../../src/compute/job-pool.ts';
+import type { EncodedDelta } from '../../src/codecs/update-codec.ts';
+import { decodeInSlice, updateCodecById } from '../../src/codecs/update-codecs.ts';
+import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { decodeJob } from './decode-job.ts';
 import type { DeltaMemory, LeasedDelta } from './delta-memory.ts';
 
 /** Decoded updates are kept up to this fraction of the model's entries, and at least this many updates. */
 const KEPT_SHARE = 1 / 32;
 const MIN_KEPT_UPDATES = 4;
+
+export const decodeJob: Job<{ code: number; encoded: EncodedDelta; context: SliceContext }, Delta> = {
+  name: 'decode',
+  run: ({ code, encoded, context }) => decodeInSlice(code, encoded, context),
+};
 
 export interface LeasedUpdate extends DecodedUpdate {
   readonly delta: LeasedDelta;

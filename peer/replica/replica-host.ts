@@ -1,89 +1,40 @@
 import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
-import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
-import type { ByteStore, ReadableBytes } from '../../src/support/spool.ts';
+import { type DecodedUpdate, FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
+import { inlinePool, type JobPool, widthOf } from '../../src/compute/job-pool.ts';
+import type { Delta, Range } from '../../src/sum/delta.ts';
+import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import type { OriginKey } from '../../src/sum/origin.ts';
+import { batchesOf } from '../../src/support/batches.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { Mutex } from '../../src/support/mutex.ts';
+import { runAtOnce, runInSlices, type SlicedTask, timed } from '../../src/support/sliced-task.ts';
+import type { ByteStore, CreateSpool, ReadableBytes } from '../../src/support/spool.ts';
+import { joinPieces } from '../../src/support/spool.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { CheckpointHead } from '../checkpoint/checkpoint.ts';
+import { NO_PROGRESS } from '../checkpoint/checkpoint.ts';
+import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
-import type { SiteShare } from '../membership/site-weights.ts';
-import type { ExchangeSetting } from './publishing/publisher.ts';
+import type { LeasedUpdate } from './decoded-updates.ts';
+import { DecodedUpdates } from './decoded-updates.ts';
+import { DeltaMemory } from './delta-memory.ts';
+import type { PoisoningDetector } from './guards/poisoning-detector.ts';
+import { RegionWriter } from './region.ts';
+import { Replica, type ReplicaInit } from './replica.ts';
+import type { LearnerInfo, ReplicaClient } from './replica-client.ts';
+import type { ClientState, SumCheck } from './replica-snapshots.ts';
+import { ReplicaSnapshots } from './replica-snapshots.ts';
+import type { RowGrid } from './row-magnitudes.ts';
+import { UpdateAdder } from './update-adder.ts';
+import type { ArrivedFrame, Drift, EncodedUpdate, PublishedFrame } from './update-frames.ts';
+import { applyFrame, frameOf } from './update-frames.ts';
 
-/** A received frame that the inbox has validated and put in order. */
-export interface ArrivedFrame {
-  readonly origin: OriginKey;
-  readonly bytes: Uint8Array;
-}
-
-/** Describes a learner's compute backend and data. */
-export interface LearnerInfo {
-  readonly backend: string;
-  readonly shardSamples: number;
-  /** The number of samples of the shard's most frequent classes, by name. */
-  readonly classCounts?: Readonly<Record<string, number>> | undefined;
-  /** Whether this peer's steps count in proportion to `shardSamples`, as in FedAvg. By default all peers count alike. */
-  readonly countsBySize?: boolean;
-  readonly testSamples: number;
-  /** A hash of the data set, used to detect peers that have different data. See `Dataset`. */
-  readonly dataDigest: string | null;
-  /** Problems found while loading the data and the backend. */
-  readonly warnings?: readonly { readonly code: string; readonly message: string }[];
-}
+/** An update covers at most this many parameters, so that none takes long to encode. */
+export const PARTITION_PARAMETERS = 2 ** 20;
 
 export interface ReplicaInfo extends LearnerInfo {
   /** The version vector at startup. It is empty unless the replica was restored from a checkpoint. */
   readonly vector: readonly (readonly [OriginKey, number])[];
-}
-
-/** The state of the swarm at the start of a round, and the plan for that round. */
-export interface RoundConditions {
-  /** The number of contributing peers, including this one. */
-  readonly members: number;
-  /** Defaults to that of equal sites. */
-  readonly site?: SiteShare;
-  readonly swarmSamples: number;
-  /** The number of samples that this peer has trained on, including those before any restart. */
-  readonly ownSamples: number;
-  /** The measured number of rounds between publishing an update and other peers applying it. */
-  readonly delayRounds: number;
-  /** The local steps, partitions and density of this round. */
-  readonly setting: ExchangeSetting;
-  /** The peers that were expelled since the last round, if any. */
-  readonly expelled?: readonly PeerName[];
-}
-
-/** A fingerprint mismatch: the updates applied from `origin`, up to `sequence`, differ from those it published. */
-export interface Drift {
-  readonly origin: OriginKey;
-  readonly sequence: number;
-}
-
-/** An update that the replica has moved from the residual to the shared sum. */
-export interface PublishedUpdate {
-  /** The encoded frame, or null if there is nothing to send. */
-  readonly frame: { readonly sequence: number; readonly bytes: Uint8Array } | null;
-  /** The fraction of the partition's residual, by L1 norm, that was not published. Omitted if it is not measured. */
-  readonly residualShare?: number | undefined;
-  /** Whether the partition had values that are too large for one update. */
-  readonly isClipped?: boolean;
-}
-
-/** The local steps of one round. */
-export interface TrainedRound {
-  /** Omitted if the steps are still in the residual, for the engine to publish in the background. */
-  readonly published?: PublishedUpdate;
-  readonly samples: number;
-  readonly localSteps: number;
-  readonly loss: number;
-  readonly lookahead: string;
-  readonly computeMs: number;
-  readonly codecMs: number;
-  /** The time for which training stopped apart from coding and waiting. Defaults to 0. */
-  readonly pausedMs?: number;
-  /** How far the shard is from IID, in [0, 1]: the measured conflict. Defaults to 0. */
-  readonly skew?: number | undefined;
-  readonly drifts: readonly Drift[];
-  /** The peers whose updates harm the model. Present only if the poisoning detector ran in this round. */
-  readonly harmful?: readonly PeerName[];
-  /** The reason why the round's steps were discarded. Omitted if they were published. */
-  readonly discarded?: string;
 }
 
 /** Instructions for replacing the shared sum with another peer's snapshot. */
@@ -103,55 +54,269 @@ export interface Adoption {
   } | null;
 }
 
-/** The version vector and the fingerprint of the shared sum. */
-export interface SumCheck {
-  readonly vector: readonly (readonly [OriginKey, number])[];
-  readonly fingerprint: string;
-  /** Whether the fingerprint matches the updates that were applied. */
-  readonly fingerprintHolds: boolean;
+/** Observes a replica. A delta is valid only during the call, unless the listener retains its lease. */
+export interface ReplicaListener {
+  /** Called with each update of this peer, after it has moved to the shared sum. */
+  onPublished?(delta: Delta): void;
+  /** Called with each update of another peer, after it has been added to the shared sum. */
+  onReceived?(delta: Delta): void;
+  /** Called with the frame of each update of either kind. */
+  onFrame?(frame: Uint8Array): void;
+  /** Called with the time that a part of decoding or applying has taken. */
+  onCoded?(ms: number): void;
+  /** Called when a snapshot has made the replica discard its residual. */
+  onDiscarded?(): void;
+  /** Returns the matrices in a range. The pool then measures their rows in each update, as a `MeasuredDelta`. */
+  gridsIn?(range: Range): readonly RowGrid[];
+}
+
+export interface ReplicaHostComponents {
+  readonly clock: Clock;
+  readonly createSpool: CreateSpool;
+  readonly pool: JobPool;
+  /** Lets the network and the user's loop run. Long operations call it every few milliseconds. */
+  readonly pause: () => Promise<void>;
+  readonly client: ReplicaClient;
+  /** Lets a simulation substitute an instrumented replica. */
+  readonly createReplica?: (start: Int32Array, init: ReplicaInit) => Replica;
+  /** Lets a simulation observe every frame that this peer publishes. */
+  readonly onPublished?: (frame: Uint8Array) => void;
+  /** Lets the peers of one process decode each frame only once. */
+  readonly reader?: UpdateReader | undefined;
+}
+
+export interface ReplicaHostInit {
+  readonly config: SwarmConfig;
+  readonly origin: OriginKey;
+  /** The initial weights in fixed point. Not modified. If omitted, the shared sum holds only the change since the start. */
+  readonly start?: Int32Array;
 }
 
 /**
- * The engine's interface to the replica, which owns the shared sum and the residual and may live in another thread.
- * Calls run one at a time, in the order they were made.
+ * Hosts the replica on the network thread, for every client and strategy. Its arithmetic runs on a pool, or in small
+ * slices. A sync's upload and download do not wait for these operations, because they can use the shared sum in any state.
  */
-export interface ReplicaHost {
-  /** Whether a long operation would hold up `publish`. */
-  readonly isBusy?: boolean;
-  /** Whether it reports the time of `absorb` to `RoundDriver.coded` itself, because that also waits for other work. */
-  readonly timesAbsorbing?: boolean;
-  /**
-   * Loads everything that does not depend on the shard, so that a missing file is reported before the peer is assigned
-   * a shard. Throws the same errors as `start`.
-   */
-  prepare?(): Promise<void>;
-  /**
-   * Loads the data and the model, and resumes from `checkpoint` if there is one. Throws DATA_MISSING, DATA_CORRUPT or
-   * BACKEND_UNAVAILABLE, or MESSAGE_INVALID if the checkpoint was written for a different model.
-   */
-  start(checkpoint: ReadableBytes | null): Promise<ReplicaInfo>;
-  /**
-   * Encodes partitions of the residual, and moves them to the shared sum. Throws TRAINING_DIVERGED. A pinned plan has no
-   * use for it, because each of its rounds comes with its update.
-   */
-  publish?(setting: ExchangeSetting, parts: readonly UpdatePart[]): Promise<PublishedUpdate[]>;
-  /** The number of partitions that `publish` can work on at once. Defaults to 1. */
-  readonly width?: number;
-  /** Adds received updates to the shared sum. */
-  absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]>;
+export class ReplicaHost implements UpdateReader {
+  readonly replica: Replica;
+  /** The number of updates that the pool can encode at once. */
+  readonly width: number;
+  /** Recycles the memory of a large model's deltas. Null if their readers keep them. */
+  readonly memory: DeltaMemory | null;
+  /** Decodes a frame on the pool, for the `read` that follows. Undefined for a small model. */
+  readonly prepareFrame: ((bytes: Uint8Array) => Promise<void>) | undefined;
+  /** Held by everything that changes the shared sum or reads all of it. */
+  readonly mutex = new Mutex();
+  /** Null if peers trust each other. */
+  detector: PoisoningDetector | null = null;
+  /** The number of snapshots that have replaced the shared sum. */
+  adoptions = 0;
+  /** How many times the received updates have covered the model, including the empty ones. */
+  receivedPasses = 0;
+  /** The number of operations over the whole model that hold the mutex or wait for it. */
+  #longOperations = 0;
+  readonly #components: ReplicaHostComponents;
+  readonly #listeners = new Set<ReplicaListener>();
+  readonly #snapshots: ReplicaSnapshots;
+  readonly #decoded: DecodedUpdates;
+  readonly #adder: UpdateAdder;
 
-  /** Encodes the shared sum for a peer that is too far behind to catch up from the update logs. */
-  snapshot(): Promise<EncodedSnapshot>;
-  /**
-   * Replaces the shared sum with a snapshot. Call it between rounds. Throws MESSAGE_INVALID and changes nothing if the
-   * snapshot is corrupt or does not match the announced version vector.
-   */
-  adopt(adoption: Adoption): Promise<readonly Drift[]>;
+  constructor(components: ReplicaHostComponents, { config, origin, start }: ReplicaHostInit) {
+    const { pool, reader, createReplica = (...args) => new Replica(...args) } = components;
+    const { layout, exchange, seed: hashSeed } = config;
+    const unit = fixedPointUnit(exchange.latticeBits);
+    const values = new Int32Array(pool.allocate(Int32Array.BYTES_PER_ELEMENT * layout.size));
+    if (start !== undefined) values.set(start);
+    // The poisoning detector and a shared reader keep the deltas that they have seen.
+    const recycles = layout.size > PARTITION_PARAMETERS && config.maxUpdateNorm === null && reader === undefined;
+    const memory = recycles ? new DeltaMemory(pool) : null;
+    const gridsIn = (range: Range) => [...this.#listeners].flatMap((listener) => listener.gridsIn?.(range) ?? []);
+    this.replica = createReplica(values, { unit, origin, hashSeed, hasCarries: !start, pool });
+    this.width = widthOf(pool);
+    this.memory = memory;
+    // Without threads, the frame is decoded within the call.
+    this.prepareFrame = recycles ? (bytes) => this.#timed(() => this.#decoded.prepare(bytes)) : undefined;
+    this.#components = components;
+    this.#snapshots = new ReplicaSnapshots(this.replica, { parameters: layout.size, hashSeed, start });
+    this.#decoded = new DecodedUpdates({ reader: reader ?? new FrameReader(layout, unit), pool, memory }, layout, unit);
+    this.#adder = new UpdateAdder({ pool, replica: this.replica, gridsIn }, hashSeed);
+  }
+
+  /** Whether a snapshot, a checkpoint or a check would hold up `publish`. With a large model, they take many steps. */
+  get isBusy(): boolean {
+    return this.#longOperations > 0;
+  }
+
+  addListener(listener: ReplicaListener): void {
+    this.#listeners.add(listener);
+  }
+
+  removeListener(listener: ReplicaListener): void {
+    this.#listeners.delete(listener);
+  }
+
+  async prepare(): Promise<void> {
+    await this.#components.client.prepare?.();
+  }
+
+  /** Starts the client, and resumes from a checkpoint if there is one. Throws MESSAGE_INVALID if that is of another model. */
+  async start(file: ReadableBytes | null): Promise<ReplicaInfo> {
+    const checkpoint = file && openCheckpoint(file, this.replica.size);
+    const info = await this.#components.client.start(checkpoint);
+    if (checkpoint !== null) {
+      await this.#run(this.#snapshots.restore(checkpoint));
+      this.detector?.rebase();
+    }
+    return { ...info, vector: [...this.replica.sum.vector.entries()] };
+  }
+
+  /** Moves updates from the residual to the shared sum, and returns their frames. The caller must hold the mutex. */
+  async publish(updates: readonly EncodedUpdate[], isTraceable = true): Promise<PublishedFrame[]> {
+    const { clock, pause, onPublished } = this.#components;
+    const frames: PublishedFrame[] = [];
+    const adding = this.#adder.add(updates, 'published', (update) => {
+      const sequence = this.replica.publish(update.delta);
+      const bytes = frameOf(this.replica, update, { sequence, publishedAtMs: clock.nowMs(), isTraceable });
+      for (const listener of this.#listeners) {
+        listener.onPublished?.(update.delta);
+        listener.onFrame?.(bytes);
+      }
+      onPublished?.(bytes);
+      frames.push({ sequence, bytes });
+    });
+    await runInSlices(adding, pause);
+    return frames;
+  }
+
+  /** Decodes a frame for the inbox, and keeps the result for `absorb`. */
+  read(origin: OriginKey, bytes: Uint8Array, nowMs: number): DecodedUpdate {
+    return this.#timed(() => this.#decoded.read(origin, bytes, nowMs));
+  }
+
+  /** Adds received updates to the shared sum. Throws REPLICA_DRIFTED if one is out of order. */
+  absorb(arrived: readonly ArrivedFrame[]): Promise<readonly Drift[]> {
+    return this.#run(timed(this.#absorb(arrived), this.#components.clock, (ms) => this.#coded(ms)));
+  }
+
+  /** Writes the shared sum to a spool, for a peer that is too far behind to catch up from the update logs. */
+  snapshot(): Promise<EncodedSnapshot> {
+    return this.#runLong(async () => {
+      const writer = new RegionWriter(this.#components.createSpool());
+      for (const piece of this.#snapshots.encode()) {
+        writer.append(piece);
+        await this.#components.pause();
+      }
+      const { content, digest } = writer.finish();
+      return { bytes: content, hash: digest, vector: [...this.replica.sum.vector.entries()] };
+    });
+  }
+
+  /** Replaces the shared sum with another peer's snapshot. Throws MESSAGE_INVALID, and then changes nothing. */
+  adopt(adoption: Adoption): Promise<readonly Drift[]> {
+    const { pool, pause } = this.#components;
+    return this.#runLong(() => runInSlices(pool.exclusively(this.#adopt(adoption)), pause));
+  }
+
   /** Serializes the state that a restarted process needs to resume. */
-  checkpoint(head: CheckpointHead): Promise<EncodedCheckpoint>;
-}
+  async checkpoint(head: CheckpointHead): Promise<EncodedCheckpoint> {
+    const { client } = this.#components;
+    if (client.state === undefined) return this.#streamCheckpoint(head, { optimizer: [], progress: NO_PROGRESS });
+    const pieces: Uint8Array[] = [];
+    for await (const piece of this.#streamCheckpoint(head, await client.state())) pieces.push(piece);
+    // Joining the pieces of a large model would double their memory.
+    if (this.replica.size <= PARTITION_PARAMETERS) return joinPieces(pieces);
+    return (async function* () {
+      yield* pieces;
+    })();
+  }
 
-/** A partition to publish, and the sample count that its update announces. */
-export interface UpdatePart extends Pick<RoundConditions, 'ownSamples'> {
-  readonly partition: number;
+  /** Checks the fingerprint of the shared sum in the background. */
+  check(pool = this.#components.pool): Promise<SumCheck> {
+    return this.#runLong(() => runInSlices(this.#snapshots.check(pool), this.#components.pause));
+  }
+
+  /** Like `check`, without pauses and with a copy of the shared sum. */
+  sumState(): Promise<SumCheck & { readonly values: Int32Array }> {
+    const { sum } = this.replica;
+    return this.mutex.run(() => ({ ...runAtOnce(this.#snapshots.check(inlinePool)), values: sum.values.slice() }));
+  }
+
+  *#absorb(arrived: readonly ArrivedFrame[]): SlicedTask<readonly Drift[]> {
+    const drifts: Drift[] = [];
+    for (const batch of batchesOf(arrived, this.width)) {
+      if (batch[0] !== arrived[0]) yield;
+      if (this.prepareFrame !== undefined) yield Promise.all(batch.map(({ bytes }) => this.#decoded.prepare(bytes)));
+      const updates = batch.map((frame) => this.#take(frame));
+      yield* this.#adder.add(updates, 'received', (update) => drifts.push(...this.#apply(update)));
+    }
+    return drifts;
+  }
+
+  *#adopt({ snapshot, vector, replay, abandoned }: Adoption): SlicedTask<readonly Drift[]> {
+    if (yield* this.#snapshots.adopt(snapshot, vector))
+      for (const listener of this.#listeners) listener.onDiscarded?.();
+    if (abandoned !== null)
+      this.replica.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);
+    this.detector?.rebase();
+    this.adoptions++;
+    const drifts: Drift[] = [];
+    for (const [index, frame] of replay.entries()) {
+      if (index > 0) yield;
+      drifts.push(...this.#apply(this.#take(frame)));
+    }
+    return drifts;
+  }
+
+  #take({ origin, bytes }: ArrivedFrame): LeasedUpdate & { readonly origin: OriginKey } {
+    for (const listener of this.#listeners) listener.onFrame?.(bytes);
+    const update = this.#decoded.take(origin, bytes, this.#components.clock.nowMs());
+    this.receivedPasses += 1 / update.frame.partitions;
+    return { ...update, origin };
+  }
+
+  #apply(update: DecodedUpdate & { readonly origin: OriginKey }): Drift[] {
+    const drift = applyFrame(this.replica, update.origin, update);
+    this.detector?.applied(update.origin, update.delta);
+    for (const listener of this.#listeners) listener.onReceived?.(update.delta);
+    return drift === null ? [] : [drift];
+  }
+
+  /** Decodes the frames one at a time, because all of their deltas together could be larger than the model. */
+  *#deltasOf(frames: readonly ArrivedFrame[]): Generator<Delta> {
+    for (const frame of frames) yield this.#take(frame).delta;
+  }
+
+  async *#streamCheckpoint(head: CheckpointHead, state: ClientState): AsyncGenerator<Uint8Array> {
+    this.#longOperations++;
+    const release = await this.mutex.acquire();
+    try {
+      for (const piece of this.#snapshots.checkpoint(head, state)) {
+        yield piece;
+        await this.#components.pause();
+      }
+    } finally {
+      release();
+      this.#longOperations--;
+    }
+  }
+
+  #run<T>(task: SlicedTask<T>): Promise<T> {
+    return this.mutex.run(() => runInSlices(task, this.#components.pause));
+  }
+
+  #runLong<T>(operation: () => Promise<T>): Promise<T> {
+    this.#longOperations++;
+    return this.mutex.run(operation).finally(() => this.#longOperations--);
+  }
+
+  #timed<T>(coding: () => T): T {
+    const { clock } = this.#components;
+    const startMs = clock.nowMs();
+    const result = coding();
+    this.#coded(clock.nowMs() - startMs);
+    return result;
+  }
+
+  #coded(ms: number): void {
+    for (const listener of this.#listeners) listener.onCoded?.(ms);
+  }
 }

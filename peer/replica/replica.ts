@@ -2,9 +2,8 @@ import type { JobPool } from '../../src/compute/job-pool.ts';
 import { allocateFloats, inlinePool } from '../../src/compute/job-pool.ts';
 import { writeFloats } from '../../src/compute/simd/elementwise.ts';
 import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
-import type { UnprunedIndices } from '../../src/compute/vectors.ts';
+import { addScaled } from '../../src/compute/vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { AddedDelta } from '../../src/sum/replicated-sum.ts';
 import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
@@ -31,16 +30,6 @@ export interface ReplicaInit {
   readonly hasCarries?: boolean;
   /** The pool whose jobs write the residual. Defaults to none. */
   readonly pool?: JobPool;
-  /** Called for each received update that is added to the shared sum. */
-  readonly onApplied?: (origin: OriginKey, delta: Delta) => void;
-}
-
-/** The part of an optimizer that the replica uses. */
-export interface StepSource<Input> {
-  /** Subtracts one step from the residual. */
-  step(input: Input, residual: Float32Array, kept: UnprunedIndices): void;
-  /** The most recent step. */
-  readonly latest: Float32Array;
 }
 
 const NO_HISTORY = { restored: false, abandoned: [], returned: [] };
@@ -63,7 +52,6 @@ export class Replica {
   readonly unit: number;
   #origin: OriginKey;
   readonly #peer: PeerName;
-  readonly #onApplied: (origin: OriginKey, delta: Delta) => void;
   #history = new ReturnedUpdates(NO_HISTORY);
 
   /** Takes ownership of `start`, the initial weights in fixed point. */
@@ -75,7 +63,6 @@ export class Replica {
     this.unit = init.unit;
     this.#origin = init.origin;
     this.#peer = peerOf(init.origin);
-    this.#onApplied = init.onApplied ?? (() => {});
   }
 
   /** The origin that this replica currently publishes its updates under. */
@@ -107,7 +94,6 @@ export class Replica {
   apply(update: Update): UpdateOrder {
     const { origin, to, delta } = update;
     const order = this.sum.apply(update);
-    if (order === 'next') this.#onApplied(origin, delta);
     if (order === 'next' && this.isFormer(origin)) {
       this.#history.onReturned(origin, to, delta, this.residual, this.unit);
     }
@@ -152,14 +138,9 @@ export class Replica {
     return this.residual.length;
   }
 
-  /**
-   * Takes one optimizer step and accumulates it in the residual.
-   *
-   * @param kept The entries that are not pruned, or null for all. Pruned weights are skipped because their gradients
-   * never shrink and would dominate the residual. See src/compression/README.md.
-   */
-  applyStep<Input>(optimizer: StepSource<Input>, input: Input, kept: UnprunedIndices = null): void {
-    optimizer.step(input, this.residual, kept);
+  /** Adds a change of the weights to the residual. The default exchange writes the residual in place instead. */
+  accumulate(change: Float32Array, factor: number): void {
+    addScaled(this.residual, change, factor);
   }
 
   /**
@@ -176,11 +157,6 @@ export class Replica {
   /** Whether this peer published under `origin` in the past, for example before a restart. */
   isFormer(origin: OriginKey): boolean {
     return origin !== this.#origin && isOf(origin, this.#peer);
-  }
-
-  /** Computes the fingerprint of the weights that `readShared` returns. */
-  fingerprint(): Fingerprint {
-    return this.sum.fingerprint();
   }
 
   /** Writes the shared weights to `into` as float32. */

@@ -1,8 +1,17 @@
-import { overlaps } from './publishing/partition-schedule.ts';
+import { type Delta, partitionRange } from '../../src/sum/delta.ts';
+import { requireFinite } from '../../src/sum/fixed-point.ts';
+import type { Replica } from './replica.ts';
 
 export interface RoundTimes {
   readonly beganMs: number;
   readonly nowMs: number;
+}
+
+export interface ResidualMeasures {
+  /** The mean time that the published values waited in the residual. */
+  readonly residualMs: number;
+  /** The fraction of the partition's residual, by L1 norm, that is not published. Omitted if it is not measured. */
+  readonly residualShare?: number;
 }
 
 /**
@@ -12,17 +21,39 @@ export interface RoundTimes {
  * dated midway between the previous publication and now. Published values are assumed to have the mean age.
  */
 export class ResidualAge {
-  #mass: Float64Array;
-  #meanMs: Float64Array;
-  #publishedMs: Float64Array;
-  #hasBegun: boolean;
+  #mass = new Float64Array(1);
+  #meanMs = new Float64Array(1);
+  #publishedMs = new Float64Array(1);
+  #hasBegun = false;
 
-  /** @param sinceMs The time at which the residual began to accumulate, or null for the start of the first round. */
-  constructor(partitions: number, sinceMs: number | null) {
-    this.#mass = new Float64Array(partitions);
-    this.#meanMs = new Float64Array(partitions).fill(sinceMs ?? 0);
-    this.#publishedMs = new Float64Array(partitions).fill(sinceMs ?? 0);
-    this.#hasBegun = sinceMs !== null;
+  /**
+   * Measures an update that is about to be published. Throws TRAINING_DIVERGED if its partition is not finite.
+   *
+   * @param mask Contains 0 for each pruned entry.
+   */
+  measure(
+    { residual, unit }: Replica,
+    {
+      partition,
+      partitions,
+      delta,
+    }: { readonly partition: number; readonly partitions: number; readonly delta: Delta },
+    times: RoundTimes,
+    mask: Uint8Array | null = null,
+  ): ResidualMeasures {
+    const { low, high } = partitionRange(partition, partitions, residual.length);
+    const before = mass(residual, low, high, mask);
+    requireFinite(before);
+    // A sparse update uses one magnitude per tensor, so subtracting its L1 norm only approximates what remains.
+    const after =
+      delta.positions === null
+        ? massWithout(residual.subarray(delta.offset), delta.values, unit)
+        : Math.max(0, before - unit * delta.values.reduce((sum, value) => sum + Math.abs(value), 0));
+    this.repartition(partitions);
+    return {
+      residualMs: this.publish(partition, before, after, times),
+      residualShare: before > 0 ? after / before : 0,
+    };
   }
 
   /** Changes the number of partitions. Each new partition inherits from the old ones in proportion to the overlap. */
@@ -73,8 +104,27 @@ export function mass(values: Float32Array, low: number, high: number, mask: Uint
 }
 
 /** Returns the L1 norm of `entries - values * unit`. */
-export function massWithout(entries: Float32Array, values: Int32Array, unit: number): number {
+function massWithout(entries: Float32Array, values: Int32Array, unit: number): number {
   let total = 0;
   for (let i = 0; i < values.length; i++) total += Math.abs(entries[i]! - values[i]! * unit);
   return total;
+}
+
+/**
+ * Compares two splits of a vector, into `from` and into `to` equal partitions. Calls `visit` for each overlapping pair,
+ * with the fraction of the old partition that lies in the new one.
+ */
+function overlaps(
+  from: number,
+  to: number,
+  visit: (oldPartition: number, newPartition: number, share: number) => void,
+): void {
+  // Positions refer to a vector of `from * to` entries, so that all boundaries are integers.
+  for (let old = 0, next = 0; old < from && next < to; ) {
+    const low = Math.max(old * to, next * from);
+    const high = Math.min((old + 1) * to, (next + 1) * from);
+    visit(old, next, (high - low) / to);
+    if (high === (old + 1) * to) old++;
+    if (high === (next + 1) * from) next++;
+  }
 }

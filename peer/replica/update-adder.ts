@@ -7,11 +7,12 @@ import { LinearHash } from '../../src/sum/fingerprint.ts';
 import type { AddedDelta } from '../../src/sum/replicated-sum.ts';
 import { addDelta } from '../../src/sum/replicated-sum.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import type { UpdateKind } from '../sync/rule/row-sharing.ts';
 import type { LeasedDelta } from './delta-memory.ts';
 import type { Replica } from './replica.ts';
 import type { MeasuredDelta, RowGrid } from './row-magnitudes.ts';
 import { rowMagnitudesOf } from './row-magnitudes.ts';
+
+export type UpdateKind = 'published' | 'received';
 
 interface AddInput {
   readonly delta: Delta;
@@ -34,17 +35,20 @@ export const addJob: Job<AddInput, Required<Pick<AddedDelta & MeasuredDelta, 'ad
   },
 };
 
+export interface UpdateAdderComponents {
+  readonly pool: JobPool;
+  readonly replica: Replica;
+  /** Returns the matrices in a range whose rows the rule measures. */
+  readonly gridsIn: (range: Range) => readonly RowGrid[];
+}
+
 /** Does the arithmetic of applying updates on a pool's threads, so that the replica only has to record them. */
 export class UpdateAdder {
-  /** Returns the matrices in a range whose rows the rule measures. */
-  gridsIn: (range: Range) => readonly RowGrid[] = () => [];
-  readonly #pool: JobPool;
-  readonly #replica: Replica;
+  readonly #components: UpdateAdderComponents;
   readonly #hashSeed: number;
 
-  constructor(pool: JobPool, replica: Replica, hashSeed: number) {
-    this.#pool = pool;
-    this.#replica = replica;
+  constructor(components: UpdateAdderComponents, hashSeed: number) {
+    this.#components = components;
     this.#hashSeed = hashSeed;
   }
 
@@ -54,18 +58,19 @@ export class UpdateAdder {
     kind: UpdateKind,
     apply: (update: T) => void,
   ): SlicedTask {
-    const { sum, residual, unit } = this.#replica;
+    const { pool, replica, gridsIn } = this.#components;
+    const { sum, residual, unit } = replica;
     const arrays = {
       sum: sum.values,
       residual: kind === 'published' ? residual : null,
       unit,
       hashSeed: this.#hashSeed,
     };
-    if (this.#pool.threads === 0) for (const update of updates) apply(update);
+    if (pool.threads === 0) for (const update of updates) apply(update);
     else {
       for (const run of disjointRuns(updates)) {
-        yield* this.#pool.forEach(run, addJob, {
-          prepare: ({ delta: { lease: _, ...delta } }) => ({ ...arrays, delta, grids: this.gridsIn(extentOf(delta)) }),
+        yield* pool.forEach(run, addJob, {
+          prepare: ({ delta: { lease: _, ...delta } }) => ({ ...arrays, delta, grids: gridsIn(extentOf(delta)) }),
           conclude: (output, update) => apply({ ...update, delta: { ...update.delta, ...output } }),
         });
       }

@@ -15,12 +15,14 @@ import type { MemoryUse, OwnLoopRun, PeerEvent } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { StreamCosts } from '../planner/round-plan.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
+import type { ReplicaClient } from '../replica/replica-client.ts';
+import { ReplicaHost } from '../replica/replica-host.ts';
 import { ClosingPasses } from '../sync/closing/closing-passes.ts';
+import type { Flusher } from '../sync/flusher.ts';
 import { LoopWeights } from '../sync/loop-weights.ts';
 import { PartitionSync } from '../sync/partition-sync.ts';
 import { streamPlanningOf } from '../sync/stream-settings.ts';
-import type { ReplicaClient } from '../sync/streamed-replica.ts';
-import { StreamedReplica } from '../sync/streamed-replica.ts';
+import { UpdateEncoder } from '../sync/update-encoder.ts';
 import type { ControlVariates } from '../sync/variates/control-variates.ts';
 import { BestModelKeeper } from './evaluation/best-model.ts';
 import { LoopEvaluation } from './evaluation/loop-evaluation.ts';
@@ -99,7 +101,7 @@ export interface SidecarInit {
 
 export interface SidecarParts {
   readonly engine: Engine;
-  readonly replica: StreamedReplica;
+  readonly host: ReplicaHost;
   readonly tensors: SharedTensors;
   readonly weights: LoopWeights;
   readonly sync: LoopSync;
@@ -109,21 +111,23 @@ export interface SidecarParts {
   readonly evaluation: LoopEvaluation;
   readonly best: BestModelKeeper | null;
   readonly monitor: StepMonitor;
-  readonly warnings: PaceWarnings;
+  readonly flusher: Flusher;
   readonly ending: LoopEnding;
   readonly compression: LoopCompression | null;
   readonly state: LoopState | null;
+  /** Registers the protocol handlers and the replica's listeners. Call it before the engine joins. */
+  readonly start: () => void;
 }
 
 /**
- * Creates and connects the parts of a sidecar, and registers their protocol handlers.
+ * Creates and connects the parts of a sidecar.
  *
  * @param supervise Reports the failure of a task that runs in the background.
  */
 export function createSidecarParts(
   components: SidecarComponents,
   init: SidecarInit,
-  supervise: (task: Promise<void>) => void,
+  supervise: (task: Promise<unknown>) => void,
 ): SidecarParts {
   const { network, clock, createSpool, yieldToIo, pool = inlinePool } = components;
   const { config, model, identity, budget, launch, framework, maxSteps, batchSize, isAccelerated = false } = init;
@@ -143,10 +147,9 @@ export function createSidecarParts(
     },
   };
   const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
-  const replica = new StreamedReplica(
-    { clock, createSpool, pool, pause, client },
-    { config, origin: identity.origin, random },
-  );
+  const host = new ReplicaHost({ clock, createSpool, pool, pause, client }, { config, origin: identity.origin });
+  const { replica } = host;
+  const encoder = new UpdateEncoder({ host, pool, clock, random }, config);
   const describe = (): Description => ({
     peers: config.peers,
     shard: init.shard.known,
@@ -156,9 +159,9 @@ export function createSidecarParts(
   const engine: Engine = new Engine(
     {
       ...components,
-      replica,
-      reader: replica,
-      prepare: replica.prepareFrame,
+      replica: host,
+      reader: host,
+      prepare: host.prepareFrame,
       allocate: createSpool,
       pause: priority.afterSync,
       yieldThread: pause,
@@ -187,16 +190,15 @@ export function createSidecarParts(
   engine.planner.streamCosts.charged = components.chargedCosts ?? null;
   engine.planner.streamCosts.threads = pool.threads;
   const weights = new LoopWeights(
-    { replica: replica.core.replica, pool, start: () => tensors.regions.start! },
+    { replica, pool, start: () => tensors.regions.start! },
     model.trainable,
     init.compression,
   );
-  const monitor = new StepMonitor(node, replica.core.replica);
+  const monitor = new StepMonitor(node, replica);
   const terms = { peers: config.peers, step: launch.step, batchSize };
   const schedule = maxSteps === null ? null : new LoopSchedule(node, { ...terms, maxSteps });
   const status: LoopStatusBoard = new LoopStatusBoard(node, monitor, { batchSize, schedule });
-  const average = new FinalAverage({ node, clock, weights, rounds }, parameters);
-  const probe = isTrusted ? null : new LoopProbe(replica, (harmful) => node.exchange.expulsions!.accuse(harmful));
+  const probe = isTrusted ? null : new LoopProbe(host, (harmful) => node.exchange.expulsions!.accuse(harmful));
   const { compressor } = weights;
   const compression =
     compressor &&
@@ -207,8 +209,10 @@ export function createSidecarParts(
       network,
       clock,
       engine,
-      replica,
+      host,
+      encoder,
       weights,
+      pause,
       supervise,
       progress: () => ({ ...schedule!.progress, maxSteps: maxSteps! }),
     },
@@ -218,18 +222,35 @@ export function createSidecarParts(
     density: compressor.plan.density,
     bitsPerWeight: compressor.bitsPerWeight,
   };
-  const { fairness, rule, variates } = partitions;
-  const closing = new ClosingPasses({ engine, clock, replica: replica.core.replica, pause, rule, pool }, config);
+  const { fairness, rule, variates, flusher } = partitions;
+  const average = new FinalAverage({ node, clock, weights, rounds, flusher }, parameters);
+  const closing = new ClosingPasses({ engine, clock, replica, pause, partitions, pool }, config);
   const sync = new LoopSync(
-    { engine, clock, partitions, weights, isAccelerated, monitor, probe, priority, status, average, supervise },
+    {
+      ...components,
+      engine,
+      partitions,
+      weights,
+      isAccelerated,
+      monitor,
+      probe,
+      priority,
+      status,
+      average,
+      warnings,
+      compression,
+      state,
+      supervise,
+    },
     model.trainable,
   );
-  const tail = new TailAverage({ engine, core: replica.core, status, fairness, rule, createSpool }, config.layout);
+  const tail = new TailAverage({ engine, host, status, fairness, rule, createSpool }, config.layout);
   const ending = new LoopEnding(
     {
       ...components,
       engine,
-      replica,
+      replica: host,
+      flusher,
       tensors,
       weights,
       status,
@@ -244,23 +265,29 @@ export function createSidecarParts(
   );
   const best =
     init.keepBest && new BestModelKeeper({ ...components, pause, reporter: node.reporter }, init.keepBest, init.state);
-  const evaluation = new LoopEvaluation({ ...components, engine, replica, weights, pause, best }, config, model);
-  replica.onFrame = (frame) => tail.record(frame);
+  const evaluation = new LoopEvaluation({ ...components, engine, replica: host, weights, pause, best }, config, model);
   const contentOf = (name: RegionName, digest: string) =>
     tensors.regions[name]?.digest === digest ? tensors.regions[name].content : evaluation.buffersWith(digest);
-  serveTensors(
-    { network, clock },
-    {
-      admits: (peer) => node.connector.admitsSoon(peer),
-      describe: () => ({ ...describe(), launch }),
-      contentOf,
-      onProgress: (peer, content, ...sizes) =>
-        node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),
-    },
-  );
+  const start = () => {
+    host.detector = probe?.detector ?? null;
+    host.addListener({ onFrame: (frame) => tail.record(frame) });
+    partitions.start();
+    evaluation.subscribe();
+    serveTensors(
+      { network, clock },
+      {
+        admits: (peer) => node.connector.admitsSoon(peer),
+        describe: () => ({ ...describe(), launch }),
+        contentOf,
+        onProgress: (peer, content, ...sizes) =>
+          node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),
+      },
+    );
+  };
   return {
+    start,
     engine,
-    replica,
+    host,
     tensors,
     weights,
     sync,
@@ -270,7 +297,7 @@ export function createSidecarParts(
     evaluation,
     best,
     monitor,
-    warnings,
+    flusher,
     ending,
     compression,
     state,

@@ -7,8 +7,9 @@ import type { Engine } from '../engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { ExchangeEstimate } from '../planner/estimate.ts';
+import type { ReplicaHost } from '../replica/replica-host.ts';
+import type { Flusher } from '../sync/flusher.ts';
 import type { LoopWeights } from '../sync/loop-weights.ts';
-import type { StreamedReplica } from '../sync/streamed-replica.ts';
 import type { ControlVariates } from '../sync/variates/control-variates.ts';
 import type { BestModelKeeper } from './evaluation/best-model.ts';
 import type { LoopEvaluation, Pooled } from './evaluation/loop-evaluation.ts';
@@ -17,7 +18,6 @@ import type { UntrainedTensors } from './evaluation/scored-tensors.ts';
 import type { Outcome } from './finishing/final-model.ts';
 import type { LoopEnding, SidecarResult } from './finishing/loop-ending.ts';
 import type { LoopProbe } from './guards/loop-probe.ts';
-import type { PaceWarnings } from './guards/pace-warnings.ts';
 import { RestartedLoop } from './guards/restarted-loop.ts';
 import type { StepMonitor } from './guards/step-monitor.ts';
 import { type StartSource, startLoop } from './joining/loop-startup.ts';
@@ -26,7 +26,7 @@ import type { LoopStatusBoard } from './loop-status.ts';
 import { createSidecarParts, type SidecarComponents, type SidecarInit } from './sidecar-parts.ts';
 import type { LoopState } from './storage/loop-state.ts';
 import type { LoopCompression } from './syncing/loop-compression.ts';
-import type { LoopSync, SyncedSteps } from './syncing/loop-sync.ts';
+import type { LoopSync } from './syncing/loop-sync.ts';
 
 const CHECKPOINT_POLL_MS = 1_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
@@ -65,9 +65,10 @@ export class Sidecar {
   readonly #init: SidecarInit;
   readonly #engine: Engine;
   readonly #node: SwarmNode;
-  readonly #replica: StreamedReplica;
+  readonly #host: ReplicaHost;
   readonly #monitor: StepMonitor;
-  readonly #warnings: PaceWarnings;
+  readonly #flusher: Flusher;
+  readonly #start: () => void;
   readonly #ending: LoopEnding;
   readonly #compression: LoopCompression | null;
   readonly #state: LoopState | null;
@@ -79,14 +80,13 @@ export class Sidecar {
   /** The latest values that the loop has logged under the standard names. */
   #scores: { loss?: number; accuracy?: number } = {};
 
-  /** Registers protocol handlers on the network. Nothing starts until `join` is called. */
   constructor(components: SidecarComponents, init: SidecarInit) {
     const parts = createSidecarParts(components, init, (task) => this.#supervise(task));
     this.#components = components;
     this.#init = init;
     this.#node = parts.engine.node;
     this.#engine = parts.engine;
-    this.#replica = parts.replica;
+    this.#host = parts.host;
     this.tensors = parts.tensors;
     this.weights = parts.weights;
     this.sync = parts.sync;
@@ -96,7 +96,8 @@ export class Sidecar {
     this.evaluation = parts.evaluation;
     this.#best = parts.best;
     this.#monitor = parts.monitor;
-    this.#warnings = parts.warnings;
+    this.#flusher = parts.flusher;
+    this.#start = parts.start;
     this.#ending = parts.ending;
     this.#compression = parts.compression;
     this.#state = parts.state;
@@ -141,7 +142,8 @@ export class Sidecar {
     const { config } = this.#init;
     const engine = this.#engine;
     const node = this.#node;
-    const onStarted = () => this.#supervise(node.unlessDuplicate(engine.rounds.run()));
+    const onStarted = () => this.#supervise(node.unlessDuplicate(engine.rounds.run(this.#flusher)));
+    this.#start();
     const parts = { ...this.#components, engine, node, tensors: this.tensors, status: this.status, onStarted };
     const run = { ...this.#init.run, initialWeights: this.tensors.regions.start?.digest };
     const source = await this.#guarded(startLoop(parts, { ...this.#init, run, signal: this.#stop.signal }));
@@ -149,7 +151,7 @@ export class Sidecar {
       node.reporter.emit({ type: 'progress', progress: progressOf(node.metrics, this.#scores) });
     });
     node.tasks.every(CHECK_MS + CHECK_MS_PER_PARAMETER * config.layout.size, () => {
-      this.#supervise(this.#replica.check().then((check) => engine.heal(check)));
+      this.#supervise(this.#host.check().then((check) => engine.heal(check)));
     });
     // A loop may pause, or wait in `finish`, for much longer than the interval between checkpoints.
     node.tasks.every(CHECKPOINT_POLL_MS, () => {
@@ -171,24 +173,6 @@ export class Sidecar {
     return source;
   }
 
-  /** Concludes a sync after its chunks, and returns whether its steps were discarded. Throws TRAINING_DIVERGED. */
-  async commit(synced: SyncedSteps): Promise<boolean> {
-    if (this.#state !== null) this.#state.isFinished = false;
-    const { cpuMs } = this.#components;
-    if (cpuMs) this.#engine.planner.streamCosts.worked(this.#node.metrics.counters.codecMs, cpuMs());
-    const loss = this.#scores.loss ?? 0;
-    const isDiscarded = this.sync.commit(synced, loss);
-    const concluding = this.sync.conclude(synced.steps, loss, isDiscarded);
-    // A streamed partition may turn out to have diverged, which `leave` has to know.
-    this.#supervise(concluding);
-    await concluding;
-    this.status.advance(synced.steps);
-    this.#warnings.check(synced.steps);
-    if (this.#compression !== null) this.#supervise(this.#compression.refreshIfDue());
-    await this.sync.waitForPeers();
-    return isDiscarded;
-  }
-
   /** Records time for which the loop was blocked after its last sync began. */
   blocked(ms: number): void {
     this.#node.metrics.counters.blocked(ms);
@@ -203,6 +187,7 @@ export class Sidecar {
       ...(loss !== undefined && { loss }),
       ...(accuracy !== undefined && { accuracy }),
     };
+    this.sync.loss = this.#scores.loss ?? 0;
     const { bytesSent } = metrics.network.traffic();
     const swarmSamples = metrics.swarm.samples() + steps;
     reporter.emit({
@@ -276,7 +261,7 @@ export class Sidecar {
     const { clock } = this.#components;
     const wait = linkedAbort(this.#stop.signal);
     const cancel = timeoutMs === null ? null : clock.after(timeoutMs, () => wait.abort());
-    this.sync.commitLast(this.#scores.loss ?? 0);
+    this.sync.commitLast();
     let outcome: Outcome;
     try {
       outcome = await this.#guarded(
@@ -300,7 +285,7 @@ export class Sidecar {
     await this.probe?.cancel();
     // After a divergence, the shared sum is still good, and worth a last checkpoint.
     const hasDiverged = isFailure(this.#failure.signal.reason, 'TRAINING_DIVERGED');
-    if (hasDiverged) this.#replica.core.discardResidual();
+    if (hasDiverged) this.#host.replica.discardResidual();
     const leaving = this.#engine.leave('asked', false);
     const completeness = await (hasDiverged ? leaving : this.#guarded(leaving));
     const isMain = this.#node.shard.number === 0;
@@ -319,7 +304,7 @@ export class Sidecar {
     await this.#engine.stop();
   }
 
-  #supervise(task: Promise<void>): void {
+  #supervise(task: Promise<unknown>): void {
     task.catch((error) => this.#failure.abort(error));
   }
 

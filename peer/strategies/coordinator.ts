@@ -1,5 +1,5 @@
 import type { Delivery, DeliveryComponents } from '../exchange/delivery.ts';
-import type { LearnerHost } from '../learner/learner-host.ts';
+import type { ReplicaHost } from '../replica/replica-host.ts';
 
 /** Hooks into a learner's training loop, for a baseline that exchanges weights with its own protocol. */
 export interface Coordinator extends Delivery {
@@ -12,5 +12,4 @@ export interface Coordinator extends Delivery {
   resume?(): void;
 }
 
-/** Called before the network starts, so that the coordinator can register its protocols. */
-export type CreateCoordinator = (components: DeliveryComponents & { readonly replica: LearnerHost }) => Coordinator;
+export type CreateCoordinator = (components: DeliveryComponents & { readonly replica: ReplicaHost }) => Coordinator;

@@ -1,7 +1,6 @@
 import type { ExchangeConfig } from '../../src/swarm-config.ts';
+import { SKEWED_LABELS } from '../replica/shard-conflict.ts';
 
-/** A shard with at least this much label skew is treated as non-IID. */
-export const SKEWED_LABELS = 0.25;
 /** With IID shards and up to this many peers, the residual alone does at least as well as the recent steps. */
 const RESIDUAL_MEMBERS = 8;
 /** The longest delay for the residual alone. With 4 local steps, its factor reaches the cap of n at this delay. */

@@ -2,9 +2,8 @@ import { adaptiveSignsCodec } from '../../src/codecs/adaptive-signs.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isGossip } from '../../src/swarm-config.ts';
-import { type PartEncoder, PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
-import type { PublisherComponents } from '../replica/publishing/publisher.ts';
-import type { Strategy } from './strategy.ts';
+import type { CodedDelta } from '../replica/update-frames.ts';
+import type { PlannedPart, Strategy } from './strategy.ts';
 
 /** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
 const MAX_ADAPTIVE_ENTRIES = 10_000;
@@ -18,7 +17,7 @@ export const partial: Strategy = {
     const { localSteps, partitions } = config.exchange;
     return (swarmSamples) => ({ localSteps, partitions, density: densityAt(config, swarmSamples) });
   },
-  createPublisher: (components) => new PartitionPublisher(components, topKEntries(components)),
+  encode: topKEntries,
 };
 
 /** The density after `swarmSamples`. Each warm-up stage lasts one pass over all partitions. */
@@ -28,16 +27,11 @@ export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamp
 }
 
 /** Selects the top-k entries of a partition and encodes them as one sign per entry and one magnitude per tensor. */
-export function topKEntries({ config, replica, selector }: PublisherComponents): PartEncoder {
-  const { layout } = config;
+export function topKEntries({ config, replica, selector, range, density, mask }: PlannedPart): CodedDelta {
+  const { residual, unit } = replica;
+  const positions = selector.topK(range, Math.max(1, Math.floor((range.high - range.low) * density)), mask);
   // Both codecs produce the same delta. The adaptive one is more compact but over ten times slower to decode, which
   // matters with hundreds of peers.
-  const usual = isGossip(config) ? signMagnitudeCodec : adaptiveSignsCodec;
-  return async ({ range, density, mask }) => {
-    const { residual, unit } = replica;
-    const wanted = Math.max(1, Math.floor((range.high - range.low) * density));
-    const positions = selector.topK(range, wanted, mask);
-    const code = positions.length > MAX_ADAPTIVE_ENTRIES ? signMagnitudeCodec : usual;
-    return { code: code.id, ...code.encode(residual, positions, { layout, range, unit }) };
-  };
+  const codec = isGossip(config) || positions.length > MAX_ADAPTIVE_ENTRIES ? signMagnitudeCodec : adaptiveSignsCodec;
+  return { code: codec.id, ...codec.encode(residual, positions, { layout: config.layout, range, unit }) };
 }

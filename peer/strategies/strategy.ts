@@ -1,11 +1,28 @@
+import type { Range } from '../../src/sum/delta.ts';
 import type { ExchangeConfig, SwarmConfig } from '../../src/swarm-config.ts';
 import type { Members } from '../membership/members.ts';
+import type { ExchangeSetting } from '../planner/round-planner.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ExchangeSetting, Publisher, PublisherComponents } from '../replica/publishing/publisher.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { ResidualSelector } from '../replica/residual-selector.ts';
+import type { CodedDelta } from '../replica/update-frames.ts';
 import type { CreateCoordinator } from './coordinator.ts';
 
-/** The part of a strategy that runs on the replica thread. */
-export interface PublishingPolicy {
+/** The partition that a round of a pinned plan or a baseline publishes. */
+export interface PlannedPart {
+  readonly config: SwarmConfig;
+  readonly replica: Replica;
+  readonly selector: ResidualSelector;
+  readonly shard: number;
+  readonly range: Range;
+  /** The fraction of entries to send. A dense codec may use the equivalent number of bytes instead. */
+  readonly density: number;
+  /** Contains 0 for each pruned entry, which is never sent. Null if nothing is pruned. */
+  readonly mask: Uint8Array | null;
+}
+
+/** Defines what the peers of a run exchange, and when. All strategies use the same learner, replica and network. */
+export interface Strategy {
   /** Whether updates are sent to other peers. */
   readonly isShared: boolean;
   /** Whether each peer trains entirely on its own, so that its weights never affect another peer. */
@@ -16,11 +33,8 @@ export interface PublishingPolicy {
   readonly isCollective?: boolean;
   /** Overrides `exchange.lookahead`. */
   readonly lookahead?: ExchangeConfig['lookahead'];
-  createPublisher(components: PublisherComponents): Publisher;
-}
-
-/** Defines what the peers of a run exchange, and when. All strategies use the same learner and network. */
-export interface Strategy extends PublishingPolicy {
+  /** Selects and encodes values from a partition of the residual, which it leaves unchanged. */
+  encode(part: PlannedPart): CodedDelta;
   /** Whether `exchange.control: auto` replaces the strategy's pinned plan with the default exchange. */
   readonly isAdjustable: boolean;
   /** Exchange settings that the strategy overrides. */

@@ -1,7 +1,6 @@
 import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
 import { TRELLIS_CODEC_ID, trellisCodec } from '../../src/codecs/trellis-codec.ts';
 import { sparseSignBits } from '../../src/entropy-coding/entropy.ts';
-import { PartitionPublisher } from '../replica/publishing/partition-publisher.ts';
 import { partial, topKEntries } from './partial.ts';
 import type { Strategy } from './strategy.ts';
 
@@ -10,21 +9,16 @@ import type { Strategy } from './strategy.ts';
  */
 export const trellis: Strategy = {
   ...partial,
-  createPublisher: (components) => {
-    const { replica } = components;
-    const { layout } = components.config;
-    const topK = topKEntries(components);
-    return new PartitionPublisher(components, async (part) => {
-      const { range, density, mask } = part;
-      const entriesPerBit = 1 / (density * sparseSignBits(density));
-      // Fall back to top-k if a sketch would change pruned entries, if the budget exceeds one bit per entry (exact
-      // values are then better), or if the budget is below the smallest possible sketch.
-      if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return topK(part);
-      const context = { layout, range, unit: replica.unit };
-      return {
-        code: TRELLIS_CODEC_ID,
-        ...trellisCodec(Math.round(entriesPerBit)).encode(replica.residual, null, context),
-      };
-    });
+  encode(part) {
+    const { config, replica, range, density, mask } = part;
+    const entriesPerBit = 1 / (density * sparseSignBits(density));
+    // Fall back to top-k if a sketch would change pruned entries, if the budget exceeds one bit per entry (exact
+    // values are then better), or if the budget is below the smallest possible sketch.
+    if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return topKEntries(part);
+    const context = { layout: config.layout, range, unit: replica.unit };
+    return {
+      code: TRELLIS_CODEC_ID,
+      ...trellisCodec(Math.round(entriesPerBit)).encode(replica.residual, null, context),
+    };
   },
 };

@@ -2,13 +2,21 @@ import type { Network } from '../../protocols/network.ts';
 import type { Status } from '../../protocols/status/messages.ts';
 import { MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { Range } from '../../src/sum/delta.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { batchesOf } from '../../src/support/batches.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { Engine } from '../engine/engine.ts';
-import type { RoundConditions, TrainedRound } from '../replica/replica-host.ts';
+import type { RoundConditions } from '../engine/round-driver.ts';
+import type { TrainedRound } from '../progress/counters.ts';
+import type { ReplicaHost, ReplicaListener } from '../replica/replica-host.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
+import type { UpdatePart } from '../replica/update-frames.ts';
 import { ConflictBoard } from './conflict-board.ts';
 import { effectivePeers } from './effective-peers.ts';
+import { Flusher } from './flusher.ts';
+import type { Destination } from './hand-out.ts';
 import type { Ending, LoopFairnessInit } from './loop-fairness.ts';
 import { LoopFairness } from './loop-fairness.ts';
 import type { LoopWeights } from './loop-weights.ts';
@@ -17,22 +25,27 @@ import { PartitionCursor } from './partition-cursor.ts';
 import type { ReplicaProgress } from './replica-schedule.ts';
 import { ReplicaSchedule } from './replica-schedule.ts';
 import { LearningRule } from './rule/learning-rule.ts';
-import type { StreamedReplica } from './streamed-replica.ts';
 import { SyncQueue } from './sync-queue.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
+import type { Encoding, UpdateEncoder } from './update-encoder.ts';
 import { ControlVariates } from './variates/control-variates.ts';
 
-/** Mixed shards may look different for a few passes, but not this much for this many steps. */
+/** IID shards may look different for a few passes, but not this much for this many steps. */
 const LASTING_CONFLICT = { level: 0.5, steps: 64 };
+/** What a sync of the whole model counts as. */
+const ONLY_PARTITION = { index: 0, count: 1 };
 
 export interface PartitionSyncComponents {
   readonly network: Network;
   readonly clock: Clock;
   readonly engine: Engine;
-  readonly replica: StreamedReplica;
+  readonly host: ReplicaHost;
+  readonly encoder: UpdateEncoder;
   readonly weights: LoopWeights;
-  /** Only a peer that compresses its replica is asked for this. */
+  /** Returns the progress of the compression schedule. It is called only if this peer compresses its replica. */
   readonly progress: () => ReplicaProgress;
+  /** Awaited between two updates, so that the network and the loop can run. */
+  readonly pause: () => Promise<void>;
   /** Reports the failure of a task that runs in the background. */
   readonly supervise: (task: Promise<void>) => void;
 }
@@ -54,19 +67,41 @@ export interface NextSync {
   readonly later: readonly Range[];
 }
 
+/** Describes the weights that a loop uploads. */
+export interface UploadedSteps {
+  /** The number of steps since the last sync. */
+  readonly steps: number;
+  readonly scaling: StepScaling;
+  /** For each tensor with sparse gradients, by index, the only rows that have changed. */
+  readonly rows?: ReadonlyMap<number, Int32Array>;
+  /** Returns whether a block holds an edit of the weights, rather than optimizer steps. */
+  readonly hasJumped?: (block: Range) => boolean;
+}
+
 /** What a loop reports about the steps of a round. */
-export type RoundReport = Omit<TrainedRound, 'published' | 'samples' | 'lookahead' | 'codecMs' | 'skew' | 'drifts'>;
+export type RoundReport = Omit<TrainedRound, 'samples' | 'lookahead' | 'skew'>;
+
+export interface CommittedSync extends RoundConditions {
+  /** If the sync has ended a pass, the squared norm of the changes in that pass. Otherwise null. */
+  readonly passEnergy: number | null;
+  readonly encodingMs: number;
+}
 
 /**
- * The default exchange, for any loop that keeps its own weights. A sync calls `begin`, uploads its range to the `rule`,
- * calls `advance`, `endRound`, `publish` and `planNext`, and then has the rule hand out the range's next weights.
+ * The default exchange, for any loop that keeps its own weights. A sync is three calls, which follow the formula in
+ * docs/algorithm.md:
+ *
+ *     upload      residual = 0.95 * residual + gain * (change - dominant) + dominant / n
+ *     commit      publish the top-k of the residual, quantized
+ *     download    weights = initial weights + S * unit + lookahead * residual
  */
 export class PartitionSync {
   readonly rule: LearningRule;
   readonly conflicts: ConflictBoard;
   readonly fairness: LoopFairness;
   readonly schedule: ReplicaSchedule;
-  /** Null unless peers trust each other, because nothing would bound or test their announcements. */
+  readonly flusher: Flusher;
+  /** Null if peers are untrusted, because nothing would bound or test their announcements. */
   readonly variates: ControlVariates | null;
   readonly cursor: PartitionCursor;
   /** The partition of the current or last sync. Null stands for the whole model. */
@@ -74,16 +109,19 @@ export class PartitionSync {
   readonly #components: PartitionSyncComponents;
   readonly #init: PartitionSyncInit;
   readonly #syncs: SyncQueue;
-  /** The number of adopted snapshots when all weights were last handed out. */
+  /** Measures the updates for the rule, and queues the received ones for the loop. */
+  readonly #recorder: ReplicaListener;
+  /** The number of adopted snapshots when the loop last downloaded all weights. */
   #adoptions = 0;
-  /** See `SyncConditions`. */
+  /** The sample count that the last published round has announced. */
+  #publishedSamples = 0;
+  /** Set for the last sync: the total weight of the other replicas in the final model, relative to this one. */
   #finalOthers: number | null = null;
   #isFirstPass = true;
   #uncorrectedSteps = 0;
 
-  /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(components: PartitionSyncComponents, init: PartitionSyncInit) {
-    const { engine, weights, replica } = components;
+    const { engine, weights } = components;
     const { node } = engine;
     const { layout, config } = init;
     const conflicts = new ConflictBoard(node);
@@ -93,22 +131,108 @@ export class PartitionSync {
     this.rule = new LearningRule(layout, weights);
     this.conflicts = conflicts;
     this.schedule = new ReplicaSchedule(node);
+    this.flusher = new Flusher(engine, (partition, rate) => this.#flush(partition, rate), config);
     this.variates =
       config.maxUpdateNorm === null ? new ControlVariates({ ...components, conflicts, isCommon }, layout) : null;
     this.fairness = new LoopFairness({ node, conflicts, variates: this.variates }, init);
     this.cursor = new PartitionCursor(layout.size);
     this.#syncs = new SyncQueue(this.cursor);
-    replica.adder.gridsIn = (range) => this.rule.gridsIn(range);
-    replica.onCoded = (ms) => engine.rounds.coded(ms);
-    replica.core.onPublished = (delta) => {
-      this.fairness.detector.published(delta);
-      if (node.split.contributing() > 1) this.rule.published(delta);
+    this.#recorder = {
+      gridsIn: (range) => this.rule.gridsIn(range),
+      onPublished: (delta) => {
+        this.fairness.detector.published(delta);
+        if (node.split.contributing() > 1) this.rule.published(delta);
+      },
+      onReceived: (delta) => {
+        this.fairness.detector.received(delta);
+        this.rule.received(delta);
+        if (engine.rounds.plan.passRounds > 1) weights.queue.add(delta);
+      },
     };
-    replica.core.onReceived = (delta) => {
-      this.fairness.detector.received(delta);
-      this.rule.received(delta);
-      if (engine.rounds.plan.passRounds > 1) weights.queue.add(delta);
+  }
+
+  /** Call before the engine joins. */
+  start(): void {
+    this.variates?.start();
+    this.#components.host.addListener(this.#recorder);
+  }
+
+  /** Call after the last upload. Measuring the updates would take a third of the time of the closing passes. */
+  stop(): void {
+    this.#components.host.removeListener(this.#recorder);
+  }
+
+  /** Adds the loop's change to the residual, from the planned range or consecutive chunks of it. Throws TRAINING_DIVERGED. */
+  upload(values: Float32Array, offset: number, uploaded: UploadedSteps): SlicedTask {
+    if (offset === (this.#syncs.next?.low ?? 0)) this.#begin(uploaded);
+    for (const [tensor, rows] of uploaded.rows ?? []) this.rule.selectRows(tensor, rows);
+    return this.rule.upload(values, offset);
+  }
+
+  /**
+   * Publishes the uploaded range, and plans the next sync. If the link or a receiver cannot keep up, or the replica is busy,
+   * the range stays in the residual until the next pass. Throws TRAINING_DIVERGED.
+   */
+  async commit(report: RoundReport, needsWholeModel = false): Promise<CommittedSync> {
+    const { engine, clock, host } = this.#components;
+    const { uplink, rounds, planner } = engine;
+    const passEnergy = this.count(report);
+    const partition = this.partition ?? ONLY_PARTITION;
+    const samples = engine.node.metrics.swarm.own;
+    const grant = uplink.grant(rounds.plan, partition.count);
+    const sent = { bytes: 0, atMs: null as number | null, encodingMs: 0 };
+    for (const parts of batchesOf(grant ? this.#partsOf(partition, samples) : [], host.width)) {
+      if (sent.atMs !== null) await this.#betweenUpdates();
+      if (host.isBusy) break;
+      const { bytes, tookMs } = await this.#publish(parts, { rate: grant!.rate, isStreamed: true });
+      sent.bytes += bytes;
+      sent.encodingMs += tookMs;
+      sent.atMs ??= clock.nowMs();
+    }
+    if (grant !== null && sent.atMs !== null) {
+      this.#publishedSamples = samples;
+      uplink.settle(sent.bytes, sent.atMs, grant);
+      planner.streamCosts.encoded(sent.encodingMs, grant.rate, 1 / partition.count);
+    }
+    return { ...this.planNext(needsWholeModel), passEnergy, encodingMs: sent.encodingMs };
+  }
+
+  /** Writes the weights to train on next, for the synced range or a chunk of it. */
+  download(range: Range, destination: Destination): SlicedTask {
+    return this.rule.handOut(range, destination);
+  }
+
+  /** Encodes parts of the residual, moves exactly the encoded values to the shared sum, and sends them. */
+  #publish(parts: readonly UpdatePart[], encoding: Encoding): Promise<{ bytes: number; tookMs: number }> {
+    const { engine, clock, host, encoder } = this.#components;
+    const rangeOf = ({ partition, partitions }: UpdatePart) => partitionRange(partition, partitions, host.replica.size);
+    // The parts are recorded first, because a jump may be added to one of them while it is encoded.
+    for (const part of parts) this.flusher.published(rangeOf(part), encoding.rate);
+    return engine.rounds.exclusively(async () => {
+      const startMs = clock.nowMs();
+      const updates = await Promise.all(
+        parts.map((part) => encoder.encode(part, this.schedule.isPrivate ? null : encoding)),
+      );
+      const frames = await host.publish(updates);
+      const tookMs = clock.nowMs() - startMs;
+      const bytes = frames.reduce((sum, frame) => sum + engine.uplink.send(frame), 0);
+      for (const update of updates) if (update.isClipped) this.flusher.addClipped(rangeOf(update));
+      engine.planner.residualShare = updates.at(-1)!.residualShare;
+      return { bytes, tookMs };
+    });
+  }
+
+  /** Publishes one of the fewest updates that cover the model, outside of any round. Returns its size. */
+  async publishAt(partition: number, encoding: Encoding): Promise<number> {
+    const { engine, clock } = this.#components;
+    const part = {
+      partition,
+      partitions: this.#init.config.exchange.partitions,
+      samples: engine.node.metrics.swarm.own,
     };
+    const { bytes } = await this.#publish([part], encoding);
+    engine.uplink.settle(bytes, clock.nowMs());
+    return bytes;
   }
 
   /** This exchange's part of the status message. */
@@ -141,17 +265,18 @@ export class PartitionSync {
 
   /** Plans the first sync. The loop has to download all weights next. */
   planFirst(): RoundConditions {
-    this.#adoptions = this.#components.replica.core.adoptions;
+    this.#adoptions = this.#components.host.adoptions;
     return this.planNext(false);
   }
 
+  /** Plans the next sync. `commit` does that too, unless it throws. */
   planNext(needsWholeModel: boolean): RoundConditions {
-    const { engine, replica } = this.#components;
+    const { engine, host } = this.#components;
     const { config, depth } = this.#init;
     const conditions = engine.rounds.begin();
     if (this.schedule.size !== null) this.#followSchedule();
     // After a snapshot, all weights have changed.
-    const isWhole = needsWholeModel || replica.core.adoptions !== this.#adoptions;
+    const isWhole = needsWholeModel || host.adoptions !== this.#adoptions;
     const partitions = isWhole ? 1 : engine.rounds.plan.passRounds;
     this.#syncs.advance({ partitions, depth, phase: (engine.node.shard.number / config.peers) % 1 });
     return conditions;
@@ -169,24 +294,34 @@ export class PartitionSync {
     this.planWholeModel();
   }
 
-  /** Call after the last upload. The records of the updates would take a third of the time of the closing passes. */
-  stopRecording(): void {
-    const { core, adder } = this.#components.replica;
-    adder.gridsIn = () => [];
-    core.onPublished = core.onReceived = () => {};
+  /** Counts the steps of an upload, and returns the `passEnergy`. For the last upload, call it instead of `commit`. */
+  count(report: RoundReport): number | null {
+    const { planner, rounds } = this.#components.engine;
+    const { localSteps: steps } = report;
+    const endsPass = this.cursor.advance(this.range, steps);
+    if (this.partition !== null) this.fairness.advance(steps);
+    const lacksVariates = (this.variates?.lacksGradients ?? true) && this.conflicts.mean >= LASTING_CONFLICT.level;
+    this.#uncorrectedSteps = lacksVariates ? this.#uncorrectedSteps + steps : 0;
+    // A loop with short steps does not wait for its syncs, so its first pass may take a third of the run.
+    if (endsPass || this.#isFirstPass) planner.trainsTables = this.rule.trainsTables;
+    if (endsPass) {
+      this.#isFirstPass = false;
+      this.fairness.endPass((position) => this.rule.isCommon(position), this.schedule.areDistinct);
+    }
+    if (steps > 0) {
+      const lookahead = `${Number(this.rule.lookaheadAt(this.range.low).toFixed(1))} x residual`;
+      rounds.end({ ...report, samples: steps * this.#init.config.batchSize, lookahead, skew: this.fairness.skew });
+      this.flusher.addSteps();
+    }
+    return endsPass ? this.rule.takeEnergy() : null;
   }
 
-  /**
-   * Begins the planned sync.
-   *
-   * @param steps The steps since the last sync.
-   * @param hasJumped Returns whether an uploaded block holds an edit of the weights.
-   */
-  begin(steps: number, scaling: StepScaling, hasJumped: (block: Range) => boolean = () => false): void {
-    const { engine, replica } = this.#components;
+  /** Tells the rule the state of the swarm at the start of the planned sync. */
+  #begin({ steps, scaling, hasJumped = () => false }: UploadedSteps): void {
+    const { engine, host } = this.#components;
     const { rounds } = engine;
     this.partition = this.#syncs.next;
-    if (this.partition === null) this.#adoptions = replica.core.adoptions;
+    if (this.partition === null) this.#adoptions = host.adoptions;
     this.rule.beginSync({
       range: this.range,
       members: this.schedule.publishers,
@@ -198,75 +333,56 @@ export class PartitionSync {
       takenSteps: engine.steps + steps,
       conflict: this.fairness.conflict,
       swing: this.fairness.swing(rounds.plan),
-      receivedPasses: replica.receivedPasses,
+      receivedPasses: host.receivedPasses,
       inFlight: this.#inFlight(steps),
-      isStalled: rounds.isStalled,
+      isStalled: engine.uplink.isStalled(rounds.plan),
       finalOthers: this.#finalOthers,
       historyOf: (block) => ({
         steps: this.cursor.stepsSince(block) + steps,
         isJump: hasJumped(block),
         isFirst: !this.cursor.hasSynced(block),
-        holdsEdit: rounds.hasJump(block),
+        holdsEdit: this.flusher.hasJump(block),
       }),
     });
   }
 
-  /** Records the upload. If it ends a pass, returns the energy of the changes in that pass, and otherwise null. */
-  advance(steps: number): number | null {
-    const endsPass = this.cursor.advance(this.range, steps);
-    if (this.partition !== null) this.fairness.advance(steps);
-    const lacksVariates = (this.variates?.lacksGradients ?? true) && this.conflicts.mean >= LASTING_CONFLICT.level;
-    this.#uncorrectedSteps = lacksVariates ? this.#uncorrectedSteps + steps : 0;
-    // A loop with short steps does not wait for its first pass, which may then take a third of the run.
-    if (endsPass || this.#isFirstPass) this.#components.engine.planner.trainsTables = this.rule.trainsTables;
-    if (!endsPass) return null;
-    this.#isFirstPass = false;
-    this.fairness.endPass((position) => this.rule.isCommon(position), this.schedule.areDistinct);
-    return this.rule.takeEnergy();
+  /** Splits a partition into updates. Only the last one has the new sample count, which tells receivers that the round is complete. */
+  #partsOf({ index, count }: Pick<Partition, 'index' | 'count'>, samples: number): UpdatePart[] {
+    const updates = Math.ceil(this.#init.config.exchange.partitions / count);
+    return Array.from({ length: updates }, (_, part) => ({
+      partition: index * updates + part,
+      partitions: count * updates,
+      samples: part === updates - 1 ? samples : this.#publishedSamples,
+    }));
   }
 
-  /** Counts the steps of the sync. */
-  endRound(report: RoundReport): void {
-    const lookahead = `${Number(this.rule.lookaheadAt(this.range.low).toFixed(1))} x residual`;
-    const samples = report.localSteps * this.#init.config.batchSize;
-    this.#components.engine.rounds.end({
-      ...report,
-      samples,
-      lookahead,
-      codecMs: 0,
-      drifts: [],
-      skew: this.fairness.skew,
-    });
+  async #flush(partition: number, rate: number): Promise<void> {
+    const part = { partition, partitions: this.#init.config.exchange.partitions, samples: this.#publishedSamples };
+    this.#components.engine.uplink.spend((await this.#publish([part], { rate, isStreamed: false })).bytes);
+    await this.#betweenUpdates();
   }
 
-  /** Publishes the synced range, and returns the time that its encoding took. Throws TRAINING_DIVERGED. */
-  publish(): Promise<number> {
-    return this.#components.engine.rounds.stream(this.partition ?? { index: 0, count: 1 });
-  }
-
-  /** Records the time that the upload and the download of the sync have taken. */
-  copied(ms: number): void {
-    const { node, planner } = this.#components.engine;
-    node.metrics.counters.codecMs += ms;
-    planner.streamCosts.copied(ms, 1 / (this.partition?.count ?? 1));
+  async #betweenUpdates(): Promise<void> {
+    const { engine, pause } = this.#components;
+    await pause();
+    if (engine.rounds.hasUnapplied) await engine.rounds.absorb();
   }
 
   #followSchedule(): void {
-    const { engine, replica, weights, progress } = this.#components;
+    const { engine, weights, progress } = this.#components;
     const { schedule } = this;
     const { localSteps, passRounds } = engine.rounds.plan;
     const wasPrivate = schedule.isPrivate;
     schedule.update(progress(), { passSteps: localSteps * passRounds, skew: this.fairness.skew });
-    replica.isPrivate = schedule.isPrivate;
     weights.phase = schedule;
     if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(schedule.fineTuningShare);
   }
 
-  /** See `SyncConditions`. A streaming loop collects updates as they arrive, so it misses none for long. */
+  /** Estimates the fraction of the other peers' latest round that is still in flight. A streaming loop collects it on arrival. */
   #inFlight(steps: number): number {
-    const { rounds, node } = this.#components.engine;
+    const { rounds, node, uplink } = this.#components.engine;
     const { passRounds, waits, rate = 0 } = rounds.plan;
-    if (passRounds > 1 || waits || rounds.isStalled || rate < MIN_DENSE_RATE) return 0;
+    if (passRounds > 1 || waits || uplink.isStalled(rounds.plan) || rate < MIN_DENSE_RATE) return 0;
     const roundSamples = steps * this.#init.config.batchSize;
     const lags = node.members.trainers().map(({ samples }) => 1 + (node.metrics.swarm.own - samples) / roundSamples);
     return lags.reduce((sum, lag) => sum + Math.max(0, Math.min(1, lag)), 0) / lags.length || 0;

@@ -4,9 +4,8 @@ import { sliceSizeOf } from '../../src/sum/tensor-layout.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { RoundPlannerInit } from '../planner/round-planner.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
+import { PARTITION_PARAMETERS } from '../replica/replica-host.ts';
 
-/** An update covers at most this many parameters, so that none takes long to encode. */
-export const PARTITION_PARAMETERS = 2 ** 20;
 /** Copying a larger model would hold up the loop, so it is streamed on any link. */
 const MAX_WHOLE_PARAMETERS = 2 ** 23;
 /** A smaller model learns more from a dense update after every step, if its link allows that. */

@@ -21,7 +21,6 @@ export class Hello {
   readonly #digests: Readonly<Record<ManifestSection, string>>;
   readonly #explain: ExplainMismatch | undefined;
 
-  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(
     components: HelloComponents,
     digests: Readonly<Record<ManifestSection, string>>,
@@ -30,11 +29,15 @@ export class Hello {
     this.#components = components;
     this.#digests = digests;
     this.#explain = explain;
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
     const requests = new RateLimit(HELLO_RATE);
-    components.network.handle(HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES }, async (channel) => {
-      if (!requests.allows(channel.remote, components.clock.nowMs())) return channel.abort();
+    this.#components.network.handle(HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES }, async (channel) => {
+      if (!requests.allows(channel.remote, this.#components.clock.nowMs())) return channel.abort();
       try {
-        await channel.send(encodeHello(digests));
+        await channel.send(encodeHello(this.#digests));
         await channel.close();
       } catch {
         // The requester has disconnected, so no response is needed.

@@ -24,11 +24,14 @@ export class ModelChannels {
   readonly #outgoing = new Map<PeerName, Promise<OutgoingChannel>>();
   readonly #incoming = new Set<Channel>();
 
-  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(network: Network, init: ModelChannelsInit) {
     this.#network = network;
     this.#init = init;
-    network.handle(MODELS_PROTOCOL, { maxMessageBytes: maxModelBytes(init.size) }, (channel) => {
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#network.handle(MODELS_PROTOCOL, { maxMessageBytes: maxModelBytes(this.#init.size) }, (channel) => {
       void this.#serve(channel);
     });
   }

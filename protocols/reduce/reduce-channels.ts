@@ -30,12 +30,15 @@ export class ReduceChannels {
   readonly #outgoing = new Map<PeerName, Promise<Channel>>();
   #isStopped = false;
 
-  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(network: Network, init: ReduceChannelsInit) {
     this.#network = network;
     this.#init = init;
-    network.handle(REDUCE_PROTOCOL, { maxMessageBytes: maxChunkBytes(init) }, async (channel) => {
-      if (this.#incoming.has(channel.remote) || !(await init.admits(channel.remote))) return channel.abort();
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#network.handle(REDUCE_PROTOCOL, { maxMessageBytes: maxChunkBytes(this.#init) }, async (channel) => {
+      if (this.#incoming.has(channel.remote) || !(await this.#init.admits(channel.remote))) return channel.abort();
       this.#incoming.set(channel.remote, { channel, messages: channel.messages()[Symbol.asyncIterator]() });
       this.#opened.notify();
     });

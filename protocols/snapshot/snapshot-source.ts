@@ -20,6 +20,7 @@ export interface SnapshotSourceInit {
 
 /** Serves snapshots of the shared sum to peers that joined late or fell too far behind. */
 export class SnapshotSource {
+  readonly #network: Network;
   readonly #clock: Clock;
   readonly #init: SnapshotSourceInit;
   readonly #snapshots: RecentSnapshots;
@@ -27,12 +28,16 @@ export class SnapshotSource {
   readonly #transfers = new Map<PeerName, Channel>();
   #stopped = false;
 
-  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor({ network, clock }: { network: Network; clock: Clock }, init: SnapshotSourceInit) {
+    this.#network = network;
     this.#clock = clock;
     this.#init = init;
     this.#snapshots = new RecentSnapshots(clock, init.snapshot);
-    network.handle(SNAPSHOT_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#network.handle(SNAPSHOT_PROTOCOL, { maxMessageBytes: MAX_REQUEST_BYTES }, (channel) => {
       void this.#serve(channel);
     });
   }

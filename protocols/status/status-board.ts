@@ -47,13 +47,16 @@ export class StatusBoard {
   #startMs = 0;
   #startBytes = 0;
 
-  /** Subscribes to the topic, so it must be called before the network starts. */
   constructor(components: { network: Network; clock: Clock }, init: StatusBoardInit) {
     this.#network = components.network;
     this.#clock = components.clock;
     this.#init = init;
     this.#phase = ringPosition(this.#network.self) / 2 ** 32;
-    this.#network.subscribe(init.topic, (from, bytes) => this.#onMessage(from, bytes));
+  }
+
+  /** Subscribes to the topic. Call it before the network starts. */
+  subscribe(): void {
+    this.#network.subscribe(this.#init.topic, (from, bytes) => this.#onMessage(from, bytes));
   }
 
   start(): void {

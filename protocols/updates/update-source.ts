@@ -49,13 +49,16 @@ export class UpdateSource {
   /** Notified when a subscriber confirms that updates have arrived. */
   readonly receipts = new Notifier();
 
-  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(components: { network: Network; clock: Clock; log: UpdateLog }, init: UpdateSourceInit) {
     this.#components = components;
     this.#batchTimer = new BatchTimer(components);
     this.#init = init;
     this.#self = authorOf(init.identity.origin);
-    components.network.handle(UPDATES_PROTOCOL, { maxMessageBytes: MAX_SUBSCRIPTION_BYTES }, (channel) => {
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#components.network.handle(UPDATES_PROTOCOL, { maxMessageBytes: MAX_SUBSCRIPTION_BYTES }, (channel) => {
       void this.#serve(channel);
     });
   }

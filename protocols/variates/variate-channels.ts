@@ -19,12 +19,15 @@ export class VariateChannels {
   /** For each peer with a send in progress, the messages that have yet to be written, by author. */
   readonly #queues = new Map<PeerName, Map<PeerName, Uint8Array>>();
 
-  /** Registers the protocol handler, so it must be called before the network starts. */
   constructor(network: Network, init: VariateChannelsInit) {
     this.#network = network;
     this.#init = init;
-    network.handle(VARIATES_PROTOCOL, init, (channel) => void this.#serve(channel));
-    network.onConnection((peer) => this.#discard(peer));
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#network.handle(VARIATES_PROTOCOL, this.#init, (channel) => void this.#serve(channel));
+    this.#network.onConnection((peer) => this.#discard(peer));
   }
 
   async send(to: PeerName, author: PeerName, message: Uint8Array): Promise<void> {

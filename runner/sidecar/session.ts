@@ -3,7 +3,6 @@ import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import type { SyncedSteps } from '../../peer/sidecar/syncing/loop-sync.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
@@ -92,8 +91,13 @@ export class Session {
         releasePages(this.#buffer.words);
         this.#stages.map(request);
         return {};
-      case 'exchange':
-        return this.#stages.exchange(request, () => this.#commit(request));
+      case 'exchange': {
+        const response = this.#synced(await this.#stages.exchange(request));
+        const collected = request.collects
+          ? await this.#stages.collect(request.stage, 0, true)
+          : { pieces: [], next: null };
+        return { ...response, collected } satisfies Responses['exchange'];
+      }
       case 'gradient':
         sidecar.sync.rule.setGradient(request.tensor, this.#regions.read(request.slot, request.count));
         return {};
@@ -108,7 +112,7 @@ export class Session {
       case 'step':
         return {};
       case 'sync':
-        return this.#commit(request);
+        return this.#synced(await sidecar.sync.commit(request));
       case 'probe':
         return { next: await sidecar.probe!.next(request.losses), batches: PROBE_BATCHES } satisfies Responses['probe'];
       case 'log':
@@ -171,9 +175,8 @@ export class Session {
     return { next: sync.plan, done: status.isDone, progress: status.schedule?.progress ?? null };
   }
 
-  async #commit(synced: SyncedSteps): Promise<Responses['sync']> {
+  #synced(discarded: boolean): Responses['sync'] {
     const { sidecar } = this.#opened;
-    const discarded = await sidecar.commit(synced);
     const probes = sidecar.probe?.isDue ?? false;
     const variates = { ...sidecar.variates?.takeOrders(), size: sidecar.variates?.correction.length ?? 0 };
     return { ...this.#outlook, isUncorrected: sidecar.sync.isUncorrected, discarded, probes, variates };

@@ -3,7 +3,7 @@ import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { entryCountOf } from '../../peer/sync/collect-entries.ts';
 import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
 import { sliceOf } from '../../src/compute/simd/workspace.ts';
-import type { RequestOf, Responses } from './messages.ts';
+import type { RequestOf } from './messages.ts';
 import { SharedFile } from './shared-file.ts';
 
 /** Serves the requests that work in place on a client's stages. */
@@ -21,11 +21,9 @@ export class Stages {
     files[part] = new SharedFile(path, this.#sidecar.weights.pool);
   }
 
-  /** Syncs the snapshot in a stage, and replaces it with the correction. `commit` concludes the upload. */
-  async exchange(
-    { stage, offset, count, stepSize = null, steps, rows, collects }: RequestOf<'exchange'>,
-    commit: () => Promise<Responses['sync']>,
-  ): Promise<Responses['exchange']> {
+  /** Syncs the snapshot in a stage, and replaces it with the correction. Returns whether its steps were discarded. */
+  async exchange(request: RequestOf<'exchange'>): Promise<boolean> {
+    const { stage, offset, count, stepSize = null, steps, rows } = request;
     const { sync } = this.#sidecar;
     const file = this.#files[stage]!.weights!;
     const values = file.load(sliceOf(file.words, 0, count));
@@ -33,13 +31,12 @@ export class Stages {
       rows.map(([tensor, text]) => [tensor, new Int32Array(new Uint8Array(Buffer.from(text, 'base64')).buffer)]),
     );
     await sync.run(sync.upload(values, offset, stepSize, steps, changed));
-    const response = await commit();
+    const isDiscarded = await sync.commit(request);
     await sync.run(sync.download({ values, isCorrection: true }, offset));
     file.store(values);
     // A stage has room for the largest partition so far.
     releasePages(file.words.subarray(count));
-
-    return { ...response, collected: collects ? await this.collect(stage, 0, true) : { pieces: [], next: null } };
+    return isDiscarded;
   }
 
   async collect(stage: number, from: number, isEarly: boolean): Promise<Collected> {

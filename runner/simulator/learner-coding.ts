@@ -1,10 +1,11 @@
-import type { SendCall } from '../../peer/learner/learner-link.ts';
-import type { StepsRequest } from '../../peer/learner/learner-runner.ts';
+import type { SendCall } from '../../peer/learner/learner-calls.ts';
+import type { StepsRequest, StepsResult } from '../../peer/learner/learner-runner.ts';
 import { streamCodingCost } from '../../peer/planner/round-plan.ts';
-import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
+import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../peer/strategies/strategy.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
+import { type Clock, sleep } from '../../src/support/clock.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { referenceCosts } from '../sidecar/estimate-loop.ts';
 import type { CodingTime, SyncActivity } from './coding-time.ts';
@@ -23,6 +24,21 @@ export function withCodingTime(send: SendCall, coding: CodingTime, activity: () 
       await coding.beforeSync();
       coding.charge(activity(), true);
     }
+    return result;
+  };
+}
+
+/** Makes a learner of a pinned plan or a baseline pay for each round. */
+export function withPinnedCodingTime(send: SendCall, clock: Clock, config: SwarmConfig, coding: Coding): SendCall {
+  const settingAt = strategyOf(config.exchange).settings(config);
+  return async (call) => {
+    const result = await send(call);
+    if (call.method !== 'train') return result;
+    const { steps, swarmSamples } = call.argument as StepsRequest;
+    const setting = settingAt(swarmSamples);
+    const share = steps / setting.localSteps;
+    const codingMs = share * roundCodingMs(config, coding, setting, (result as StepsResult).tookMs / share);
+    if (codingMs > 0) await sleep(clock, codingMs);
     return result;
   };
 }

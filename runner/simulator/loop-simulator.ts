@@ -54,7 +54,7 @@ export class LoopSimulator {
   /** Starts a dedicated relay that forwards this many bytes per second. `hub.cut` kills it. */
   async relay(name: PeerName, budget: number): Promise<void> {
     const network = this.hub.relay(name);
-    new RelayForwarder({ network, clock: this.clock }, budget, () => {});
+    new RelayForwarder({ network, clock: this.clock }, budget, () => {}).start();
     await network.start();
   }
 }

@@ -1,5 +1,4 @@
 import type { Random } from '../../src/support/random.ts';
-import type { Machine } from './virtual-replica.ts';
 
 /** The timing model of simulated machines. */
 export interface ComputeModel {
@@ -13,7 +12,7 @@ export interface ComputeModel {
 }
 
 /** The simulated machine of one peer. It draws the duration of each step and evaluation. */
-export class VirtualMachine implements Machine {
+export class VirtualMachine {
   /** The multiplier for all times. A fault can change it during the run. */
   slowness: number;
   readonly #model: ComputeModel;

@@ -1,11 +1,10 @@
 import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-store.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
-import { StreamedHost } from '../../peer/learner/hosted-learner.ts';
-import type { PeerComponents } from '../../peer/learner/peer.ts';
+import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
-import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { isPlanned } from '../../peer/strategies/strategy.ts';
 import type { Network } from '../../protocols/network.ts';
@@ -21,9 +20,8 @@ import type { Clock } from '../../src/support/clock.ts';
 import { joinPieces } from '../../src/support/spool.ts';
 import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { CodingTime } from './coding-time.ts';
-import { roundCodingMs, withCodingTime } from './learner-coding.ts';
+import { withCodingTime, withPinnedCodingTime } from './learner-coding.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
-import { VirtualReplica, type VirtualTrainer } from './virtual-replica.ts';
 import type { VirtualTrainers } from './virtual-trainers.ts';
 import { onVirtualTime } from './virtual-trainers.ts';
 
@@ -87,9 +85,8 @@ export class VirtualPeer {
   readonly #init: VirtualPeerInit;
   /** The result of the running process, or null if none is running. */
   life: Promise<PeerReport> | null = null;
-  /** The replica of the running process. Null until it is loaded, or if it is in another thread. */
+  /** The replica of the running process. Null if none is running. */
   replica: Replica | null = null;
-  #trainer: VirtualTrainer | null = null;
   #peer: Peer | null = null;
   #power = new AbortController();
   #disk: Uint8Array | null = null;
@@ -105,16 +102,16 @@ export class VirtualPeer {
 
   /** The updates that the running process has passed to its replica. */
   get taken(): VersionVector {
-    return this.#peer?.metrics.inbox.taken ?? new VersionVector();
+    return this.#peer?.engine.node.metrics.inbox.taken ?? new VersionVector();
   }
 
   /** Returns a copy of the running process's shared sum. */
   values(): Int32Array {
-    return this.replica?.sum.values.slice() ?? this.#trainer!.sumState().values;
+    return this.replica!.sum.values.slice();
   }
 
   start(): void {
-    const { clock, hub, reader, readStatus } = this.#components;
+    const { clock, hub, readStatus } = this.#components;
     const { index, config, logBytes, checkpointSeconds, keepsCheckpoints, drawIncarnation } = this.#init;
     const { emit, watch } = this.#init;
     this.#power = new AbortController();
@@ -122,14 +119,13 @@ export class VirtualPeer {
     const identity = new Identity(this.name, drawIncarnation);
     const shard = new OwnShard(index % config.peers);
     const codingTime = new CodingTime(clock, this.#init.coding ?? 'free', config.layout.size);
-    const replica = this.#createHost(identity, shard, codingTime, signal);
+    const learner = this.#createLearner(identity, shard, codingTime, signal);
     const network = hub.network(this.name);
     watch?.network(network);
     const peer = new Peer(
-      { network, clock, replica, reader, readStatus, ...(keepsCheckpoints && { checkpoints: this.#store(signal) }) },
+      { network, clock, learner, readStatus, ...(keepsCheckpoints && { checkpoints: this.#store(signal) }) },
       {
         config,
-        strategy: strategyOf(config.exchange),
         shard,
         identity,
         join: bootstrapAddresses(index, config.peers, this.#isFirstStart),
@@ -139,9 +135,10 @@ export class VirtualPeer {
         checkpointSeconds,
       },
     );
-    peer.planner.streamCosts.charged = codingTime.costs ?? null;
+    peer.engine.planner.streamCosts.charged = codingTime.costs ?? null;
     this.#isFirstStart = false;
     this.#peer = peer;
+    this.replica = learner.host.replica;
     this.life = peer.run();
     // Avoid an unhandled rejection: nothing awaits a process that has crashed.
     this.life.catch(() => {});
@@ -150,7 +147,6 @@ export class VirtualPeer {
   crash(): void {
     this.life = null;
     this.replica = null;
-    this.#trainer = null;
     this.#peer = null;
     this.#power.abort();
     this.#components.hub.cut(this.name);
@@ -165,51 +161,29 @@ export class VirtualPeer {
     this.#components.machine.slowness = slowness;
   }
 
-  #createHost(
-    identity: Identity,
-    shard: OwnShard,
-    codingTime: CodingTime,
-    power: AbortSignal,
-  ): PeerComponents['replica'] {
+  #createLearner(identity: Identity, shard: OwnShard, codingTime: CodingTime, power: AbortSignal): HostedLearner {
     const { clock, machine, reader, trainers } = this.#components;
-    const { config, watch, coding = 'free' } = this.#init;
-    const { origin } = identity;
-    const createReplica = (start: Int32Array, init: ReplicaInit) => {
-      const replica = watch?.replica?.(this.name, start, init) ?? new Replica(start, init);
-      if (!power.aborted) this.replica = replica;
-      return replica;
-    };
+    const { config, watch, saveModel, coding = 'free' } = this.#init;
+    const createReplica = (start: Int32Array, init: ReplicaInit) =>
+      watch?.replica?.(this.name, start, init) ?? new Replica(start, init);
     const onPublished = (bytes: Uint8Array) =>
       power.aborted || this.#init.onPublished?.({ origin: identity.origin, bytes });
     // A crashed process saves no model.
-    const saveModel = (file: Uint8Array) => (power.aborted ? null : (this.#init.saveModel?.(this.name, file) ?? null));
-    if (isPlanned(strategyOf(config.exchange), config.exchange)) {
-      const learner = onVirtualTime(() => trainers.createLearner(shard.number, clock), clock, machine);
-      const send = withCodingTime(learner, codingTime, () => ({
-        estimate: this.#peer?.planner.estimate ?? null,
-        peersInReach: this.#peer?.metrics.members.contributing() ?? 1,
-      }));
-      const storeModel = async (bytes: Uint8Array) => ({ file: saveModel(bytes), replicaBytes: bytes.length });
-      return new StreamedHost(
-        { clock, reader, createReplica, onPublished, send, storeModel, pause: async () => {} },
-        { config, start: trainers.start, origin, shard },
-      );
-    }
-    const createTrainer = (checkpoint: Uint8Array | null) => {
-      const trainer = trainers.createRunner(
-        { shard: shard.number, origin, checkpoint },
-        { clock, reader, createReplica },
-      );
-      if (!power.aborted) this.#trainer = trainer;
-      return trainer;
-    };
-    return new VirtualReplica(createTrainer, {
-      clock,
-      machine,
-      onPublished,
-      saveModel,
-      codingMs: (setting, computeMs) => roundCodingMs(config, coding, setting, computeMs),
+    const storeModel = async (bytes: Uint8Array) => ({
+      file: power.aborted ? null : (saveModel?.(this.name, bytes) ?? null),
+      replicaBytes: bytes.length,
     });
+    const timed = onVirtualTime(() => trainers.createLearner(shard.number, clock), clock, machine);
+    const send = isPlanned(strategyOf(config.exchange), config.exchange)
+      ? withCodingTime(timed, codingTime, () => ({
+          estimate: this.#peer?.engine.planner.estimate ?? null,
+          peersInReach: this.#peer?.engine.node.members.contributing() ?? 1,
+        }))
+      : withPinnedCodingTime(timed, clock, config, coding);
+    return new HostedLearner(
+      { clock, reader, createReplica, onPublished, send, storeModel, pause: async () => {} },
+      { config, start: trainers.start, origin: identity.origin },
+    );
   }
 
   #store(power: AbortSignal): CheckpointStore {

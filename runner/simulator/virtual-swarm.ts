@@ -1,5 +1,5 @@
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
-import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';

@@ -1,13 +1,11 @@
-import type { LearnerCall, SendCall } from '../../peer/learner/learner-link.ts';
-import { answerCall } from '../../peer/learner/learner-link.ts';
+import type { LearnerSetup } from '../../peer/learner/learner.ts';
+import type { LearnerCall, SendCall } from '../../peer/learner/learner-calls.ts';
+import { answerCall } from '../../peer/learner/learner-calls.ts';
 import type { StepsRequest } from '../../peer/learner/learner-runner.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
-import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
-import type { RoundRunnerInit, RunnerEnvironment } from '../../peer/learner/whole/round-runner.ts';
-import { RoundRunner } from '../../peer/learner/whole/round-runner.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { sleep } from '../../src/support/clock.ts';
-import type { Machine, VirtualTrainer } from './virtual-replica.ts';
+import type { VirtualMachine } from './virtual-machine.ts';
 
 /**
  * Starts a call to a simulated learner, whose result is needed at `dueMs`. Returns a function that gives the result without
@@ -19,13 +17,7 @@ export type VirtualLearner = (call: LearnerCall, dueMs: number) => () => unknown
 export interface VirtualTrainers {
   /** The initial shared sum. */
   readonly start: Int32Array;
-  /** For the default exchange. */
   createLearner(shard: number, clock: Clock): VirtualLearner;
-  /**
-   * For a pinned plan or a baseline. A runner in another thread ignores the environment's reader and replica factory, so its
-   * replica cannot be inspected.
-   */
-  createRunner(init: RoundRunnerInit, around: Required<RunnerEnvironment> & { readonly clock: Clock }): VirtualTrainer;
 }
 
 /** Runs the learners in the simulation's own thread. */
@@ -36,12 +28,11 @@ export function inlineTrainers(setupOf: (shard: number) => LearnerSetup): Virtua
       const runner = new LearnerRunner(setupOf(shard), clock, shard);
       return (call) => () => answerCall(runner, call);
     },
-    createRunner: (init, around) => new RoundRunner({ ...setupOf(init.shard), ...around }, init),
   };
 }
 
 /** Delivers calls to a learner, whose steps and evaluations take as much virtual time as the machine specifies. */
-export function onVirtualTime(createLearner: () => VirtualLearner, clock: Clock, machine: Machine): SendCall {
+export function onVirtualTime(createLearner: () => VirtualLearner, clock: Clock, machine: VirtualMachine): SendCall {
   let learner: VirtualLearner | undefined;
   return async (call) => {
     learner ??= createLearner();
@@ -53,7 +44,7 @@ export function onVirtualTime(createLearner: () => VirtualLearner, clock: Clock,
   };
 }
 
-function durationOf({ method, argument }: LearnerCall, machine: Machine): number | null {
+function durationOf({ method, argument }: LearnerCall, machine: VirtualMachine): number | null {
   if (method === 'train') return machine.stepsMs((argument as StepsRequest).steps);
   return method === 'evaluate' ? machine.evaluationMs() : null;
 }

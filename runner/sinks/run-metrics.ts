@@ -7,7 +7,7 @@ import {
   type Quantiles,
   type ReportedScores,
 } from '../../peer/events/events.ts';
-import type { ExchangeSetting } from '../../peer/replica/publishing/publisher.ts';
+import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import type { MetricName } from '../../src/metrics.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Totals, withEarlierTotals } from './earlier-processes.ts';

@@ -28,14 +28,8 @@ export function lookAhead(
   into: Float32Array,
   { sum, unit }: { readonly sum: Int32Array; readonly unit: number },
   { ahead, factor }: { readonly ahead: Float32Array; readonly factor: number },
-  places: Indices,
 ): void {
-  if (places !== null) {
-    for (let k = 0; k < places.length; k++) {
-      const i = places[k]!;
-      into[i] = sum[i]! * unit + factor * ahead[i]!;
-    }
-  } else if (native) native.lookAhead(into, sum, ahead, unit, factor, into.length);
+  if (native) native.lookAhead(into, sum, ahead, unit, factor, into.length);
   else for (let i = 0; i < into.length; i++) into[i] = sum[i]! * unit + factor * ahead[i]!;
 }
 

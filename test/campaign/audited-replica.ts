@@ -1,6 +1,4 @@
-import type { StepSource } from '../../peer/replica/replica.ts';
 import { Replica, type ReplicaInit, type ReplicaState } from '../../peer/replica/replica.ts';
-import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
 import type { SumSnapshot, Update } from '../../src/sum/replicated-sum.ts';
@@ -60,12 +58,12 @@ export class AuditedReplica extends Replica {
     return state;
   }
 
-  override applyStep<Input>(optimizer: StepSource<Input>, input: Input, kept: UnprunedIndices): void {
+  override accumulate(change: Float32Array, factor: number): void {
     // Only the peer that is behind may adopt a snapshot, or two peers could swap snapshots forever.
     if (this.sum.vector.total() < this.#totalBefore) this.#audit.found('adopting a snapshot lost updates');
     this.#totalBefore = 0;
-    super.applyStep(optimizer, input, kept);
-    this.ledger.add(optimizer.latest, -1);
+    super.accumulate(change, factor);
+    this.ledger.add(change, factor);
   }
 
   override publish(delta: Delta): number {

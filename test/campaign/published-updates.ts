@@ -1,4 +1,4 @@
-import type { ArrivedFrame } from '../../peer/replica/replica-host.ts';
+import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';

@@ -1,9 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { RoundInput, RoundOutput } from '../../peer/learner/learner-host.ts';
+import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
+import type { LearnerCall } from '../../peer/learner/learner-calls.ts';
+import { answerCall } from '../../peer/learner/learner-calls.ts';
+import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
-import { VirtualReplica } from '../../runner/simulator/virtual-replica.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { sleep } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -12,7 +13,7 @@ import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
-import { createTrainerRunner } from '../../trainer/learner/trainer.ts';
+import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import { testManifest } from '../support/manifest.ts';
 import { SimulatedWorld } from '../support/simulated-world.ts';
 
@@ -25,27 +26,20 @@ beforeAll(async () => {
 });
 afterAll(() => compute.dispose());
 
-/** A replica that fails in its third round. */
-class BreakingReplica extends VirtualReplica {
-  #rounds = 0;
-
-  override round(input: RoundInput): Promise<RoundOutput> {
-    return ++this.#rounds === 3 ? Promise.reject(new Error('the replica broke')) : super.round(input);
-  }
-}
-
 test('a failing peer finishes writing its checkpoint, and writes a last one, before it stops', async () => {
   const world = new SimulatedWorld();
   const { clock } = world;
   const identity = new Identity('a', () => 1n);
   const samples = evaluationSamples(dataset, 20, seededRandom(1));
-  const parts = { compute, dataset, samples, clock };
-  const trainer = (checkpoint: Uint8Array | null) =>
-    createTrainerRunner(parts, { manifest, shard: 0, origin: identity.origin, checkpoint });
-  const replica = new BreakingReplica(trainer, {
-    clock,
-    machine: { stepsMs: (count) => count, evaluationMs: () => 1 },
-  });
+  const setup = trainerSetupOf({ compute, dataset, samples }, manifest);
+  const runner = new LearnerRunner(setup, clock, 0);
+  let rounds = 0;
+  const send = async (call: LearnerCall) => {
+    if (call.method === 'train' && ++rounds === 3) throw new Error('the learner broke');
+    await sleep(clock, 1);
+    return answerCall(runner, call);
+  };
+  const learner = new HostedLearner({ clock, send, pause: async () => {} }, { ...setup, origin: identity.origin });
   const written: boolean[] = [];
   const save = async () => {
     const at = written.push(false) - 1;
@@ -57,7 +51,6 @@ test('a failing peer finishes writing its checkpoint, and writes a last one, bef
   const shard = new OwnShard(0);
   const init = {
     config: swarmConfigOf(manifest),
-    strategy: strategyOf(manifest.exchange),
     shard,
     identity,
     join: [],
@@ -65,9 +58,9 @@ test('a failing peer finishes writing its checkpoint, and writes a last one, bef
     signal: new AbortController().signal,
   };
   const peer = new Peer(
-    { network: world.hub.network('a'), clock, replica, checkpoints },
+    { network: world.hub.network('a'), clock, learner, checkpoints },
     { ...init, checkpointSeconds: 0 },
   );
-  await expect(world.run(() => peer.run())).rejects.toThrow('the replica broke');
+  await expect(world.run(() => peer.run())).rejects.toThrow('the learner broke');
   expect(written).toEqual([true, true]);
 });

@@ -58,8 +58,9 @@ class Node {
       this.happened.push(`invalid: ${problem}`);
       this.connector.recordViolation(peer);
     };
+    const hello = new Hello({ network, clock }, digests);
     this.connector = new Connector(
-      { network, clock, members, hello: new Hello({ network, clock }, digests) },
+      { network, clock, members, hello },
       {
         dialsAll: true,
         lacks: () => true,
@@ -70,12 +71,15 @@ class Node {
         onBanned: (peer) => this.happened.push(`banned ${peer}`),
       },
     );
+    hello.start();
+    this.connector.start();
     const { connector, identity } = this;
     const admits = (peer: string) => connector.admits(peer);
     this.#source = new UpdateSource(
       { network, clock, log },
       { layout: frameLayout, unit: frameUnit, identity, admits, onInvalid, onRemoteCount: () => {} },
     );
+    this.#source.start();
     this.inbox = new Inbox(
       { clock, log, identity, reader: new FrameReader(frameLayout, frameUnit) },
       { onArrival: () => {} },

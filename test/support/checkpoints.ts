@@ -1,7 +1,6 @@
 import type { CheckpointHead } from '../../peer/checkpoint/checkpoint.ts';
 import { readFloats } from '../../peer/checkpoint/checkpoint.ts';
 import { encodeCheckpoint, openCheckpoint, verifyCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
-import type { RoundRunner } from '../../peer/learner/whole/round-runner.ts';
 import type { SnapshotContext } from '../../protocols/snapshot/block-snapshot.ts';
 import { encodeBlockSnapshot } from '../../protocols/snapshot/block-snapshot.ts';
 import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
@@ -53,9 +52,9 @@ export function readCheckpoint(file: Uint8Array, context: SnapshotContext, optim
   };
 }
 
-/** Returns the residual and the optimizer state that a runner would save now. */
-export function savedStateOf(runner: RoundRunner) {
-  const { residual, optimizer } = openCheckpoint(runner.checkpoint(checkpointHead), 0);
+/** Returns the residual and the optimizer state in a checkpoint. */
+export function savedStateOf(checkpoint: Uint8Array) {
+  const { residual, optimizer } = openCheckpoint(checkpoint, 0);
   const floatsOf = (bytes: ReadableBytes) => new Float32Array(bytes.subarray(0, bytes.length).slice().buffer);
   return { residual: floatsOf(residual), optimizer: floatsOf(optimizer) };
 }

@@ -55,8 +55,9 @@ export class GossipSwarm {
         network.onConnection((other, isConnected) => {
           if (isConnected && name < other) this.connections++;
         });
+        const hello = new Hello({ network, clock }, digests);
         const connector: Connector = new Connector(
-          { network, clock, members, hello: new Hello({ network, clock }, digests) },
+          { network, clock, members, hello },
           {
             dialsAll: false,
             lacks: (origin, sequence) => origin !== node.origin && sequence > node.inbox.arrived.get(origin),
@@ -67,6 +68,8 @@ export class GossipSwarm {
             onBanned: (other) => node.onInvalid(other, 'is banned'),
           },
         );
+        hello.start();
+        connector.start();
         const fingerTable = new FingerTable({ clock, members }, { self: name, count: this.#feeds, planned: 1 });
         const feeds = new GossipFeeds(
           { network, clock, members, fingerTable, inbox, delays: { delayMs: 0 } },

@@ -51,6 +51,8 @@ export async function guestOf(
         onBanned: (peer) => happened.push(`banned ${peer}`),
       },
     );
+    hello.start();
+    connector.start();
   });
   return { network, connector, members, happened, dials };
 }

@@ -1,3 +1,4 @@
+import { strategyOf } from '../../peer/strategies/registry.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../trainer/manifest.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
@@ -15,8 +16,15 @@ const { topology } = modelSpecOf({
 
 type Sections = { [S in keyof Manifest]?: Manifest[S] extends object ? Partial<Manifest[S]> : Manifest[S] };
 
-/** A valid manifest of a small run, with fields of some sections replaced. */
+/** A valid manifest of a small run with the default exchange, with fields of some sections replaced. */
 export function testManifest(replaced: Sections = {}): Manifest {
+  const strategy = replaced.exchange?.strategy ?? 'adaptive';
+  const fixed = strategy === 'adaptive' ? strategyOf({ strategy }).fixed : {};
+  return pinnedManifest({ ...replaced, exchange: { strategy, ...fixed, ...replaced.exchange } });
+}
+
+/** Like `testManifest`, with a pinned plan of the strategy `partial`. */
+export function pinnedManifest(replaced: Sections = {}): Manifest {
   const manifest: Manifest = {
     murmuration: MANIFEST_VERSION,
     name: 'test',

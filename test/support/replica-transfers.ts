@@ -43,6 +43,7 @@ export function serveReplica(
       ...init,
     },
   );
+  source.start();
   return { source, invalid };
 }
 

@@ -35,7 +35,7 @@ export class Rogue {
     this.clock = clock;
     this.#topic = statusTopic(manifestDigest(manifest));
     if (mute) network.handle(HELLO_PROTOCOL, { maxMessageBytes: MAX_MESSAGE_BYTES }, () => {});
-    else new Hello({ network, clock }, manifestDigests(manifest));
+    else new Hello({ network, clock }, manifestDigests(manifest)).start();
     network.subscribe(this.#topic, () => {});
     network.handle(UPDATES_PROTOCOL, { maxMessageBytes: MAX_MESSAGE_BYTES }, (channel) => {
       serve?.(channel).catch(() => channel.abort());

@@ -380,7 +380,7 @@ export class SimulatedLoop {
     };
     this.sidecar.check();
     this.#unsyncedSteps = 0;
-    if (await this.sidecar.commit(synced)) this.onDiscarded();
+    if (await this.sidecar.sync.commit(synced)) this.onDiscarded();
     this.orders = this.sidecar.variates?.takeOrders() ?? {};
   }
 

@@ -56,6 +56,7 @@ export class UpdateNode {
           },
         },
       );
+      node.source.start();
       prepare(node, network);
     });
     return node;

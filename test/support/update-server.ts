@@ -34,6 +34,7 @@ export class UpdateServer {
           onRemoteCount: (origin, sequence) => server.told.push([origin, sequence]),
         },
       );
+      server.source.start();
     });
     return server;
   }

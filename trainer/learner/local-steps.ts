@@ -1,10 +1,6 @@
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
-import type { LookaheadBuffer } from '../../peer/learner/lookahead-buffer.ts';
-import { writeLocalWeights } from '../../peer/learner/lookahead-buffer.ts';
-import type { Replica } from '../../peer/replica/replica.ts';
 import type { UnprunedIndices } from '../../src/compute/vectors.ts';
 import { squares } from '../../src/compute/vectors.ts';
-import type { Delta } from '../../src/sum/delta.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { ModelCompressor } from '../compression/model/model-compressor.ts';
 import type { Compute } from '../compute/compute.ts';
@@ -15,12 +11,10 @@ import type { PolyakLimit } from './polyak-limit.ts';
 export interface LocalStepsComponents {
   readonly model: Pick<Compute, 'layout' | 'gradient'>;
   readonly minibatches: Minibatches;
-  readonly replica: Replica;
   readonly compressor: ModelCompressor;
   readonly optimizer: Optimizer;
-  readonly lookahead: LookaheadBuffer;
   readonly limit: PolyakLimit;
-  readonly local: Pick<LocalWeights, 'correctGradient' | 'tracksGradients'>;
+  readonly local: LocalWeights;
 }
 
 export interface LocalStepsInit {
@@ -42,14 +36,12 @@ const NORMALIZING_CLIP = 0.5;
 /** The training loop of one round: draws a minibatch, computes the gradient and steps the optimizer, several times. */
 export class LocalSteps {
   readonly #components: LocalStepsComponents;
-  readonly #localWeights: Float32Array;
   readonly #gradient: Float32Array;
   protected readonly clip = new MovingAverage(CLIP_SMOOTHING);
 
   constructor(components: LocalStepsComponents) {
     this.#components = components;
-    this.#localWeights = new Float32Array(components.replica.size);
-    this.#gradient = new Float32Array(components.replica.size);
+    this.#gradient = new Float32Array(components.local.layout.size);
   }
 
   /** Whether recent gradients were so far above `clipNorm` that clipping has in effect normalized them. */
@@ -59,7 +51,7 @@ export class LocalSteps {
 
   /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
   async run({ localSteps, rate, minFactor, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
-    const { model, minibatches, replica, compressor, optimizer, lookahead, local, limit } = this.#components;
+    const { model, minibatches, compressor, optimizer, local, limit } = this.#components;
     const gradient = this.#gradient;
     const learning = compressor.trainable();
     let loss = 0;
@@ -75,25 +67,16 @@ export class LocalSteps {
       local.correctGradient(gradient, clip);
       if (minFactor < 1) limit.record(stepLoss, clip * squaredNorm(gradient, learning));
       const factor = minFactor < 1 ? limit.factor(minFactor) : 1;
-      replica.applyStep(optimizer, { gradient, clip, weights, rate: factor * rate }, learning);
-      lookahead.onStep(optimizer.latest);
+      // Pruned weights are skipped, because their gradients never shrink and would dominate the residual.
+      optimizer.step({ gradient, clip, weights, rate: factor * rate }, local.values, learning);
     }
     return loss / localSteps;
   }
 
-  /**
-   * Called after `delta` has been moved out of the residual. `isSparse` means that most of the partition was not sent.
-   */
-  async published(delta: Delta, isSparse: boolean): Promise<void> {
-    const { optimizer, lookahead } = this.#components;
-    if (isSparse && lookahead.masksMomentum) optimizer.published(delta);
-  }
-
-  /** Writes the training weights to `into`: the shared weights plus the lookahead, pruned and quantized if enabled. */
+  /** Writes the training weights to `into`: the local weights, pruned and quantized if enabled. */
   writeWeights(into: Float32Array): void {
-    const { replica, compressor, lookahead } = this.#components;
-    writeLocalWeights(replica, lookahead, this.#localWeights, compressor.kept());
-    compressor.compress(this.#localWeights, into);
+    const { local, compressor } = this.#components;
+    compressor.compress(local.values, into);
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Replica } from '../../peer/replica/replica.ts';
+import type { LocalWeights } from '../../peer/learner/local-weights.ts';
 import { restoreTensors, type StoredTensor } from '../../src/compression/coded-tensor.ts';
 import { merit } from '../../src/metrics.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
@@ -18,7 +18,7 @@ import { encodeModelFile, usageOfData } from './model-file.ts';
 import type { SharedModel } from './shared-model.ts';
 
 export interface ModelExportComponents {
-  readonly replica: Replica;
+  readonly weights: LocalWeights;
   readonly compressor: ModelCompressor;
   readonly model: SharedModel;
   readonly dataset: Dataset;
@@ -45,7 +45,7 @@ export class ModelExport {
   constructor(components: ModelExportComponents, manifest: Manifest) {
     this.#components = components;
     this.#manifest = manifest;
-    this.#shared = components.isLossless ? components.scratch : new Float32Array(components.replica.size);
+    this.#shared = components.isLossless ? components.scratch : new Float32Array(components.weights.layout.size);
     this.#restored = components.scratch;
   }
 
@@ -175,11 +175,11 @@ export class ModelExport {
   }
 
   #fingerprint(): string {
-    return formatFingerprint(this.#components.replica.fingerprint());
+    return formatFingerprint(this.#components.weights.fingerprint());
   }
 
   #values(): Float32Array {
-    this.#components.replica.readShared(this.#shared);
+    this.#components.weights.readShared(this.#shared);
     return this.#shared;
   }
 }

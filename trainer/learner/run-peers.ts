@@ -3,8 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { access, constants, mkdir } from 'node:fs/promises';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { MemoryUse, PeerEvent } from '../../peer/events/events.ts';
-import { StreamedHost } from '../../peer/learner/hosted-learner.ts';
-import type { PeerComponents } from '../../peer/learner/peer.ts';
+import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
 import { memoryOfProcess } from '../../peer/machine/process-memory.ts';
@@ -12,7 +11,7 @@ import { arePeersStarting } from '../../peer/machine/supervision.ts';
 import { yieldWhenDue } from '../../peer/machine/yield-when-due.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
-import { isPlanned, uploadBudgetOf } from '../../peer/strategies/strategy.ts';
+import { uploadBudgetOf } from '../../peer/strategies/strategy.ts';
 import type { Network } from '../../protocols/network.ts';
 import { serveRunFiles } from '../../protocols/run-files/run-files.ts';
 import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
@@ -33,8 +32,7 @@ import { readRunFile } from './run-files.ts';
 import { readTrainableStart } from './start-values.ts';
 import { storeModel } from './store-model.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
-import type { HostedInit } from './threads/replica-threads.ts';
-import { ReplicaThreads } from './threads/replica-threads.ts';
+import { LearnerThreads } from './threads/learner-threads.ts';
 
 export interface PeersOptions {
   readonly manifest: Manifest;
@@ -69,7 +67,7 @@ export interface PeersOptions {
 }
 
 /**
- * Runs this process's peers over TCP, with their replicas in a shared pool of worker threads. An error in one peer
+ * Runs this process's peers over TCP, with their learners in a shared pool of worker threads. An error in one peer
  * stops all of them, except that divergence stops only the affected peer. Throws STATE_UNUSABLE and any error from
  * `Peer.run`.
  */
@@ -77,7 +75,7 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   requireHostMemory(options.manifest, options.shards.length);
   if (options.replicas !== null) await prepareFolder(options.replicas);
   const folders = { cacheFolder: dataCacheFolder(), tensorflowFolder: tensorflowFolder() };
-  const { manifest, replicas: modelFolder } = options;
+  const { manifest } = options;
   const peers = options.shards.length;
   const count = Math.min(peers, options.threads);
   const kernelThreads = Math.floor(options.threads / count);
@@ -87,8 +85,8 @@ export async function runPeers(options: PeersOptions): Promise<void> {
     first ??= event.peer;
     options.emit(event);
   };
-  const init = { manifest, isShared: peers > 1, kernelThreads, modelFolder, ...folders };
-  const threads = new ReplicaThreads(init, count, (warning) =>
+  const init = { manifest, isShared: peers > 1, kernelThreads, ...folders };
+  const threads = new LearnerThreads(init, count, (warning) =>
     emit({ atMs: systemClock.nowMs(), peer: first!, type: 'warning', ...warning }),
   );
   threads.load();
@@ -116,14 +114,13 @@ async function prepareFolder(folder: string): Promise<void> {
   }
 }
 
-async function runAll(options: PeersOptions, threads: ReplicaThreads, state: StateFolder | null): Promise<void> {
+async function runAll(options: PeersOptions, threads: LearnerThreads, state: StateFolder | null): Promise<void> {
   const stop = linkedAbort(options.signal);
   const { signal } = stop;
   // Each peer adds several listeners, and Node warns about more than ten.
   setMaxListeners(0, signal);
   const reader = options.shards.length > 1 ? sharedReader(swarmConfigOf(options.manifest)) : null;
-  const { exchange } = options.manifest;
-  const start = isPlanned(strategyOf(exchange), exchange) ? await readTrainableStart(options.manifest) : null;
+  const start = await readTrainableStart(options.manifest);
   const first: ProcessResources = { threads, start, reader, state, memory: memoryOfProcess };
   const runs: Promise<void>[] = [];
   let { join } = options;
@@ -167,9 +164,9 @@ function onAnyPort(address: string): string {
 }
 
 interface ProcessResources {
-  readonly threads: ReplicaThreads;
-  /** The initial shared sum under the default exchange. Null if the replicas are in the threads. */
-  readonly start: Int32Array | null;
+  readonly threads: LearnerThreads;
+  /** The initial shared sum. */
+  readonly start: Int32Array;
   /** Decodes each update once for all peers in the process. Null if there is only one peer. */
   readonly reader: UpdateReader | null;
   readonly state: StateFolder | null;
@@ -178,54 +175,32 @@ interface ProcessResources {
 }
 
 async function runPeer(options: PeersOptions, wanted: number | null, resources: ProcessResources): Promise<void> {
-  const { reader, state, memory } = resources;
-  const { manifest, join, emit, signal, logBytes, checkpointSeconds } = options;
+  const { threads, start, reader, state, memory } = resources;
+  const { manifest, replicas, join, emit, signal, logBytes, checkpointSeconds } = options;
   const network = await createNetwork(options, state);
   const warn = (code: string, message: string) =>
     emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message });
   if (options.key !== null) serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file, warn));
   const shard = new OwnShard(wanted);
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
-  const replica = createHost(options, resources, { shard, origin: identity.origin });
-  const components = { network, clock: systemClock, replica, arePeersStarting };
-  const peer = new Peer(
+  const config = swarmConfigOf(manifest);
+  const clock = systemClock;
+  const learner = new HostedLearner(
     {
-      ...components,
-      ...(reader && { reader }),
-      ...(memory && { memory }),
-      ...(state && { checkpoints: state.checkpoints }),
-    },
-    {
-      config: swarmConfigOf(manifest),
-      strategy: strategyOf(manifest.exchange),
-      shard,
-      identity,
-      join,
-      emit,
-      signal,
-      logBytes,
-      checkpointSeconds,
-    },
-  );
-  await peer.run();
-}
-
-function createHost(
-  { manifest, replicas }: PeersOptions,
-  { threads, start, reader }: ProcessResources,
-  init: HostedInit,
-): PeerComponents['replica'] {
-  if (start === null) return threads.host(init);
-  return new StreamedHost(
-    {
-      ...threads.hostLearner(init.shard),
-      clock: systemClock,
+      ...threads.add(shard),
+      clock,
       reader: reader ?? undefined,
       pause: yieldWhenDue,
-      storeModel: (bytes) => storeModel(replicas, init.shard.number, bytes),
+      storeModel: (bytes) => storeModel(replicas, shard.number, bytes),
     },
-    { ...init, config: swarmConfigOf(manifest), start },
+    { config, start, origin: identity.origin },
   );
+  const optional = { ...(memory && { memory }), ...(state && { checkpoints: state.checkpoints }) };
+  const peer = new Peer(
+    { network, clock, learner, arePeersStarting, ...optional },
+    { config, shard, identity, join, emit, signal, logBytes, checkpointSeconds },
+  );
+  await peer.run();
 }
 
 /** Creates the libp2p network. The private key comes from the state folder, so a restarted peer keeps its name. */
@@ -233,7 +208,7 @@ async function createNetwork(
   { manifest, join, listen, announce, relays = [], key: sharedKey, allowed, emit }: PeersOptions,
   state: StateFolder | null,
 ): Promise<Network> {
-  // Imported late, so that libp2p loads in parallel with the replica thread's startup.
+  // Imported late, so that libp2p loads in parallel with the learner thread's startup.
   const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
   const { identityKey } = await import('../../protocols/transports/libp2p/identity-key.ts');
   const network: Network = await createLibp2pNetwork({

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import type { SavedModel } from '../../peer/learner/learner-host.ts';
+import type { SavedModel } from '../../peer/learner/hosted-learner.ts';
 import { nodeDisk } from '../../src/support/disk.ts';
 import { isFailure } from '../../src/support/errors.ts';
 

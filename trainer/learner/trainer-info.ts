@@ -1,4 +1,4 @@
-import type { LearnerInfo } from '../../peer/replica/replica-host.ts';
+import type { LearnerInfo } from '../../peer/replica/replica-client.ts';
 import { usesBatchStatistics } from '../../src/variable-layout.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Dataset } from '../data/dataset.ts';

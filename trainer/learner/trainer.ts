@@ -1,9 +1,7 @@
-import type { EvaluationScope, Learner, LearnerScores, LocalRound } from '../../peer/learner/learner.ts';
-import type { LearnerSetup } from '../../peer/learner/learner-setup.ts';
+import type { EvaluationScope, Learner, LearnerScores, LearnerSetup, LocalRound } from '../../peer/learner/learner.ts';
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
-import { RoundRunner, type RoundRunnerInit, type RunnerEnvironment } from '../../peer/learner/whole/round-runner.ts';
 import type { LossProbe } from '../../peer/replica/guards/loss-probe.ts';
-import type { LearnerInfo } from '../../peer/replica/replica-host.ts';
+import type { LearnerInfo } from '../../peer/replica/replica-client.ts';
 import type { StepScaling } from '../../peer/replica/step-scaling.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { isPlanned } from '../../peer/strategies/strategy.ts';
@@ -56,17 +54,6 @@ export interface TrainerResources {
   readonly isOnDevice?: boolean;
 }
 
-export interface TrainerComponents extends TrainerResources, RunnerEnvironment {}
-
-export interface TrainerInit extends RoundRunnerInit {
-  readonly manifest: Manifest;
-}
-
-/** Creates the round runner of a peer that uses the built-in trainer with a pinned plan or a baseline. */
-export function createTrainerRunner(components: TrainerComponents, { manifest, ...init }: TrainerInit): RoundRunner {
-  return new RoundRunner({ ...components, ...trainerSetupOf(components, manifest) }, init);
-}
-
 /** Returns the setup of one peer that uses the built-in trainer. */
 export function trainerSetupOf(components: TrainerResources, manifest: Manifest): LearnerSetup {
   const { compute, dataset } = components;
@@ -77,14 +64,13 @@ export function trainerSetupOf(components: TrainerResources, manifest: Manifest)
   });
   return {
     config: swarmConfigOf(manifest),
-    strategy: strategyOf(manifest.exchange),
     start: model.start,
     createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
     hasWeightStore: (shard) => keepsWeightsOnDevice(components, manifest, shard),
   };
 }
 
-/** Pruners, quantizers and their regularizers work in host memory. */
+/** Pruners, quantizers, their regularizers and the momentum masking of pinned plans work in host memory. */
 function keepsWeightsOnDevice({ compute, isOnDevice }: TrainerResources, manifest: Manifest, shard: number): boolean {
   const { exchange, training } = manifest;
   const budget = budgetOf(manifest, shard);
@@ -130,7 +116,6 @@ class Trainer implements Learner {
 
   constructor(parts: TrainerParts, manifest: Manifest, shard: number) {
     const { model, dataset, samples } = parts;
-    const { replica, lookahead } = parts.weights;
     const { training, seed } = manifest;
     const { indices, skew } = peerShard(dataset, manifest, shard);
     const budget = budgetOf(manifest, shard);
@@ -139,7 +124,7 @@ class Trainer implements Learner {
     const optimizer = optimizerOf(training).create(model.layout, training);
     const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
     const limit = new PolyakLimit(training, usesBatchStatistics(parts.compute.layout));
-    const stepParts = { limit, model, replica, lookahead, compressor, optimizer, minibatches, local: parts.weights };
+    const stepParts = { limit, model, compressor, optimizer, minibatches, local: parts.weights };
     this.info = describeTrainer(parts, manifest, shard, indices);
     this.labelSkew = skew;
     this.sharedRefreshes = compresses(budget) ? REFRESHES : 0;
@@ -159,7 +144,7 @@ class Trainer implements Learner {
     this.#scratch = new Float32Array(model.layout.size);
     this.#export = new ModelExport(
       {
-        replica,
+        weights: parts.weights,
         compressor,
         model,
         dataset,
@@ -235,8 +220,8 @@ class Trainer implements Learner {
     return this.#compressor.trainableMask();
   }
 
-  onPublished(delta: Delta, isSparse: boolean): Promise<void> {
-    return this.#steps.published(delta, isSparse);
+  maskMomentum(delta: Delta): void {
+    this.#optimizer.published(delta);
   }
 
   async #localAccuracy(): Promise<number | null> {

@@ -14,8 +14,8 @@ import { sectionOf } from '../../../src/support/spool.ts';
 import { MAX_PEERS, type SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Region } from '../../replica/region.ts';
+import type { ReplicaHost } from '../../replica/replica-host.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
-import type { StreamedReplica } from '../../sync/streamed-replica.ts';
 import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import type { BestModelKeeper } from './best-model.ts';
 import type { KeptModel } from './best-model-file.ts';
@@ -37,7 +37,7 @@ export interface LoopEvaluationComponents {
   readonly clock: Clock;
   readonly createSpool: CreateSpool;
   readonly engine: Engine;
-  readonly replica: StreamedReplica;
+  readonly replica: ReplicaHost;
   readonly weights: LoopWeights;
   readonly pause: () => Promise<void>;
   readonly best: BestModelKeeper | null;
@@ -74,7 +74,6 @@ export class LoopEvaluation {
   #current: Current | null = null;
   #resumedMs = 0;
 
-  /** Subscribes to a topic, so it must be called before the network starts. */
   constructor(components: LoopEvaluationComponents, config: SwarmConfig, model: ModelLayout) {
     const topic = evaluationTopic(manifestDigest(config.manifest));
     this.#components = components;
@@ -84,6 +83,11 @@ export class LoopEvaluation {
       topic,
       components.best?.criterion ?? null,
     );
+  }
+
+  /** Subscribes to the topic. Call it before the network starts. */
+  subscribe(): void {
+    this.#rendezvous.subscribe();
   }
 
   /** See `BestModelKeeper.start`. */
@@ -225,7 +229,7 @@ export class LoopEvaluation {
 
   async #writeWeights(vector: VersionVector, { ms, signal }: Patience): Promise<boolean> {
     const { clock, engine, replica: host, weights, pause } = this.#components;
-    const { replica } = host.core;
+    const { replica } = host;
     const timeout = new Timeout(clock, ms);
     while (!replica.sum.vector.covers(vector) && !timeout.hasElapsed && !signal.aborted)
       await firstNotified([engine.rounds.changes, timeout], signal);

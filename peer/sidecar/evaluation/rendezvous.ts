@@ -63,12 +63,15 @@ export class Rendezvous {
   #meeting: Meeting | null = null;
   #lastResult: Result | null = null;
 
-  /** Subscribes to the topic, so it must be called before the network starts. */
   constructor(components: RendezvousComponents, topic: string, criterion: Criterion | null) {
     this.criterion = criterion;
     this.#components = components;
     this.#topic = topic;
-    components.network.subscribe(topic, (from, bytes) => this.#onMessage(from, bytes));
+  }
+
+  /** Subscribes to the topic. Call it before the network starts. */
+  subscribe(): void {
+    this.#components.network.subscribe(this.#topic, (from, bytes) => this.#onMessage(from, bytes));
   }
 
   /** Waits for the other training peers, or until the patience of any waiting one ends. Throws the signal's reason. */

@@ -1,6 +1,7 @@
 import type { Range } from '../../../src/sum/delta.ts';
 import type { Member } from '../../membership/member.ts';
 import { type ArrivalComponents, awaitUpdates, missingUpdates } from '../../sync/closing/arrivals.ts';
+import type { Flusher } from '../../sync/flusher.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
 
 /** If this fraction of the entries has jumped, the rest was probably loaded too, and only changed less. */
@@ -8,6 +9,7 @@ const WHOLE_MODEL_SHARE = 0.25;
 
 export interface FinalAverageComponents extends ArrivalComponents {
   readonly weights: LoopWeights;
+  readonly flusher: Flusher;
 }
 
 /**
@@ -46,7 +48,7 @@ export class FinalAverage {
 
   /** Waits for this peer's turn, and publishes its updates. Call it once all live peers are finishing. */
   async takeTurn(planned: number, signal: AbortSignal): Promise<void> {
-    const { node, weights, rounds } = this.#components;
+    const { node, weights, flusher } = this.#components;
     const { members } = node;
     const precedes = ({ name, status }: Member) => {
       const order = (status?.shard ?? 0) - node.shard.number;
@@ -61,8 +63,8 @@ export class FinalAverage {
     const haveOthersLoaded = members.everyLive(({ status }) => Boolean(status?.loop?.final?.hasLoadedModel));
     for (const range of hasLoadedModel ? [{ low: 0, high: this.#parameters }] : this.#ranges) {
       if (hasLoadedModel && haveOthersLoaded) weights.moveTowardLast(range, fraction);
-      rounds.addJump(range);
+      flusher.addJump(range);
     }
-    await rounds.close(signal);
+    await flusher.close(signal);
   }
 }

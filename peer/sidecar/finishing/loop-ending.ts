@@ -10,10 +10,11 @@ import type { Engine } from '../../engine/engine.ts';
 import { reportOf } from '../../engine/metrics.ts';
 import type { PeerReport } from '../../events/events.ts';
 import type { Member } from '../../membership/member.ts';
+import type { ReplicaHost } from '../../replica/replica-host.ts';
 import { awaitUpdates, missingUpdates } from '../../sync/closing/arrivals.ts';
 import type { ClosingPasses } from '../../sync/closing/closing-passes.ts';
+import type { Flusher } from '../../sync/flusher.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
-import type { StreamedReplica } from '../../sync/streamed-replica.ts';
 import type { SharedTensors } from '../joining/shared-tensors.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
 import type { LoopState } from '../storage/loop-state.ts';
@@ -30,13 +31,14 @@ export interface LoopEndingComponents {
   readonly clock: Clock;
   readonly createSpool: CreateSpool;
   readonly engine: Engine;
-  readonly replica: StreamedReplica;
+  readonly replica: ReplicaHost;
   readonly tensors: SharedTensors;
   readonly weights: LoopWeights;
   readonly status: LoopStatusBoard;
   readonly average: FinalAverage;
   readonly tail: TailAverage;
   readonly closing: ClosingPasses;
+  readonly flusher: Flusher;
   readonly pause: () => Promise<void>;
   readonly compression: LoopCompression | null;
   readonly state: LoopState | null;
@@ -91,17 +93,18 @@ export class LoopEnding {
     node.announce();
     const deliver = () =>
       closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), 'give finish a longer timeout', signal);
-    const settle = async () => {
+    const { isPrivate } = weights.phase;
+    const close = async () => {
+      await this.#components.flusher.close(signal);
+      if (average.isPending || isPrivate) return;
       await this.#dropRelearned(signal);
       await deliver();
     };
-    const { isPrivate } = weights.phase;
-    const afterClosing = average.isPending || isPrivate ? undefined : settle;
     const afterTraining = async () => {
       if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
       else if (tail.isPending && !isPrivate) await this.#averageTail(signal).then(deliver);
     };
-    const completeness = await engine.finish({ reason: 'done', signal, afterClosing, afterTraining });
+    const completeness = await engine.finish({ reason: 'done', signal, close, afterTraining });
     return new FinalModel({ ...this.#components, node }, config.peers).agree(own, completeness);
   }
 
@@ -110,7 +113,7 @@ export class LoopEnding {
    * catches up first, so that it does not add them again.
    */
   async #dropRelearned(signal: AbortSignal): Promise<void> {
-    const { engine, clock, replica, weights } = this.#components;
+    const { engine, clock, replica, weights, flusher } = this.#components;
     const { node, rounds } = engine;
     const { peers, layout, exchange } = this.#init.config;
     const { passRounds } = rounds.plan;
@@ -119,7 +122,7 @@ export class LoopEnding {
     await awaitUpdates({ node, clock, rounds }, isCurrent, peers, signal);
     for (let index = 0; index < exchange.partitions; index++) {
       const range = partitionRange(index, exchange.partitions, layout.size);
-      if (!rounds.hasJump(range)) await replica.mutex.run(async () => weights.limitByLast(range));
+      if (!flusher.hasJump(range)) await replica.mutex.run(async () => weights.limitByLast(range));
     }
   }
 

@@ -6,8 +6,8 @@ import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { CreateSpool, Spool } from '../../../src/support/spool.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Member } from '../../membership/member.ts';
-import type { ReplicaCore } from '../../replica/replica-core.ts';
-import { SKEWED_LABELS } from '../../strategies/lookahead.ts';
+import type { ReplicaHost } from '../../replica/replica-host.ts';
+import { SKEWED_LABELS } from '../../replica/shard-conflict.ts';
 import type { LoopFairness } from '../../sync/loop-fairness.ts';
 import type { LearningRule } from '../../sync/rule/learning-rule.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
@@ -21,7 +21,7 @@ const STEADY_ENERGY = 0.5;
 
 export interface TailAverageComponents {
   readonly engine: Engine;
-  readonly core: ReplicaCore;
+  readonly host: ReplicaHost;
   readonly status: LoopStatusBoard;
   readonly fairness: LoopFairness;
   readonly rule: LearningRule;
@@ -66,21 +66,21 @@ export class TailAverage {
 
   /** Whether this peer has something to average. Peers that have loaded their final weights keep those. */
   get isPending(): boolean {
-    const { engine, core } = this.#components;
+    const { engine, host } = this.#components;
     const hasFrames = this.#journals?.some(({ frames }) => frames.length > 0) ?? false;
     const keepsTraining = ({ status }: Member) => !status?.loop?.final?.averages;
-    return hasFrames && core.adoptions === this.#adoptions && engine.node.members.everyLive(keepsTraining);
+    return hasFrames && host.adoptions === this.#adoptions && engine.node.members.everyLive(keepsTraining);
   }
 
   /** Call with each update that is added to the shared sum, whichever peer it comes from. */
   record(frame: Uint8Array): void {
-    const { engine, core, createSpool } = this.#components;
+    const { engine, host, createSpool } = this.#components;
     const step = engine.node.metrics.swarm.samples();
     const { first, expiry, strength } = this.#currentWindow();
     const isOff = strength === 0 || step > expiry || !this.#isLeader;
     // After a snapshot, the recorded updates may no longer be in the shared sum.
-    if (isOff || core.adoptions !== this.#adoptions) for (const journal of this.#journals ?? []) journal.frames = [];
-    this.#adoptions = core.adoptions;
+    if (isOff || host.adoptions !== this.#adoptions) for (const journal of this.#journals ?? []) journal.frames = [];
+    this.#adoptions = host.adoptions;
     if (isOff) return;
     const emptyJournal = (): Journal => ({ spool: createSpool(), frames: [] });
     let [older, newer] = this.#journals ?? [emptyJournal(), emptyJournal()];
@@ -94,7 +94,7 @@ export class TailAverage {
 
   /** Call once all peers have published their training. It changes the residual so that publishing it leads to the mean. */
   *apply(): SlicedTask {
-    const { residual, unit } = this.#components.core.replica;
+    const { residual, unit } = this.#components.host.replica;
     const { strength } = this.#currentWindow();
     // What only one peer trains does not swing.
     const shares = this.#layout.tensors.map((_, tensor) => strength * this.#components.rule.overlapOf(tensor));
@@ -125,7 +125,7 @@ export class TailAverage {
 
   /** Yields the updates since the start of the window, each with the fraction of the window that had passed. */
   *#updates(): Generator<{ readonly fraction: number; readonly delta: Delta }> {
-    const { unit } = this.#components.core.replica;
+    const { unit } = this.#components.host.replica;
     const { first, last } = this.#currentWindow();
     for (const { spool, frames } of this.#journals ?? []) {
       for (const { step, from, to } of frames.filter(({ step }) => step > first)) {

@@ -1,8 +1,8 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
+import type { RoundConditions } from '../../engine/round-driver.ts';
 import type { BatchLosses } from '../../replica/guards/loss-probe.ts';
 import { PoisoningDetector } from '../../replica/guards/poisoning-detector.ts';
-import type { RoundConditions } from '../../replica/replica-host.ts';
-import type { StreamedReplica } from '../../sync/streamed-replica.ts';
+import type { ReplicaHost } from '../../replica/replica-host.ts';
 
 /** The detector counts samples, and a loop only steps. This is the batch size that is assumed. */
 const SAMPLES_PER_STEP = 32;
@@ -20,8 +20,8 @@ export interface ProbeRequest {
 export class LoopProbe {
   /** The weights of the current request, as a change since the start. */
   change: Float32Array = new Float32Array();
-  readonly #replica: StreamedReplica;
-  readonly #detector: PoisoningDetector;
+  readonly #host: ReplicaHost;
+  readonly detector: PoisoningDetector;
   readonly #onHarmful: (peers: readonly PeerName[]) => void;
   #expelled: PeerName[] = [];
   #members = 1;
@@ -33,11 +33,10 @@ export class LoopProbe {
   #answer: ((losses: number[]) => void) | null = null;
   #task: Promise<null> = Promise.resolve(null);
 
-  constructor(replica: StreamedReplica, onHarmful: (peers: readonly PeerName[]) => void) {
-    this.#replica = replica;
+  constructor(host: ReplicaHost, onHarmful: (peers: readonly PeerName[]) => void) {
+    this.#host = host;
     this.#onHarmful = onHarmful;
-    this.#detector = new PoisoningDetector(replica.core.replica, () => this.#trials());
-    replica.core.detector = this.#detector;
+    this.detector = new PoisoningDetector(host.replica, () => this.#trials());
   }
 
   /** Whether the loop should call `next` before it trains on. */
@@ -45,8 +44,8 @@ export class LoopProbe {
     return this.#isCheckDue || this.#expelled.length > 0;
   }
 
-  onSync(steps: number, loss: number, { members, expelled = [] }: RoundConditions): void {
-    this.#isCheckDue = this.#detector.onRoundEnd({ loss, samples: SAMPLES_PER_STEP * steps });
+  onSync(steps: number, loss: number, { members, expelled }: RoundConditions): void {
+    this.#isCheckDue = this.detector.onRoundEnd({ loss, samples: SAMPLES_PER_STEP * steps });
     this.#expelled.push(...expelled);
     this.#members = members;
   }
@@ -56,7 +55,7 @@ export class LoopProbe {
     const request = new Promise<ProbeRequest | null>((resolve) => (this.#ask = resolve));
     const answer = this.#answer;
     this.#answer = null;
-    if (answer === null) this.#task = this.#replica.mutex.run(() => this.#detect());
+    if (answer === null) this.#task = this.#host.mutex.run(() => this.#detect());
     else answer((this.#lastLosses = losses));
     return Promise.race([request, this.#task]);
   }
@@ -67,8 +66,8 @@ export class LoopProbe {
   }
 
   async #detect(): Promise<null> {
-    await this.#detector.expel(this.#expelled.splice(0), this.#members);
-    if (this.#isCheckDue) this.#onHarmful(await this.#detector.findHarmful());
+    await this.detector.expel(this.#expelled.splice(0), this.#members);
+    if (this.#isCheckDue) this.#onHarmful(await this.detector.findHarmful());
     this.#isCheckDue = false;
     return null;
   }

@@ -3,7 +3,7 @@ import { Scratch } from '../../../src/compute/job-pool.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import { chunksOf, intersects } from '../../../src/sum/delta.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import { tensorSlices } from '../../../src/sum/tensor-layout.ts';
+import { tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import { timed } from '../../../src/support/sliced-task.ts';
@@ -12,15 +12,18 @@ import type { StepScaling } from '../../replica/step-scaling.ts';
 import type { Collected } from '../../sync/collect-entries.ts';
 import type { Destination } from '../../sync/hand-out.ts';
 import { CHUNK_VALUES, isSame, type LoopWeights } from '../../sync/loop-weights.ts';
-import type { NextSync, PartitionSync } from '../../sync/partition-sync.ts';
+import type { NextSync, PartitionSync, RoundReport } from '../../sync/partition-sync.ts';
 import type { LearningRule } from '../../sync/rule/learning-rule.ts';
 import type { EntrySums } from '../../sync/update-queue.ts';
 import type { FinalAverage } from '../finishing/final-average.ts';
 import { JumpDetector } from '../guards/jump-detector.ts';
 import type { LoopProbe } from '../guards/loop-probe.ts';
+import type { PaceWarnings } from '../guards/pace-warnings.ts';
 import type { StepMonitor } from '../guards/step-monitor.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
 import type { ModelTensor } from '../model-layout.ts';
+import type { LoopState } from '../storage/loop-state.ts';
+import type { LoopCompression } from './loop-compression.ts';
 import type { LoopPriority } from './loop-priority.ts';
 import { SyncTimer } from './sync-timer.ts';
 
@@ -50,8 +53,15 @@ export interface LoopSyncComponents {
   readonly priority: LoopPriority;
   readonly status: LoopStatusBoard;
   readonly average: FinalAverage;
+  readonly warnings: PaceWarnings;
+  /** Null unless this peer compresses its replica. */
+  readonly compression: LoopCompression | null;
+  /** Null without a state folder. */
+  readonly state: LoopState | null;
+  /** Returns the CPU time of the process. */
+  readonly cpuMs?: (() => number) | undefined;
   /** Reports the failure of a task that runs in the background. */
-  readonly supervise: (task: Promise<void>) => void;
+  readonly supervise: (task: Promise<unknown>) => void;
 }
 
 /** What the loop reports about the steps in a sync. */
@@ -80,6 +90,8 @@ export interface SyncPlan extends NextSync {
 export class LoopSync {
   readonly rule: LearningRule;
   readonly timer: SyncTimer;
+  /** The latest loss that the loop has logged, for the progress events. */
+  loss = 0;
   readonly #components: LoopSyncComponents;
   readonly #parameters: number;
   readonly #layout: TensorLayout;
@@ -180,13 +192,39 @@ export class LoopSync {
     steps = this.plan.steps,
     rows: ChangedRows = new Map(),
   ): SlicedTask {
-    if (offset === (this.#partitions.next.partition?.low ?? 0)) this.#beginSync(stepSize, steps);
-    for (const [tensor, indices] of rows) this.rule.selectRows(tensor, indices);
+    if (offset === (this.#partitions.next.partition?.low ?? 0)) this.#beginSync(stepSize);
     const range = { low: offset, high: offset + values.length };
     const chunks = (rows.size === 0 ? [range] : [...tensorSlices(this.#layout, range)]).flatMap((each) =>
       chunksOf(each, CHUNK_VALUES),
     );
-    return this.#transferring(this.#upload(values, chunks, steps));
+    return this.#transferring(this.#upload(values, chunks, steps, rows));
+  }
+
+  /** Publishes the uploaded weights, and returns whether their steps were discarded instead. Throws TRAINING_DIVERGED. */
+  async commit(synced: SyncedSteps): Promise<boolean> {
+    const { engine, priority, probe, monitor, status, warnings, compression, state, cpuMs, supervise } =
+      this.#components;
+    if (state !== null) state.isFinished = false;
+    if (cpuMs) engine.planner.streamCosts.worked(engine.node.metrics.counters.codecMs, cpuMs());
+    const { report, isDiscarded } = this.#endUpload(synced);
+    // If the first partition is frozen, the guard would otherwise wait for up to a pass to see a step.
+    const needsBaseline = this.#isFirstSync && this.#partitions.partition !== null && monitor.lacksBaseline;
+    this.#isFirstSync = false;
+    priority.release();
+    // The other partitions still hold the discarded steps, and their momentum is easier to follow in the whole model.
+    const committing = this.#partitions.commit(report, isDiscarded || needsBaseline);
+    // The update may turn out to have diverged, which `Sidecar.leave` has to know.
+    supervise(committing);
+    const committed = await committing;
+    this.timer.published(committed.encodingMs);
+    this.#endSync(synced, committed.passEnergy);
+    probe?.onSync(synced.steps, this.loss, committed);
+    status.advance(synced.steps);
+    warnings.check(synced.steps);
+    if (compression !== null) supervise(compression.refreshIfDue());
+    // After a sync of the whole model, the plan may be to wait briefly for the other peers' updates.
+    if (this.#partitions.partition === null) this.timer.waited(await engine.rounds.wait());
+    return isDiscarded;
   }
 
   /** Writes the weights to train on next, or a chunk of them. */
@@ -194,7 +232,7 @@ export class LoopSync {
     const range = { low: offset, high: offset + destination.values.length };
     this.#components.priority.extend();
     if (this.#beginsAtStart && !this.timer.hasBegun) this.#components.weights.handOutStart(range, destination);
-    else yield* this.#transferring(this.rule.handOut(range, destination));
+    else yield* this.#transferring(this.#partitions.download(range, destination));
     this.#endChunk(range.high);
   }
 
@@ -211,16 +249,17 @@ export class LoopSync {
     this.#partitions.planLast({ lastSteps: steps, isRunOver: status.isDone || status.schedule !== null });
   }
 
-  /** Concludes the last upload. */
-  commitLast(loss: number): void {
+  /** Counts the steps of the last upload. The closing passes then publish it. */
+  commitLast(): void {
     const { node, rounds } = this.#components.engine;
-    this.#partitions.stopRecording();
+    this.#partitions.stop();
     const hadBaseline = this.#jumps.hasBaseline;
     const hasSteps = this.#lastSteps !== 0 || this.#partitions.cursor.stepsSince(this.#partitions.range) > 0;
-    this.commit({ steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] }, loss);
+    const synced = { steps: this.#lastSteps ?? 0, optimizer: this.#optimizer, gradient: [] };
+    this.#endSync(synced, this.#partitions.count(this.#endUpload(synced).report));
     const hasStreamed = rounds.plan.passRounds > 1 && node.metrics.counters.rounds > 1;
     if (this.#hasChanged && !this.#jumps.hasClassifiedFirst && !hasStreamed)
-      rounds.addJump({ low: 0, high: this.#parameters });
+      this.#partitions.flusher.addJump({ low: 0, high: this.#parameters });
     if (node.split.contributing() === 1) return;
     if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) {
       const problem =
@@ -232,58 +271,42 @@ export class LoopSync {
     }
   }
 
-  /**
-   * Records the steps in the weights that were just taken, and returns whether they were discarded. `loss` is for the
-   * progress events. Throws TRAINING_DIVERGED.
-   */
-  commit({ steps, optimizer, gradient, blockedMs, waitedMs = 0 }: SyncedSteps, loss: number): boolean {
-    const { engine, status, monitor, supervise } = this.#components;
+  /** Lets the guard judge the upload that has ended. Throws TRAINING_DIVERGED. */
+  #endUpload({ steps, optimizer, gradient, blockedMs, waitedMs = 0 }: SyncedSteps): {
+    report: RoundReport;
+    isDiscarded: boolean;
+  } {
+    const { engine, status, monitor } = this.#components;
     const { isDiscarded, problem: discarded } = monitor.endSync(this.#partitions.partition === null);
-    const passEnergy = this.#partitions.advance(steps);
     if (blockedMs !== undefined) this.timer.overlapped(blockedMs, waitedMs);
     this.#optimizer = optimizer;
-    if (passEnergy !== null) this.#endPass(passEnergy);
     status.endSync(gradient, optimizer === 'adaptive');
-    if (steps > 0) {
-      this.#partitions.endRound({ ...this.timer.times, localSteps: steps, loss, ...(discarded && { discarded }) });
-      supervise(engine.checkpoints.saveIfDue());
-    } else if (discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
-    return isDiscarded;
+    if (steps === 0 && discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
+    return {
+      report: { ...this.timer.times, localSteps: steps, loss: this.loss, ...(discarded && { discarded }) },
+      isDiscarded,
+    };
   }
 
-  /** Call after `commit`, unless the sync is the last one. It publishes the synced range, and plans the next sync. */
-  async conclude(steps: number, loss: number, isDiscarded: boolean): Promise<void> {
-    const { priority, probe, monitor } = this.#components;
-    priority.release();
-    this.timer.published(await this.#partitions.publish());
-    // If the first partition is frozen, the guard would otherwise wait for up to a pass to see a step.
-    const needsBaseline = this.#isFirstSync && this.#partitions.partition !== null && monitor.lacksBaseline;
-    this.#isFirstSync = false;
-    // The other partitions still hold the discarded steps, and their momentum is easier to follow in the whole model.
-    const conditions = this.#partitions.planNext(isDiscarded || needsBaseline);
-    probe?.onSync(steps, loss, conditions);
-  }
-
-  /** Waits briefly for the other peers' updates of this round, if the plan says so. */
-  async waitForPeers(): Promise<void> {
-    if (this.#partitions.partition === null) this.timer.waited(await this.#components.engine.rounds.wait());
+  #endSync({ steps }: SyncedSteps, passEnergy: number | null): void {
+    const { engine, supervise } = this.#components;
+    if (passEnergy !== null) this.#endPass(passEnergy);
+    if (steps > 0) supervise(engine.checkpoints.saveIfDue());
   }
 
   #endPass(energy: number): void {
-    const { engine, status } = this.#components;
+    const { status } = this.#components;
     this.#passes++;
     // The steps of SGD shrink with its gradient, which is no fault.
     const ratio = this.#optimizer === 'adaptive' ? this.#partitions.fairness.detector.energyRatio : Number.NaN;
     status.schedule?.endPass({ energy, ratio });
-    if (this.#jumps.endSync()) engine.rounds.addJump({ low: 0, high: this.#parameters });
+    if (this.#jumps.endSync()) this.#partitions.flusher.addJump({ low: 0, high: this.#parameters });
   }
 
-  #beginSync(stepSize: number | null, steps: number): void {
+  #beginSync(stepSize: number | null): void {
     this.#newJumps = [];
     this.timer.begin();
     this.#components.monitor.beginSync(stepSize);
-    const hasJumped = (block: Range) => this.#newJumps.some((jump) => intersects(jump, block));
-    this.#partitions.begin(this.#lastSteps ?? steps, this.#optimizer, hasJumped);
   }
 
   #transferring(task: SlicedTask): SlicedTask {
@@ -293,7 +316,7 @@ export class LoopSync {
     });
   }
 
-  *#upload(uploaded: Float32Array, chunks: readonly Range[], syncedSteps: number): SlicedTask {
+  *#upload(uploaded: Float32Array, chunks: readonly Range[], syncedSteps: number, rows: ChangedRows): SlicedTask {
     const offset = chunks[0]!.low;
     const { weights, monitor } = this.#components;
     const { compressor, phase } = weights;
@@ -310,10 +333,12 @@ export class LoopSync {
         if (values === uploaded) values = this.#copyOf(uploaded);
         monitor.correct(before, after());
       }
-      if (!this.rule.isSparseAt(chunk.low)) this.#inspect(before, after(), chunk.low, steps);
+      if (!rows.has(tensorIndexAt(this.#layout, chunk.low))) this.#inspect(before, after(), chunk.low, steps);
       yield;
     }
-    yield* this.rule.upload(values, offset);
+    const hasJumped = (block: Range) => this.#newJumps.some((jump) => intersects(jump, block));
+    const steps = this.#lastSteps ?? syncedSteps;
+    yield* this.#partitions.upload(values, offset, { steps, scaling: this.#optimizer, rows, hasJumped });
   }
 
   /** The client's stage has to keep its snapshot, because the correction is relative to that. */
@@ -325,11 +350,11 @@ export class LoopSync {
 
   /** Sketches the first step, and records the jumps in a chunk. */
   #inspect(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
-    const { engine, status, average } = this.#components;
+    const { status, average } = this.#components;
     status.sketch.addStep(before, after);
     for (const jump of this.#jumps.jumpsIn(before, after, offset, steps)) {
       this.#newJumps.push(jump);
-      if (this.#lastSteps === null) engine.rounds.addJump(jump);
+      if (this.#lastSteps === null) this.#partitions.flusher.addJump(jump);
       else if (!this.#partitions.schedule.isPrivate) average.add(jump);
     }
   }
@@ -337,7 +362,7 @@ export class LoopSync {
   #endChunk(end: number): void {
     if (end < this.#partitions.range.high) return;
     const copyMs = this.timer.takeCopyMs();
-    if (this.timer.hasBegun) this.#partitions.copied(copyMs);
+    if (this.timer.hasBegun) this.#components.engine.rounds.copied(copyMs, this.#partitions.partition?.count ?? 1);
     this.#components.priority.release();
     this.timer.end(copyMs);
   }

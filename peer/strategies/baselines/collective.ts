@@ -38,6 +38,7 @@ export function reducingBy(sum: AllReduceAlgorithm, createOuterStep?: (size: num
     );
     return {
       feeds,
+      start: () => feeds.start(),
       roundEnded: (update) => feeds.published(update!.origin, update!.bytes),
       get isBlocking() {
         return feeds.isReducing;
@@ -91,7 +92,6 @@ export class Collective implements Feeds {
   /** Whether a reduction is in progress. The next round must wait for it. */
   isReducing = false;
 
-  /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(components: CollectiveComponents, init: CollectiveInit) {
     this.#components = components;
     this.#init = init;
@@ -99,6 +99,10 @@ export class Collective implements Feeds {
     this.#releaseDirect = components.direct.hold();
     // A parameter server adds one listener per peer, and Node.js warns about more than ten by default.
     setMaxListeners(0, this.#end.signal);
+  }
+
+  start(): void {
+    this.#channels.start();
     void this.#watch();
   }
 

@@ -1,8 +1,7 @@
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
-import { type PartEncoder, PartitionPublisher } from '../../replica/publishing/partition-publisher.ts';
-import type { PublisherComponents } from '../../replica/publishing/publisher.ts';
-import type { Strategy } from '../strategy.ts';
+import type { CodedDelta } from '../../replica/update-frames.ts';
+import type { PlannedPart, Strategy } from '../strategy.ts';
 import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
 
 /** Synchronous SGD without compression: every peer sends every step to every other peer in float32. */
@@ -12,17 +11,14 @@ export const dense: Strategy = {
   fixed: { control: 'fixed', localSteps: 1, partitions: 1, density: 1, warmup: [], staleness: 1 },
   settings: () => () => ({ localSteps: 1, partitions: 1, density: 1 }),
   lookahead: 1,
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
+  encode: allEntries,
 };
 
 /** Encodes every entry of a partition. */
-export function allEntries(
-  { config: { layout }, replica }: PublisherComponents,
-  code: UpdateCodec = denseFp32Codec,
-): PartEncoder {
-  return async ({ range }) => {
-    const { residual, unit } = replica;
-    return { code: code.id, ...code.encode(residual, null, { layout, range, unit }) };
+export function allEntries({ config, replica, range }: PlannedPart, codec: UpdateCodec = denseFp32Codec): CodedDelta {
+  return {
+    code: codec.id,
+    ...codec.encode(replica.residual, null, { layout: config.layout, range, unit: replica.unit }),
   };
 }
 
@@ -34,7 +30,7 @@ export const ako: Strategy = {
   settings:
     ({ exchange }) =>
     () => ({ localSteps: 1, partitions: exchange.partitions, density: 1 }),
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
+  encode: allEntries,
 };
 
 /** No communication: each peer applies only its own updates, and so trains its own model. */
@@ -49,5 +45,5 @@ export const none: Strategy = {
     ({ exchange }) =>
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
   lookahead: 1,
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components)),
+  encode: allEntries,
 };

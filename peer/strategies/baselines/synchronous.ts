@@ -1,5 +1,4 @@
 import { denseInt32Codec } from '../../../src/codecs/dense.ts';
-import { PartitionPublisher } from '../../replica/publishing/partition-publisher.ts';
 import type { Strategy } from '../strategy.ts';
 import { type OuterStep, reducingBy } from './collective.ts';
 import { allEntries, dense } from './dense.ts';
@@ -11,7 +10,7 @@ export const allReduce: Strategy = {
   createCoordinator: reducingBy('ring'),
   fixed: { ...dense.fixed, topology: 'direct' },
   // The reduction sums fixed-point integers.
-  createPublisher: (components) => new PartitionPublisher(components, allEntries(components, denseInt32Codec)),
+  encode: (part) => allEntries(part, denseInt32Codec),
 };
 
 /** Synchronous training with a parameter server. One of the peers acts as the server and also trains. */

@@ -8,18 +8,19 @@ import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Replica } from '../../replica/replica.ts';
+import type { PartitionSync } from '../partition-sync.ts';
 import { LINEAR_PEERS } from '../rule/factors.ts';
-import type { LearningRule } from '../rule/learning-rule.ts';
 import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
 
-/** A smaller unpublished fraction changes no score. Above the larger one, the peer warns. */
+/** An unpublished fraction below this one changes no score. */
 const NEGLIGIBLE = 0.01;
+/** The peer warns if it leaves a larger fraction unpublished. */
 const NOTICEABLE = 0.15;
-/** Nobody minds waiting this long, however short the run was. */
+/** The passes may always take this long, however short the run was. */
 const FREE_MS = 5_000;
 /** A pass that has run out of time still covers its other partitions, at the pace of a pass of this length. */
 const MIN_PASS_MS = 500;
-/** A pass of four bits leaves about a tenth of the residual, after which the next one is weighed anew. */
+/** A pass of four bits leaves about a tenth of the residual, so the peer then decides again whether to go on. */
 const PASS_RATE = 4.125;
 /** A pass that leaves more than this fraction of the residual is the last one, unless the next can be denser. */
 const MAX_LEFT_BY_PASS = 0.9;
@@ -32,7 +33,7 @@ export interface ClosingPassesComponents {
   readonly replica: Replica;
   readonly pool: JobPool;
   readonly pause: () => Promise<void>;
-  readonly rule: Pick<LearningRule, 'finalShareOf'>;
+  readonly partitions: PartitionSync;
 }
 
 /**
@@ -40,7 +41,7 @@ export interface ClosingPassesComponents {
  * fraction of the run again would take that fraction of its time, so delivering it may take as long.
  */
 export class ClosingPasses {
-  /** See `ResidualSurvey`. It is the result of the latest survey. */
+  /** The fraction of this peer's training that is still in the residual, according to the latest survey. */
   unpublished = 0;
   readonly #components: ClosingPassesComponents;
   readonly #config: SwarmConfig;
@@ -88,8 +89,8 @@ export class ClosingPasses {
   }
 
   async #survey(): Promise<ResidualSurvey> {
-    const { replica, pool, pause, rule } = this.#components;
-    const shareOf = (tensor: number) => rule.finalShareOf(tensor);
+    const { replica, pool, pause, partitions } = this.#components;
+    const shareOf = (tensor: number) => partitions.rule.finalShareOf(tensor);
     const { layout, exchange } = this.#config;
     const survey = await runInSlices(surveyResidual(replica, { layout, ...exchange, shareOf, pool }), pause);
     this.unpublished = survey.unpublished;
@@ -99,7 +100,7 @@ export class ClosingPasses {
   /** The link estimate improves as the pass goes on, so each partition is planned for the time that is left then. */
   async #pass({ partitions }: ResidualSurvey, untilMs: number, signal: AbortSignal): Promise<void> {
     const { engine, clock } = this.#components;
-    const { rounds } = engine;
+    const isOver = () => signal.aborted || engine.rounds.isStopped;
     const [startMs, startBytes] = [clock.nowMs(), this.#sentBytes];
     const spentMs = () => this.#spentMs + (this.#sentBytes - startBytes) / this.#bytesPerMs;
     let totalBytes = startBytes;
@@ -109,15 +110,15 @@ export class ClosingPasses {
     progress.every(PROGRESS_MS, () => this.#reportProgress(carriedBytes(), 1 + Math.max(totalBytes, this.#sentBytes)));
     try {
       for (const [done, partition] of partitions.entries()) {
-        await rounds.awaitRoom(1, signal);
-        if (signal.aborted || rounds.isStopped) return;
+        await engine.uplink.awaitRoom(1, isOver, signal);
+        if (isOver()) return;
         const rest = partitions.slice(done);
         const leftMs = Math.max(untilMs - spentMs(), (MIN_PASS_MS * rest.length) / partitions.length);
         const { rate, bytes } = planOf(rest, leftMs * this.#bytesPerMs);
         totalBytes = this.#sentBytes + bytes;
         this.#sentBytes += await this.#publish(partition, rate);
       }
-      await rounds.awaitRoom(0, signal);
+      await engine.uplink.awaitRoom(0, isOver, signal);
       // The estimate of the link may be far too low.
       this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
     } finally {
@@ -127,13 +128,13 @@ export class ClosingPasses {
 
   /** The passes of a large swarm leave much behind, so they use the codec of the stream, which favors small tensors. */
   #publish({ index, tensorEntries }: SurveyedPartition, rate: number): Promise<number> {
-    const { node, rounds } = this.#components.engine;
+    const { engine, partitions } = this.#components;
     const { exchange, layout, maxUpdateNorm } = this.#config;
-    if (rate >= MAX_SPARSE_RATE || maxUpdateNorm !== null || node.split.contributing() <= LINEAR_PEERS)
-      return rounds.publishAt(index, rate);
+    if (rate >= MAX_SPARSE_RATE || maxUpdateNorm !== null || engine.node.split.contributing() <= LINEAR_PEERS)
+      return partitions.publishAt(index, { rate, isStreamed: false });
     // That codec would also spend the bits of the tensors that have not changed.
     const { low, high } = partitionRange(index, exchange.partitions, layout.size);
-    return rounds.publishAt(index, (rate * tensorEntries) / (high - low), true);
+    return partitions.publishAt(index, { rate: (rate * tensorEntries) / (high - low), isStreamed: true });
   }
 
   get #bytesPerMs(): number {

@@ -5,6 +5,7 @@ import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
 import type { RowMagnitudes } from '../../replica/row-magnitudes.ts';
 import { addMagnitudes } from '../../replica/row-magnitudes.ts';
+import type { UpdateKind } from '../../replica/update-adder.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
@@ -18,8 +19,6 @@ const IDLE_ENERGY = 0.01;
 const CAUTION = 4;
 /** If the cosine between a row's change and its weights is below this value, the change is pure weight decay. */
 const DECAY_COSINE = -0.99;
-
-export type UpdateKind = 'published' | 'received';
 
 export interface SwarmCounts {
   /** The number of contributing peers, including this one. */

@@ -24,7 +24,6 @@ export class AnnouncementRoutes {
   /** The time of each member's latest relayed announcement, to drop duplicates, which occur while routes change. */
   readonly #latestMs = new WeakMap<Member, number>();
 
-  /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(components: AnnouncementRoutesComponents, sides: readonly Sides[]) {
     const { connector, reporter } = components.node;
     this.#components = components;
@@ -35,6 +34,11 @@ export class AnnouncementRoutes {
       receive: (from, message) => this.#receive(from, message),
       onInvalid: reporter.invalid,
     });
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#channels.start();
   }
 
   get isGossip(): boolean {

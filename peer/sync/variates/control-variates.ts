@@ -70,13 +70,17 @@ export class ControlVariates {
   #uploaded = new Float32Array(0);
   #hasChanged = false;
 
-  /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(components: ControlVariatesComponents, layout: TensorLayout) {
     this.#components = components;
     this.#layout = layout;
     this.#sides = sidesOf(layout);
     const deliver = (author: PeerName, announcement: Announcement) => this.#hold(author, announcement);
     this.#routes = new AnnouncementRoutes({ ...components, node: components.engine.node, deliver }, this.#sides);
+  }
+
+  /** Registers the protocol handler. Call it before the network starts. */
+  start(): void {
+    this.#routes.start();
   }
 
   /** How much of the difference between the shards is being corrected, from 0 to 1. */

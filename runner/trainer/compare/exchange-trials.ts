@@ -1,4 +1,4 @@
-import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
+import type { ExchangeSetting } from '../../../peer/planner/round-planner.ts';
 import type { MetricName } from '../../../src/metrics.ts';
 import { Population } from '../../../src/support/population.ts';
 import { seededRandom } from '../../../src/support/random.ts';

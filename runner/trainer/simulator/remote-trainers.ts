@@ -1,15 +1,12 @@
 import { availableParallelism } from 'node:os';
-import type { RoundRunnerInit } from '../../../peer/learner/whole/round-runner.ts';
 import type { Clock } from '../../../src/support/clock.ts';
 import { hasDeviceMemory, isGpu } from '../../../trainer/compute/compute.ts';
 import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
-import type { VirtualTrainer } from '../../simulator/virtual-replica.ts';
 import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
 import type { BlockingCalls } from './blocking-calls.ts';
-import { RemoteTrainer } from './remote-trainer.ts';
 import { TrainerThreadPool } from './thread-pool.ts';
 import type { TrainerCall, TrainersLoad } from './trainers-thread.ts';
 
@@ -29,10 +26,7 @@ interface Host {
   readonly forgotten: number[];
 }
 
-/**
- * Runs the trainers of a simulation on a pool of worker threads. Results do not depend on the number of threads, but
- * the replicas of a pinned plan cannot be inspected from this thread.
- */
+/** Runs the learners of a simulation on a pool of worker threads. Results do not depend on the number of threads. */
 export class RemoteTrainers implements VirtualTrainers {
   start: Int32Array = new Int32Array();
   #hosts: readonly Host[] = [];
@@ -71,7 +65,7 @@ export class RemoteTrainers implements VirtualTrainers {
     const trainer = this.#created++;
     const host = this.#hosts[trainer % this.#hosts.length]!;
     const ask = (method: string, argument: unknown, dueMs: number) => {
-      const call: TrainerCall<unknown> = { trainer, atMs: clock.nowMs(), argument };
+      const call: TrainerCall<unknown> = { trainer, argument };
       const id = host.calls.ask({ method, argument: call, dueMs });
       return () => host.calls.answerTo(id);
     };
@@ -79,15 +73,6 @@ export class RemoteTrainers implements VirtualTrainers {
     const learner: VirtualLearner = (call, dueMs) => ask('learner', call, dueMs);
     this.#held.register(learner, [host, trainer]);
     return learner;
-  }
-
-  createRunner({ shard, origin, checkpoint }: RoundRunnerInit, { clock }: { readonly clock: Clock }): VirtualTrainer {
-    const number = this.#created++;
-    const host = this.#hosts[number % this.#hosts.length]!;
-    const start = { shard, origin, checkpoint, forgotten: host.forgotten.splice(0) };
-    const trainer = new RemoteTrainer({ calls: host.calls, clock }, number, start);
-    this.#held.register(trainer, [host, number]);
-    return trainer;
   }
 
   /** Call this after a run, when a thread has compiled all that the next run will need. */

@@ -49,6 +49,7 @@ async function leaverOf(world: SimulatedWorld, name: PeerName): Promise<Leaver> 
         onInvalid: node.onInvalid,
       },
     );
+    board.subscribe();
   });
   const { network, members, inbox, source } = node;
   const feeds = new DirectFeeds(

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { EvaluationPlan } from '../../../peer/learner/evaluation-plan.ts';
 import type { EvaluationScope } from '../../../peer/learner/learner.ts';
-import type { ReplicaScores } from '../../../peer/learner/learner-host.ts';
+import type { ReplicaScores } from '../../../peer/learner/learner-runner.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { strategyOf } from '../../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../../peer/strategies/strategy.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import type { TrainedRound } from '../../../peer/progress/counters.ts';
 import { Counters } from '../../../peer/progress/counters.ts';
-import type { TrainedRound } from '../../../peer/replica/replica-host.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 
 const output = (fields: Partial<TrainedRound> = {}): TrainedRound => ({
@@ -10,8 +10,6 @@ const output = (fields: Partial<TrainedRound> = {}): TrainedRound => ({
   loss: 0.5,
   lookahead: '2 x residual',
   computeMs: 30,
-  codecMs: 2,
-  drifts: [],
   ...fields,
 });
 
@@ -34,7 +32,7 @@ test('counters accumulate totals and keep the latest value of each gauge', () =>
   counters.round(output(), 0);
   counters.published(frame);
   counters.round(output({ loss: 0.25, lookahead: '3 x residual' }), 100);
-  expect(counters).toMatchObject({ rounds: 2, localSteps: 8, computeMs: 60, codecMs: 4 });
+  expect(counters).toMatchObject({ rounds: 2, localSteps: 8, computeMs: 60 });
   expect(counters).toMatchObject({ publishedBytes: frame.length, publishedPayloadBytes: 321 });
   expect(counters).toMatchObject({ loss: 0.25, lookahead: '3 x residual' });
 });

@@ -1,16 +1,15 @@
 import { expect, test } from 'vitest';
-import { PartitionPublisher } from '../../../peer/replica/publishing/partition-publisher.ts';
-import { inStream } from '../../../peer/replica/publishing/stream-codec.ts';
 import { Replica } from '../../../peer/replica/replica.ts';
-import { ResidualSelector } from '../../../peer/replica/residual-selector.ts';
 import { modelLayoutOf } from '../../../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../../peer/sidecar/sidecar-config.ts';
+import { UpdateEncoder } from '../../../peer/sync/update-encoder.ts';
 import { UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { decodeUpdate } from '../../../protocols/updates/frame.ts';
 import { inlinePool } from '../../../src/compute/job-pool.ts';
 import { addInUnits, partitionRange } from '../../../src/sum/delta.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 
 const UNIT = 2 ** -24;
 
@@ -38,12 +37,12 @@ const HEADER = { from: 0, to: 1, samples: 0, publishedAtMs: 0, residualMs: 0, fi
 
 async function published(rate: number, isStreamed: boolean) {
   residual[position] = 0.5;
-  const selector = new ResidualSelector(replica, seededRandom(1), config.exchange);
-  const parts = { config, replica, selector, phase: 0, sinceMs: null, measuresResidual: false };
-  const setting = { localSteps: 1, partitions, density: 1, rate, isStreamed };
-  const moment = { round: 0, partition: partitions - 1, setting, mask: null, beganMs: 0, nowMs: 0 };
-  const publisher = new PartitionPublisher(parts, inStream(parts, inlinePool, null));
-  return publisher.publication(moment);
+  const host = { replica, memory: null };
+  const encoder = new UpdateEncoder(
+    { host, pool: inlinePool, clock: new VirtualClock(), random: seededRandom(1) },
+    config,
+  );
+  return encoder.encode({ partition: partitions - 1, partitions, samples: 0 }, { rate, isStreamed });
 }
 
 test.each([

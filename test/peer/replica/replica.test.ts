@@ -6,9 +6,7 @@ import { updateCodecs } from '../../../src/codecs/update-codecs.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { Sgd } from '../../../trainer/optimizers/sgd.ts';
-import { layoutOf, vectorLayout } from '../../support/layouts.ts';
-import { stepInput } from '../../support/step-input.ts';
+import { layoutOf } from '../../support/layouts.ts';
 
 const unit = 2 ** -24;
 const origin = 'a/0000000000000001';
@@ -86,12 +84,10 @@ describe.each(updateCodecs)('publishing with $name', (code) => {
   });
 });
 
-test('an optimizer step changes only the residual', () => {
+test('a change of the weights affects only the residual', () => {
   const replica = new Replica(new Int32Array(2), { unit, origin, hashSeed: 0 });
-  const optimizer = new Sgd(vectorLayout(2), { momentum: 0.5 });
-  replica.applyStep(optimizer, stepInput(Float32Array.of(1, -2), 0.5));
-  expect([...replica.residual]).toEqual([-0.5, 1]);
-  replica.applyStep(optimizer, stepInput(Float32Array.of(1, 0), 0.5), [Uint32Array.of(0)]);
+  replica.accumulate(Float32Array.of(1, -2), -0.5);
+  replica.accumulate(Float32Array.of(-0.75, 0), 1);
   expect([...replica.residual]).toEqual([-1.25, 1]);
   expect([...replica.sum.values]).toEqual([0, 0]);
 });

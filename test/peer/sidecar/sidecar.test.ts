@@ -1,8 +1,8 @@
 /** @module-tag slow */
 import { describe, expect, test } from 'vitest';
 import { bytesOf } from '../../../peer/replica/region.ts';
+import { PARTITION_PARAMETERS } from '../../../peer/replica/replica-host.ts';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
-import { PARTITION_PARAMETERS } from '../../../peer/sync/stream-settings.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { failureOf } from '../../support/failures.ts';
@@ -51,7 +51,7 @@ describe('at the start', () => {
     expect(loops.map(({ weights }) => weights[0])).toEqual([0.10009765625, initial]);
     const { sidecar, weights } = loops[0]!;
     runAtOnce(sidecar.sync.upload(weights, 0, null));
-    sidecar.sync.commit({ steps: 1, optimizer: 'linear', gradient: [] }, 0);
+    await sidecar.sync.commit({ steps: 1, optimizer: 'linear', gradient: [] });
     runAtOnce(sidecar.sync.download({ values: weights.slice(), isCorrection: false }, 0));
     await finishAll(loops);
     expect(weights[0]).toBe(initial);

@@ -27,6 +27,7 @@ async function greet(serve: (network: Network, world: SimulatedWorld) => void): 
     let hello!: Hello;
     const self = await world.start('self', (network) => {
       hello = new Hello({ network, clock: world.clock }, manifestDigests(own));
+      hello.start();
     });
     await self.dial(other.addresses[0]!);
     const startMs = world.clock.nowMs();
@@ -36,7 +37,7 @@ async function greet(serve: (network: Network, world: SimulatedWorld) => void): 
 }
 
 const running = (manifest: Manifest) => (network: Network, world: SimulatedWorld) => {
-  new Hello({ network, clock: world.clock }, manifestDigests(manifest));
+  new Hello({ network, clock: world.clock }, manifestDigests(manifest)).start();
 };
 
 const saying = (serve: (channel: Channel) => Promise<void>) => (network: Network) => {
@@ -97,6 +98,7 @@ describe('the handshake', () => {
       let hello!: Hello;
       const self = await world.start('self', (network) => {
         hello = new Hello({ network, clock: world.clock }, manifestDigests(own));
+        hello.start();
       });
       await self.dial(other.addresses[0]!);
       const greeting = hello.greet('other').finally(() => {
@@ -140,6 +142,7 @@ describe('the handshake', () => {
       let hello!: Hello;
       const self = await world.start('self', (network) => {
         hello = new Hello({ network, clock: world.clock }, manifestDigests(own));
+        hello.start();
       });
       await self.dial(other.addresses[0]!);
       const channel = await self.open('other', HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES });
@@ -156,6 +159,7 @@ describe('the handshake', () => {
       for (const name of ['greedy', 'modest']) {
         const network = await world.start(name, (network) => {
           greeters.push(new Hello({ network, clock: world.clock }, manifestDigests(own)));
+          greeters.at(-1)!.start();
         });
         await network.dial(other.addresses[0]!);
       }

@@ -13,6 +13,7 @@ async function meet(world: SimulatedWorld, init: Partial<ModelChannelsInit> = {}
     const base = { size: SIZE, admits: async () => true, onInvalid: () => {}, receive: async () => null };
     const network: Network = await world.start(name, (each) => {
       channels = new ModelChannels(each, { ...base, ...init });
+      channels.start();
     });
     return { network, channels };
   };

@@ -27,6 +27,7 @@ async function meet(world: SimulatedWorld, count: number): Promise<Node[]> {
     let channels!: ReduceChannels;
     const network = await world.start(name, (each) => {
       channels = new ReduceChannels(each, { ...bounds, onInvalid: () => {} });
+      channels.start();
     });
     for (const other of nodes) await network.dial(other.network.addresses[0]!);
     const vector = Int32Array.from({ length: SIZE }, () => random.below(2 ** 20) - 2 ** 19);
@@ -134,6 +135,7 @@ test.each([
     let channels!: ReduceChannels;
     const network = await world.start('honest', (each) => {
       channels = new ReduceChannels(each, { ...bounds, onInvalid: (peer) => invalid.push(peer) });
+      channels.start();
     });
     const rogue = await world.connected('rogue', network);
     const received = channels.receive('rogue', { turn: 0, step: 0, length: SIZE }, never);

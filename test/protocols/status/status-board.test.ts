@@ -45,6 +45,7 @@ async function post(
         onInvalid: (from, problem) => invalid.push(`${from}: ${problem}`),
       },
     );
+    board.subscribe();
   });
   return { network, board, received, invalid };
 }

@@ -22,7 +22,7 @@ test('the bits do not depend on the size of the pool', { tags: 'slow' }, async (
     const sidecar = sidecarOf('p', await startThreadPool(WORKER, threads));
     await sidecar.pass(0.2, arriving);
     await sidecar.pass(4.125);
-    checks.push(await sidecar.replica.check());
+    checks.push(await sidecar.host.check());
   }
   expect(checks[0]!.vector.map(([, updates]) => updates).sort()).toEqual([24, 24, 48]);
   expect(checks).toEqual(Array(3).fill({ ...checks[0], fingerprintHolds: true }));
@@ -49,10 +49,10 @@ test('a steady stream reuses the memory of its updates', async () => {
 
 test('an invalid update that a thread has seen is still refused', async () => {
   const { origin, bytes } = (await new ReplayedSidecar('sender', 2e6).pass(0.2))[0]![0]!;
-  const { replica } = new ReplayedSidecar('p', 2e6, await startThreadPool(WORKER, 1));
+  const { host } = new ReplayedSidecar('p', 2e6, await startThreadPool(WORKER, 1));
   bytes.fill(0, -8);
-  await replica.prepareFrame!(bytes);
-  expect(() => replica.read(origin, bytes, Date.now())).toThrow(/payload/);
+  await host.prepareFrame!(bytes);
+  expect(() => host.read(origin, bytes, Date.now())).toThrow(/payload/);
 });
 
 test('a thread sees a view that begins beyond 4 GiB', async () => {

@@ -61,7 +61,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 4,
     changes: [
       {
-        path: 'peer/replica/replica-core.ts',
+        path: 'peer/replica/replica-snapshots.ts',
         sound: "yield* readFloats('residual', residual, [replica.residual]);",
         broken: '',
       },
@@ -73,9 +73,9 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 6,
     changes: [
       {
-        path: 'peer/replica/replica-core.ts',
-        sound: 'return yield* this.absorb(replay);',
-        broken: 'return yield* this.absorb(replay.slice(1));',
+        path: 'peer/replica/replica-host.ts',
+        sound: 'of replay.entries()',
+        broken: 'of replay.slice(1).entries()',
       },
     ],
   },

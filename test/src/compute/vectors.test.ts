@@ -10,7 +10,7 @@ import { presentBackends } from '../../support/backends.ts';
 const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Array) => unknown>> = {
   lookAhead(into, next) {
     const sum = Int32Array.from(next(), (value) => value * 1e6);
-    vectors.lookAhead(into, { sum, unit: 1e-5 }, { ahead: next(), factor: 2 }, null);
+    vectors.lookAhead(into, { sum, unit: 1e-5 }, { ahead: next(), factor: 2 });
   },
   addScaled: (into, next) => vectors.addScaled(into, next(), -0.3),
   squares: (into) => vectors.squares(into, null),

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { densityAt } from '../../../peer/strategies/partial.ts';
 import { Schedule } from '../../../trainer/learner/learning-rate.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
-import { testManifest } from '../../support/manifest.ts';
+import { pinnedManifest, testManifest } from '../../support/manifest.ts';
 
 describe('the learning rate', () => {
   test.each([
@@ -37,7 +37,7 @@ test('the L1 penalty ends once replicas are pruned', () => {
 describe('the density', () => {
   // One pass over all partitions is 2 steps x 16 samples x 4 partitions x 2 peers = 256 samples.
   const densityAfter = (samples: number, warmup: number[]) =>
-    densityAt(swarmConfigOf(testManifest({ exchange: { density: 0.05, warmup } })), samples);
+    densityAt(swarmConfigOf(pinnedManifest({ exchange: { density: 0.05, warmup } })), samples);
 
   test('advances its warm-up after each pass over all partitions, then stays constant', () => {
     const warmup = [0.5, 0.25];

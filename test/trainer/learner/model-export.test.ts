@@ -1,4 +1,5 @@
 /** @module-tag slow */
+
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -8,27 +9,27 @@ import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-sam
 import { parametersOf } from '../../../trainer/formats/mur/container.ts';
 import { readContainer } from '../../../trainer/formats/mur/read-container.ts';
 import type { Usage } from '../../../trainer/formats/mur/usage.ts';
-import { createTrainerRunner } from '../../../trainer/learner/trainer.ts';
+import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import { checkpointHead } from '../../support/checkpoints.ts';
-import { testManifest } from '../../support/manifest.ts';
-import { clock, compute, dataset, input, originOf, train, trainerOf } from './trainers.ts';
+import { pinnedManifest } from '../../support/manifest.ts';
+import { SteppedTrainer } from '../../support/stepped-trainer.ts';
+import { compute, dataset, trainerOf } from './trainers.ts';
 
 test('pruned weights do not train, and the evaluated model is the exported one and fits its budget', async () => {
-  const manifest = testManifest({
+  const manifest = pinnedManifest({
     exchange: { density: 1 },
     compression: { enabled: true, density: 0.1, levels: 4 },
     target: { replicaBytes: 10_000 },
   });
-  const trainer = trainerOf(0, {}, manifest);
-  const start = trainer.sumState().values;
+  const trainer = await trainerOf(0, manifest);
+  const start = (await trainer.host.sumState()).values;
   const late = 0.9 * manifest.limits.samples;
-  for (let round = 0; round < 8; round++) await trainer.round(input({ swarmSamples: late }));
-  const changed = trainer.sumState().values.filter((value, i) => value !== start[i]);
+  await trainer.train(8, late);
+  const changed = (await trainer.host.sumState()).values.filter((value, i) => value !== start[i]);
   expect(changed.length).toBeGreaterThan(0.02 * start.length);
   expect(changed.length).toBeLessThan(0.15 * start.length);
   const { accuracy, replicaBytes } = await trainer.evaluate('whole', late);
-  const file = await trainer.saveModel();
+  const file = await trainer.modelFile();
   expect(replicaBytes).toBe(file.length);
   expect(file.length).toBeLessThan(start.length / 5);
   const container = await readContainer('file', Readable.from([file]));
@@ -38,14 +39,14 @@ test('pruned weights do not train, and the evaluated model is the exported one a
 
 /** Exports a trained replica and checks that its last score is the score of its file. */
 async function shippedWith(compression: Partial<Manifest['compression']>, target: Partial<Manifest['target']> = {}) {
-  const trainer = trainerOf(0, {}, testManifest({ compression, target }));
-  await train(trainer, 0, 30);
+  const trainer = await trainerOf(0, pinnedManifest({ compression, target }));
+  await trainer.train(30);
   const { accuracy } = await trainer.evaluate('final', 0);
-  const file = await trainer.saveModel();
+  const file = await trainer.modelFile();
   const { whole } = evaluationSamples(dataset, 1, seededRandom(1));
   const parameters = parametersOf(await readContainer('file', Readable.from([file])));
   expect((await compute.evaluate(parameters, whole)).accuracy).toBeCloseTo(accuracy!, 6);
-  return { accuracy: accuracy!, bytes: file.length, state: trainer.checkpoint(checkpointHead) };
+  return { accuracy: accuracy!, bytes: file.length, state: await trainer.checkpoint() };
 }
 
 test('with an allowed loss, the file shrinks within that loss and the last score describes the file', async () => {
@@ -71,9 +72,9 @@ test('a student replaces the compressed model if it is smaller, within the allow
 });
 
 test('a stopped peer exports first and then reports the score of the exported model', async () => {
-  const trainer = trainerOf(0, {}, testManifest({ compression: { enabled: true, goal: '20 points' } }));
-  await train(trainer, 0, 30);
-  const parameters = parametersOf(await readContainer('file', Readable.from([await trainer.saveModel()])));
+  const trainer = await trainerOf(0, pinnedManifest({ compression: { enabled: true, goal: '20 points' } }));
+  await trainer.train(30);
+  const parameters = parametersOf(await readContainer('file', Readable.from([await trainer.modelFile()])));
   const { loss } = await compute.evaluate(parameters, evaluationSamples(dataset, 1, seededRandom(1)).whole);
   expect((await trainer.evaluate('final', 0)).loss).toBeCloseTo(loss!, 5);
 });
@@ -91,11 +92,11 @@ test('distillation trains a student to match the full model and leaves the full 
 test('the model file includes the preprocessing if the input shape does not imply it', async () => {
   const names = Array.from({ length: 10 }, (_, digit) => `digit ${digit}`);
   const usage: Usage = { task: 'classification', preparation: imagePreparation([28, 28], names) };
-  const manifest = testManifest();
+  const manifest = pinnedManifest();
   const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
   const named = { ...dataset, preparation: usage.preparation };
-  const init = { manifest, shard: 0, checkpoint: null, origin: originOf(0) };
-  const shipped = (from: Dataset) => createTrainerRunner({ compute, dataset: from, samples, clock }, init).saveModel();
-  expect(await readContainer('file', Readable.from([shipped(named)]))).toMatchObject({ usage });
-  expect(await readContainer('file', Readable.from([shipped(dataset)]))).not.toHaveProperty('usage');
+  const shipped = async (from: Dataset) =>
+    (await SteppedTrainer.start(trainerSetupOf({ compute, dataset: from, samples }, manifest))).modelFile();
+  expect(await readContainer('file', Readable.from([await shipped(named)]))).toMatchObject({ usage });
+  expect(await readContainer('file', Readable.from([await shipped(dataset)]))).not.toHaveProperty('usage');
 });

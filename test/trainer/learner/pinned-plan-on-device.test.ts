@@ -2,14 +2,11 @@
 
 import { expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
-import type { RoundRunner } from '../../../peer/learner/whole/round-runner.ts';
-import type { ExchangeSetting } from '../../../peer/replica/publishing/publisher.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
 import { type BackendName, isGpu } from '../../../trainer/compute/compute.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
-import { createTrainerRunner } from '../../../trainer/learner/trainer.ts';
+import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
@@ -17,10 +14,8 @@ import { type Network, network as networkOf } from '../../../trainer/models/netw
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { taskOf } from '../../../trainer/tasks/tasks.ts';
 import { describeOn, tensorflow } from '../../support/backends.ts';
-import { savedStateOf } from '../../support/checkpoints.ts';
-import { testManifest } from '../../support/manifest.ts';
-
-const ORIGIN = 'peer-0/0000000000000000';
+import { pinnedManifest } from '../../support/manifest.ts';
+import { SteppedTrainer } from '../../support/stepped-trainer.ts';
 
 const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPooling2D, Flatten, Dense }, input) => {
   const seen = BatchNormalization(Conv2D(input, { filters: 8, kernelSize: 3, activation: 'relu' }));
@@ -32,36 +27,23 @@ const fewerCharacters = transformer({ vocabulary: 65, context: 16, width: 64, he
 
 async function trainerOn(backend: BackendName, network: Network, sections: Partial<Manifest>) {
   const spec = modelSpecOf(network.toJSON());
-  const manifest = testManifest({ ...sections, model: { name: 'noise', topology: { ...spec.topology } } });
+  const manifest = pinnedManifest({ ...sections, model: { name: 'noise', topology: { ...spec.topology } } });
   const dataset = noiseFor(spec);
   const task = taskOf({ name: dataset.task });
   const compute = await createCompute({ topology: spec.topology, task, backend, tensorflowFolder: tensorflowFolder() });
   const samples = evaluationSamples(dataset, 10, seededRandom(1));
-  const clock = new VirtualClock(1_790_000_000_000);
-  const init = { manifest, shard: 0, origin: ORIGIN, checkpoint: null };
-  return createTrainerRunner({ compute, dataset, samples, clock }, init);
+  return SteppedTrainer.start(trainerSetupOf({ compute, dataset, samples }, manifest));
 }
 
-const round = (trainer: RoundRunner, setting: Partial<ExchangeSetting>) =>
-  trainer.round({
-    arrived: [],
-    members: 1,
-    swarmSamples: 0,
-    ownSamples: 0,
-    delayRounds: 1,
-    setting: { localSteps: 2, partitions: exchange.partitions, density: 0.9, ...setting },
-  });
-
 /** Returns the shared weights plus the residual. */
-function latentOf(trainer: RoundRunner): Float32Array {
-  const { values } = trainer.sumState();
-  return savedStateOf(trainer).residual.map((value, i) => value + values[i]! * 2 ** -24);
+function latentOf({ host: { replica } }: SteppedTrainer): Float32Array {
+  return replica.residual.map((value, i) => value + replica.sum.values[i]! * replica.unit);
 }
 
 const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit = 1) =>
   values.reduce((most, value, i) => Math.max(most, Math.abs(value - others[i]! * unit)), 0);
 
-const { training, exchange } = testManifest();
+const { training, exchange } = pinnedManifest();
 /** Muon equalizes all singular values, which amplifies rounding errors in the smallest ones. */
 const forTransformers = {
   ...training,
@@ -78,17 +60,16 @@ describeOn(['webgpu', tensorflow], 'a pinned plan', (backend) => {
     ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
     ['a small one with Muon', fewerCharacters, forTransformers, 1e-2],
   ])('matches a trainer on cpu: %s', async (_name, model, training, tolerance) => {
-    const sections = { training, exchange: { ...exchange, lookahead: 1 as const } };
-    const device = await trainerOn(backend, model, sections);
-    const oracle = await trainerOn('cpu', model, sections);
-    const start = oracle.sumState().values;
     // A software adapter takes seconds per step.
     const [rounds, localSteps] = model === pictures ? [2, 2] : [1, 1];
+    const sections = { training, exchange: { ...exchange, localSteps, density: 0.9 } };
+    const device = await trainerOn(backend, model, sections);
+    const oracle = await trainerOn('cpu', model, sections);
+    const start = oracle.host.replica.sum.values.slice();
     for (let n = 0; n < rounds; n++) {
-      const ours = await round(device, { localSteps });
-      const theirs = await round(oracle, { localSteps });
+      const ours = await device.round();
+      const theirs = await oracle.round();
       expect(ours.loss).toBeCloseTo(theirs.loss, 4);
-      expect(ours.residualShare).toBeCloseTo(theirs.residualShare!, 2);
       const expected = latentOf(oracle);
       const way = farthest(expected, start, 2 ** -24);
       const apart = farthest(latentOf(device), expected);

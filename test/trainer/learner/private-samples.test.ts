@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { copyOfBytes } from '../../../src/support/spool.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { classificationFields, type Dataset, type Split } from '../../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
-import { createTrainerRunner } from '../../../trainer/learner/trainer.ts';
-import { testManifest } from '../../support/manifest.ts';
+import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
+import { pinnedManifest } from '../../support/manifest.ts';
+import { SteppedTrainer } from '../../support/stepped-trainer.ts';
 
 const SIDE = 28;
 const COUNT = 32;
@@ -32,19 +33,12 @@ const dataset: Dataset = {
 };
 
 test('no part of a sample appears in what a peer sends or exports', async () => {
-  const manifest = testManifest({ data: { shards: 'own' }, exchange: { strategy: 'dense' } });
+  const manifest = pinnedManifest({ data: { shards: 'own' }, exchange: { strategy: 'dense' } });
   const compute = await createCompute({ topology: manifest.model.topology, backend: 'wasm' });
   const samples = evaluationSamples(dataset, 10, seededRandom(1));
-  const clock = new VirtualClock(1_790_000_000_000);
-  const init = { manifest, shard: 0, origin: 'peer-0/0000000000000000', checkpoint: null };
-  const trainer = createTrainerRunner({ compute, dataset, samples, clock }, init);
-  const setting = { localSteps: 1, partitions: 1, density: 1 };
-  const sent: Uint8Array[] = [];
-  for (let round = 0; round < 4; round++) {
-    const input = { arrived: [], members: 1, swarmSamples: 0, ownSamples: 0, delayRounds: 1, setting };
-    sent.push((await trainer.round(input)).frame!.bytes);
-  }
-  sent.push(trainer.snapshot().bytes, await trainer.saveModel());
+  const trainer = await SteppedTrainer.start(trainerSetupOf({ compute, dataset, samples }, manifest));
+  const sent = (await trainer.train(4)).map(({ bytes }) => bytes);
+  sent.push(copyOfBytes((await trainer.host.snapshot()).bytes), await trainer.modelFile());
   const inputs = new Float32Array(COUNT * SIDE ** 2);
   for (let index = 0; index < COUNT; index++) split.read(index, inputs, index * SIDE ** 2);
   const runs = new Set<string>();

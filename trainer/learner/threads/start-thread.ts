@@ -1,4 +1,4 @@
 import { enableCodeCache } from '../../../peer/machine/code-cache.ts';
 
-enableCodeCache('replica-thread');
-await import('./replica-worker.ts');
+enableCodeCache('learner-thread');
+await import('./learner-worker.ts');

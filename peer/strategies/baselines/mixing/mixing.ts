@@ -52,7 +52,6 @@ class Mixing implements Coordinator {
   #isBusy = false;
   #isPaused = false;
 
-  /** Registers a protocol handler, so it must be called before the network starts. */
   constructor(name: MixingName, components: MixingComponents, init: Omit<ModelChannelsInit, 'receive'>) {
     const { network, members, random, inbox } = components;
     ({ feeds: this.feeds, catchUp: this.catchUp } = withoutUpdates());
@@ -80,6 +79,10 @@ class Mixing implements Coordinator {
           .sort(),
       random,
     });
+  }
+
+  start(): void {
+    this.#channels.start();
   }
 
   /** Starts an exchange, unless the previous one is still in progress. */

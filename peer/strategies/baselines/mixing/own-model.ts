@@ -5,12 +5,12 @@ import type { Identity } from '../../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../../src/sum/origin.ts';
 import type { Clock } from '../../../../src/support/clock.ts';
 import type { Inbox } from '../../../feeds/inbox.ts';
-import type { LearnerHost } from '../../../learner/learner-host.ts';
+import type { ReplicaHost } from '../../../replica/replica-host.ts';
 import { denseFrame } from '../local-frames.ts';
 
 export interface OwnModelComponents {
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly replica: Pick<LearnerHost, 'sumState'>;
+  readonly replica: Pick<ReplicaHost, 'sumState'>;
   readonly inbox: Pick<Inbox, 'acceptPrivate'>;
   readonly identity: Pick<Identity, 'origin'>;
   readonly swarm: { readonly own: number };

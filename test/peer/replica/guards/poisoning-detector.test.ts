@@ -27,19 +27,17 @@ function watched() {
   const train = { count: 64, labels: new Int32Array(64), read };
   const shard = Uint32Array.from({ length: 64 }, (_, index) => index);
   const init = { unit, origin: 'me/0000000000000001', hashSeed: 1 };
-  let watch: PoisoningDetector | null = null;
-  const replica = new Replica(new Int32Array(SIZE), {
-    ...init,
-    onApplied: (...update) => watch?.applied(...update),
-  });
+  const replica = new Replica(new Int32Array(SIZE), init);
   const trials = trialsFrom(model, { train, sampleShape: [SIZE], targetSize: 1 }, shard, random);
-  watch = new PoisoningDetector(replica, trials);
+  const watch = new PoisoningDetector(replica, trials);
   const sequences = new Map<string, number>();
   const publish = (peer: string, value: number) => {
     const from = sequences.get(peer) ?? 0;
     sequences.set(peer, from + 1);
     const delta = { positions: null, offset: 0, values: new Int32Array(SIZE).fill(value / unit) };
-    replica.apply({ origin: `${peer}/0000000000000001`, from, to: from + 1, delta });
+    const origin = `${peer}/0000000000000001`;
+    replica.apply({ origin, from, to: from + 1, delta });
+    watch.applied(origin, delta);
   };
   const pass = async (steps: Readonly<Record<string, number>>) => {
     let harmful: readonly string[] | null = null;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ExchangeSetting } from '../../../../peer/replica/publishing/publisher.ts';
+import type { ExchangeSetting } from '../../../../peer/planner/round-planner.ts';
 import { exchangeTrials, fastest, MAX_TRIALS } from '../../../../runner/trainer/compare/exchange-trials.ts';
 import { system } from './runs.ts';
 

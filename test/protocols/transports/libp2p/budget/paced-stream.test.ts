@@ -90,7 +90,7 @@ test('a temporary feed stays open while a slow batch of forwarded updates arrive
   }
   const handlers = { layout: frameLayout, onInvalid: () => {}, onRemoteCount: () => {}, onTooFarBehind: () => {} };
   const { server, client } = await connect(10_000, (network) => {
-    new UpdateSource({ network, clock, log }, { ...handlers, unit: frameUnit, identity, admits: () => true });
+    new UpdateSource({ network, clock, log }, { ...handlers, unit: frameUnit, identity, admits: () => true }).start();
   });
   const { inbox } = replicaOf(client.self);
   const members = new Members(clock, () => {}, false);

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { clipUpdate } from '../../../../peer/replica/publishing/partition-publisher.ts';
-import { signMagnitudeCodec } from '../../../../src/codecs/sign-magnitude.ts';
-import { deltaNorm } from '../../../../src/sum/delta.ts';
-import { updateNormLimit } from '../../../../trainer/learner/swarm-config-of.ts';
-import { vectorLayout } from '../../../support/layouts.ts';
-import { testManifest } from '../../../support/manifest.ts';
+import { clipUpdate } from '../../../peer/replica/update-frames.ts';
+import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
+import { deltaNorm } from '../../../src/sum/delta.ts';
+import { swarmConfigOf, updateNormLimit } from '../../../trainer/learner/swarm-config-of.ts';
+import { vectorLayout } from '../../support/layouts.ts';
+import { testManifest } from '../../support/manifest.ts';
 
 const layout = vectorLayout(100);
 const unit = 2 ** -24;
@@ -27,9 +27,11 @@ describe('the norm of an update', () => {
     const context = { layout, range: { low: 0, high: 100 }, unit };
     const positions = Uint32Array.of(0, 1, 2, 3);
     const coded = signMagnitudeCodec.encode(residual, positions, context);
-    const publication = { partition: 0, partitions: 1, code: signMagnitudeCodec.id, ...coded };
-    expect(clipUpdate(2 / unit, publication, context)).toBe(publication);
-    const short = clipUpdate(0.5 / unit, publication, context);
+    const update = { code: signMagnitudeCodec.id, ...coded };
+    const config = { ...swarmConfigOf(testManifest()), layout };
+    const clipped = (norm: number) => clipUpdate(update, context.range, { ...config, maxUpdateNorm: norm / unit });
+    expect(clipped(2)).toBe(update);
+    const short = clipped(0.5);
     expect(deltaNorm(short.delta) * unit).toBeCloseTo(0.5, 6);
     expect(deltaNorm(short.delta)).toBeLessThanOrEqual(0.5 / unit);
     expect(signMagnitudeCodec.decode(short.encoded, context)).toEqual(short.delta);

@@ -1,11 +1,9 @@
-import { Mutex } from '../../src/support/mutex.ts';
-import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';
 import type { LearnerRunner, StepsResult, Upload } from './learner-runner.ts';
-import type { SharedCopy } from './streamed/own-weights.ts';
+import type { SharedCopy } from './local-weights.ts';
 import type { WeightChanges } from './weight-store.ts';
 
 export type LearnerMethod = keyof LearnerRunner;
-type ResultOf<Method extends LearnerMethod> = Awaited<ReturnType<LearnerRunner[Method]>>;
+export type ResultOf<Method extends LearnerMethod> = Awaited<ReturnType<LearnerRunner[Method]>>;
 
 /** A call of a `LearnerRunner`, as plain data. */
 export interface LearnerCall {
@@ -35,30 +33,4 @@ export function transferablesOf(method: LearnerMethod, value: unknown): ArrayBuf
   return [replaced?.values, upload?.values, method === 'readAll' ? values : undefined, sum, optimizer]
     .flat()
     .filter((each) => each !== undefined);
-}
-
-/** A peer's connection to its `LearnerRunner`. Calls run one at a time, in order. */
-export class LearnerLink {
-  readonly #send: SendCall;
-  readonly #mutex = new Mutex();
-
-  constructor(send: SendCall) {
-    this.#send = send;
-  }
-
-  call<Method extends LearnerMethod>(
-    method: Method,
-    ...[argument]: Parameters<LearnerRunner[Method]>
-  ): Promise<ResultOf<Method>> {
-    return this.#mutex.run(() => this.#send({ method, argument })) as Promise<ResultOf<Method>>;
-  }
-
-  /** Returns a proxy for `Learner.lossProbe`. */
-  lossProbe(): LossProbe {
-    const draw = (kind: keyof LossProbe) => (): BatchLosses => {
-      let calls = 0;
-      return (weights) => this.call('losses', { kind, draws: calls++ === 0, weights });
-    };
-    return { validation: draw('validation'), shard: draw('shard'), trials: draw('trials') };
-  }
 }

@@ -1,0 +1,224 @@
+import { MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { contributionFactor, peerRandom } from '../../src/swarm-config.ts';
+import type { FinishOptions, FinishReason } from '../engine/completion.ts';
+import { Engine } from '../engine/engine.ts';
+import type { WaitOptions } from '../engine/round-driver.ts';
+import type { StartupHooks } from '../engine/startup.ts';
+import type { Completeness } from '../membership/split-watch.ts';
+import { ResidualAge } from '../replica/residual-age.ts';
+import { ResidualSelector } from '../replica/residual-selector.ts';
+import type { EncodedUpdate, UpdatePart } from '../replica/update-frames.ts';
+import { clipUpdate } from '../replica/update-frames.ts';
+import type { Coordinator } from '../strategies/coordinator.ts';
+import { PlainRule } from '../strategies/plain-rule.ts';
+import type { Strategy } from '../strategies/strategy.ts';
+import type { HostedLearner } from './hosted-learner.ts';
+import type { Upload } from './learner-runner.ts';
+import type { PeerComponents, Rounds, RoundsInit } from './rounds.ts';
+
+/** Momentum masking helps up to this density. With a dense update, it would reset all momentum. */
+const SPARSE_DENSITY = 0.5;
+
+/** What the steps of a round have reported so far. */
+interface RoundSteps {
+  loss: number;
+  computeMs: number;
+  mask: Upload['mask'];
+}
+
+/** The rounds of a pinned plan or a baseline. Each applies the received updates, trains by the `PlainRule`, and publishes. */
+export class PinnedRounds implements Rounds {
+  readonly engine: Engine;
+  readonly #learner: HostedLearner;
+  readonly #clock: Clock;
+  readonly #init: RoundsInit;
+  readonly #strategy: Strategy;
+  readonly #rule: PlainRule;
+  readonly #age = new ResidualAge();
+  #coordinator: Coordinator = {};
+  /** Created once the shard, which seeds it, is known. */
+  #selector: ResidualSelector | undefined;
+  /** Whether a snapshot has discarded the residual since the last round. */
+  #hasLostResidual = false;
+
+  constructor({ learner, ...components }: PeerComponents, init: RoundsInit, strategy: Strategy) {
+    const { host, pause } = learner;
+    const { config } = init;
+    this.#learner = learner;
+    this.#clock = components.clock;
+    this.#init = init;
+    this.#strategy = strategy;
+    this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.replica);
+    this.engine = new Engine(
+      { ...components, replica: host, reader: host, yieldThread: pause },
+      {
+        ...init,
+        planning: {
+          pinned: strategy.settings(config),
+          partitions: 1,
+          maxRate: MAX_SPARSE_RATE,
+          budget: config.exchange.budgetBytesPerSecond,
+          streaming: 'never',
+          mayWait: false,
+        },
+        createDelivery: (parts) =>
+          (this.#coordinator = strategy.createCoordinator?.({ ...parts, replica: host }) ?? {}),
+        createSwarmClock: strategy.createSwarmClock,
+      },
+    );
+  }
+
+  get isLockstep(): boolean {
+    return this.#coordinator.isLockstep ?? false;
+  }
+
+  join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {
+    this.#learner.host.addListener({ onDiscarded: () => (this.#hasLostResidual = true) });
+    return this.engine.join(hooks, signal);
+  }
+
+  async train(wait: Omit<WaitOptions, 'isBlocked'>): Promise<void> {
+    const { rounds, node, checkpoints } = this.engine;
+    const { counters } = node.metrics;
+    const bound = { ...wait, isBlocked: () => this.#coordinator.isBlocking ?? false };
+    counters.blocked(await rounds.wait(bound));
+    await rounds.absorb(node.exchange.catchUp.ready);
+    if (this.#hasLostResidual) await this.#learner.call('reset');
+    this.#hasLostResidual = false;
+    await this.#round();
+    await checkpoints.saveIfDue();
+    if (this.#strategy.isCollective) counters.blocked(await rounds.wait(bound));
+  }
+
+  async finish(options: FinishOptions): Promise<Completeness> {
+    await this.#coordinator.pause?.();
+    return this.engine.finish(options);
+  }
+
+  resume(): void {
+    this.#coordinator.resume?.();
+    this.engine.resume();
+  }
+
+  async leave(reason: FinishReason | null): Promise<Completeness> {
+    try {
+      await this.#coordinator.pause?.();
+    } catch (error) {
+      // After a failure, the updates that were published still have to be delivered.
+      if (reason !== null) throw error;
+    }
+    return this.engine.leave(reason, true);
+  }
+
+  async #round(): Promise<void> {
+    const learner = this.#learner;
+    const { rounds, node } = this.engine;
+    const beganMs = this.#clock.nowMs();
+    const conditions = rounds.begin();
+    await learner.expel(conditions);
+    const { localSteps, partitions } = rounds.plan;
+    const samples = localSteps * this.#init.config.batchSize;
+    const { counters, swarm } = node.metrics;
+    // Peers cycle through the partitions at different offsets, so that the swarm updates all of them in every round.
+    const part = {
+      partition: (counters.rounds + node.shard.number) % partitions,
+      partitions,
+      samples: swarm.own + samples,
+    };
+    const round: RoundSteps = { loss: 0, computeMs: 0, mask: null };
+    let outcome: { update: EncodedUpdate; discarded?: string };
+    try {
+      await this.#takeSteps(conditions.members, round);
+      outcome = { update: await this.#encode(part, round.mask, beganMs) };
+      learner.guard.accepted();
+    } catch (error) {
+      const discarded = await learner.recover(error);
+      this.#rule.reset();
+      // The update is zero now, but the peers of a synchronous strategy wait for one frame per round.
+      outcome = { update: await this.#encode(part, round.mask, beganMs), discarded };
+    }
+    const { update, ...discarded } = outcome;
+    const harmful = await learner.findHarmful(round.loss, samples);
+    if (harmful !== null) node.exchange.expulsions!.accuse(harmful);
+    rounds.end({ ...round, ...discarded, samples, localSteps, lookahead: this.#rule.label });
+    await this.#publish(update);
+  }
+
+  /** Adds the round's steps to the residual, and records them in `round`. Throws TRAINING_DIVERGED. */
+  async #takeSteps(members: number, round: RoundSteps): Promise<void> {
+    const learner = this.#learner;
+    const rule = this.#rule;
+    const { config, compression } = this.#init;
+    const { rounds, node } = this.engine;
+    const { isShared, addsUp = isShared, isIsolated } = this.#strategy;
+    const { localSteps } = rounds.plan;
+    const { labelSkew, hasLossProbe } = learner.traits;
+    rule.beginRound({ members, localSteps, labelSkew, delayRounds: node.metrics.delays.delayRounds() });
+    const { weight, peers } = isShared ? node.sites.share(members) : { weight: 1, peers: members };
+    const contribution = weight * contributionFactor(addsUp ? config.exchange.contribution : 'sum', peers, localSteps);
+    const swarmSamples = node.metrics.swarm.samples();
+    const compressionProgress = compression.progress(swarmSamples);
+    const steps = rule.factor === 0 ? 1 : localSteps;
+    for (let taken = 0; taken < localSteps; taken += steps) {
+      const { loss, stepSize, tookMs, upload } = await learner.call('train', {
+        shared: await learner.sharedIfDue(compressionProgress),
+        replaced: { offset: 0, values: rule.handOut() },
+        added: [],
+        steps,
+        swarmSamples,
+        compressionProgress,
+        scale: contribution * rule.stepScale,
+        correction: null,
+        synced: { low: 0, high: config.layout.size },
+      });
+      round.loss += (loss * steps) / localSteps;
+      round.computeMs += tookMs;
+      round.mask = upload!.mask;
+      await learner.guard.checkLoss(loss, steps * config.batchSize);
+      // Without a loss probe, the guard has only the size of the steps to go by.
+      if (!hasLossProbe && !isIsolated) learner.guard.checkStep((members * stepSize) / rule.stepScale);
+      rule.accumulate(upload!.values);
+    }
+  }
+
+  /** Throws TRAINING_DIVERGED if the update must not be published. */
+  #encode(part: UpdatePart, mask: Uint8Array | null, beganMs: number): Promise<EncodedUpdate> {
+    const {
+      config,
+      shard: { number: shard },
+    } = this.#init;
+    const { rounds } = this.engine;
+    const {
+      host: { replica },
+      guard,
+    } = this.#learner;
+    const range = partitionRange(part.partition, part.partitions, replica.size);
+    this.#selector ??= new ResidualSelector(replica, peerRandom(config.seed, shard).fork('selection'), config.exchange);
+    const planned = { config, replica, selector: this.#selector, shard, range, density: rounds.plan.density, mask };
+    return rounds.exclusively(async () => {
+      const update = { ...part, ...clipUpdate(this.#strategy.encode(planned), range, config) };
+      // An update that never reaches another peer needs no check.
+      if (!this.#strategy.isIsolated) await guard.check(update.delta, part.partitions);
+      return { ...update, ...this.#age.measure(replica, update, { beganMs, nowMs: this.#clock.nowMs() }, mask) };
+    });
+  }
+
+  /** Moves an update from the residual to the shared sum, and sends it. */
+  async #publish(update: EncodedUpdate): Promise<void> {
+    const { host, traits } = this.#learner;
+    const { rounds, uplink } = this.engine;
+    const { isShared, isCollective } = this.#strategy;
+    const { delta } = update;
+    await rounds.exclusively(async () => {
+      if (!isShared) host.replica.publish(delta);
+      uplink.send(isShared ? (await host.publish([update], !isCollective))[0]! : null);
+    });
+    this.#rule.published(delta);
+    const isSparse = delta.positions !== null && rounds.plan.density <= SPARSE_DENSITY;
+    const masksMomentum = isSparse && this.#rule.masksMomentum;
+    if (masksMomentum || traits.hasOnPublished)
+      await this.#learner.call('published', { delta, isSparse, masksMomentum });
+  }
+}

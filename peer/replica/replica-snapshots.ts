@@ -1,0 +1,115 @@
+import {
+  type Block,
+  BlockSnapshotReader,
+  encodeBlockSnapshot,
+  type SnapshotContext,
+} from '../../protocols/snapshot/block-snapshot.ts';
+import { invalidSnapshot } from '../../protocols/snapshot/byte-planes.ts';
+import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import { chunksOf } from '../../src/sum/delta.ts';
+import {
+  addFingerprints,
+  type Fingerprint,
+  formatFingerprint,
+  LinearHash,
+  zeroFingerprint,
+} from '../../src/sum/fingerprint.ts';
+import type { OriginKey } from '../../src/sum/origin.ts';
+import { VersionVector } from '../../src/sum/version-vector.ts';
+import type { SlicedTask } from '../../src/support/sliced-task.ts';
+import type { ByteStore } from '../../src/support/spool.ts';
+import type { Checkpoint, CheckpointHead } from '../checkpoint/checkpoint.ts';
+import { readFloats } from '../checkpoint/checkpoint.ts';
+import type { CheckpointContent } from '../checkpoint/checkpoint-format.ts';
+import { encodeCheckpoint } from '../checkpoint/checkpoint-format.ts';
+import type { Replica } from './replica.ts';
+
+/** The number of entries that are hashed in one slice. */
+const HASHED_AT_ONCE = 2 ** 20;
+
+export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress'>;
+
+/** The version vector and the fingerprint of the shared sum. */
+export interface SumCheck {
+  readonly vector: readonly (readonly [OriginKey, number])[];
+  readonly fingerprint: string;
+  /** Whether the fingerprint matches the updates that were applied. */
+  readonly fingerprintHolds: boolean;
+}
+
+export const hashJob: Job<{ values: Int32Array; offset: number; hashSeed: number }, Fingerprint> = {
+  name: 'hash',
+  run: ({ values, offset, hashSeed }) => new LinearHash(hashSeed).ofDelta({ positions: null, offset, values }),
+};
+
+/** Reads and writes a whole replica in small pieces, so that no operation needs a second copy of the model. */
+export class ReplicaSnapshots {
+  readonly #replica: Replica;
+  readonly #context: SnapshotContext;
+
+  constructor(replica: Replica, context: SnapshotContext) {
+    this.#replica = replica;
+    this.#context = context;
+  }
+
+  /** Encodes the shared sum. */
+  encode(): Iterable<Uint8Array> {
+    return encodeBlockSnapshot(this.#replica.sum.snapshot(), this.#context.start);
+  }
+
+  /**
+   * Replaces the shared sum with a snapshot, and returns whether that has discarded the residual. Throws MESSAGE_INVALID
+   * and changes nothing if the snapshot is corrupt or does not have the announced version vector.
+   */
+  *adopt(snapshot: ByteStore, vector: SumCheck['vector']): SlicedTask<boolean> {
+    const reader = new BlockSnapshotReader(snapshot, this.#context);
+    if (!new VersionVector(reader.origins.vector).equals(new VersionVector(vector))) {
+      throw invalidSnapshot('vector', 'differs from the version vector announced before the transfer');
+    }
+    // The first pass only validates the blocks.
+    for (const _ of reader.blocks()) yield;
+    yield* this.#load(reader.blocks());
+    return this.#replica.adopt({ ...reader.origins, values: this.#replica.sum.values });
+  }
+
+  /** Encodes a checkpoint. It omits the lookahead, which remembers at most a few rounds. */
+  checkpoint(head: CheckpointHead, client: ClientState): Iterable<Uint8Array> {
+    const { residual, abandoned, returned } = this.#replica.state();
+    return encodeCheckpoint(head, { ...client, residual, abandoned, returned, snapshot: this.encode() });
+  }
+
+  /** Throws MESSAGE_INVALID if the checkpoint is corrupt or belongs to a different model. */
+  *restore({ openSum, residual, abandoned, returned }: Checkpoint): SlicedTask {
+    const replica = this.#replica;
+    const reader = openSum(this.#context);
+    yield* this.#load(reader.blocks());
+    yield* readFloats('residual', residual, [replica.residual]);
+    const sum = { ...reader.origins, values: replica.sum.values };
+    replica.restore({ sum, residual: replica.residual, abandoned, returned });
+  }
+
+  /** Computes the fingerprint of the shared sum, and checks it against the applied updates. */
+  *check(pool: JobPool): SlicedTask<SumCheck> {
+    const { sum } = this.#replica;
+    const { hashSeed } = this.#context;
+    let fingerprint = zeroFingerprint;
+    yield* pool.forEach(chunksOf({ low: 0, high: sum.values.length }, HASHED_AT_ONCE), hashJob, {
+      prepare: ({ low, high }) => ({ values: sum.values.subarray(low, high), offset: low, hashSeed }),
+      conclude: (part) => {
+        fingerprint = addFingerprints(fingerprint, part);
+      },
+    });
+    return {
+      vector: [...sum.vector.entries()],
+      fingerprint: formatFingerprint(fingerprint),
+      fingerprintHolds: sum.isConsistent(fingerprint),
+    };
+  }
+
+  *#load(blocks: Iterable<Block>): SlicedTask {
+    for (const { offset, values } of blocks) {
+      this.#replica.sum.values.set(values, offset);
+      yield;
+    }
+  }
+}

@@ -1,0 +1,118 @@
+import { MAX_RATE } from '../../src/codecs/rate-encoder.ts';
+import { partitionRange, type Range } from '../../src/sum/delta.ts';
+import { Notifier, waitUntil } from '../../src/support/notifier.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Engine } from '../engine/engine.ts';
+import type { BackgroundWork } from '../engine/round-driver.ts';
+
+/** A jump counts as published once its updates total this many bits per parameter, which leaves under 1% of it. */
+const JUMP_BITS = 8;
+
+/** Publishes one of the model's equal partitions at a rate in bits per entry. */
+type Flush = (partition: number, rate: number) => Promise<void>;
+
+/**
+ * Publishes the parts of the residual that must arrive in full, however slow the link is. These are values that were too
+ * large for an update, and jumps: edits of the weights, such as loading a checkpoint.
+ */
+export class Flusher implements BackgroundWork {
+  readonly added = new Notifier();
+  readonly #engine: Engine;
+  readonly #flush: Flush;
+  readonly #size: number;
+  /** The number of updates that cover the model. */
+  readonly #partitions: number;
+  /** For each partition with a jump, the bits per parameter that it still has to publish. */
+  readonly #jumpBits = new Map<number, number>();
+  /** The partitions whose last update could not carry their largest values. */
+  readonly #clipped = new Set<number>();
+  #hasChanged = false;
+  #isClosing = false;
+  #isPublishing = false;
+
+  constructor(engine: Engine, flush: Flush, { layout, exchange }: SwarmConfig) {
+    this.#engine = engine;
+    this.#flush = flush;
+    this.#size = layout.size;
+    this.#partitions = exchange.partitions;
+  }
+
+  get isIdle(): boolean {
+    return this.#next === undefined && !this.#isPublishing;
+  }
+
+  addSteps(): void {
+    this.#hasChanged = true;
+    this.#isClosing = false;
+  }
+
+  /** Records a jump. The rounds publish it as far as they can, and `close` publishes the rest. */
+  addJump(range: Range): void {
+    for (const { partition } of this.#overlaps(range)) this.#jumpBits.set(partition, JUMP_BITS);
+    this.#hasChanged = true;
+  }
+
+  /** Whether a range of the residual holds a jump that has not been published yet. */
+  hasJump(range: Range): boolean {
+    return this.#overlaps(range).some(({ partition }) => this.#jumpBits.has(partition));
+  }
+
+  /** Records an update of a range with `rate` bits per parameter. */
+  published(range: Range, rate: number): void {
+    for (const { partition, share } of this.#overlaps(range)) {
+      const owed = (this.#jumpBits.get(partition) ?? 0) - share * rate;
+      if (owed > 0) this.#jumpBits.set(partition, owed);
+      else this.#jumpBits.delete(partition);
+      if (share === 1) this.#clipped.delete(partition);
+    }
+  }
+
+  /** Records that an update could not carry the largest values of a range. */
+  addClipped(range: Range): void {
+    for (const { partition } of this.#overlaps(range)) {
+      this.#clipped.add(partition);
+      // No later round refines values this large, whose quantization error is large too.
+      if (this.#isClosing) this.#jumpBits.set(partition, 2 * JUMP_BITS);
+    }
+    this.added.notify();
+  }
+
+  /** Publishes all jumps, until `signal` aborts. A peer that is alone publishes its whole residual. */
+  async close(signal: AbortSignal): Promise<void> {
+    const { node, rounds } = this.#engine;
+    if (this.#hasChanged && node.members.live().length === 0) this.addJump({ low: 0, high: this.#size });
+    this.#isClosing = true;
+    this.added.notify();
+    await waitUntil(() => this.isIdle, rounds.changes, signal);
+  }
+
+  publishNext(): Promise<void> | null {
+    const { node, uplink } = this.#engine;
+    const partition = this.#next;
+    if (partition === undefined || node.exchange.catchUp.isStale) return null;
+    const isAlone = node.members.live().length === 0;
+    const bytes = (MAX_RATE * this.#size) / this.#partitions / 8;
+    if (!isAlone && (uplink.backlog() > 1 || uplink.available(bytes) < bytes)) return null;
+    this.#isPublishing = true;
+    return this.#flush(partition, isAlone ? Number.POSITIVE_INFINITY : MAX_RATE).then(() => {
+      this.#isPublishing = false;
+    });
+  }
+
+  get #next(): number | undefined {
+    const [partition] = this.#clipped.size > 0 || !this.#isClosing ? this.#clipped : this.#jumpBits.keys();
+    return partition;
+  }
+
+  /** Returns the partitions that a range touches, each with the fraction of it that the range covers. */
+  #overlaps({ low, high }: Range): { partition: number; share: number }[] {
+    const overlaps = [];
+    for (let partition = Math.floor((low * this.#partitions) / this.#size); partition < this.#partitions; partition++) {
+      const range = partitionRange(partition, this.#partitions, this.#size);
+      if (range.low >= high) break;
+      const share = (Math.min(high, range.high) - Math.max(low, range.low)) / (range.high - range.low);
+      if (share > 0) overlaps.push({ partition, share });
+    }
+    return overlaps;
+  }
+}

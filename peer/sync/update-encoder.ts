@@ -1,0 +1,108 @@
+import { deadZoneCodec } from '../../src/codecs/dead-zone.ts';
+import { encodeWithDeadZone } from '../../src/codecs/dead-zone-encoder.ts';
+import { denseInt32Codec } from '../../src/codecs/dense.ts';
+import {
+  type CodedUpdate,
+  encodeAtRate,
+  encodeDensely,
+  MAX_SPARSE_RATE,
+  MIN_DENSE_RATE,
+} from '../../src/codecs/rate-encoder.ts';
+import type { SliceContext } from '../../src/codecs/slices.ts';
+import { inModel, narrowed, sliceContextOf } from '../../src/codecs/slices.ts';
+import type { CodecContext } from '../../src/codecs/update-codec.ts';
+import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import type { Delta } from '../../src/sum/delta.ts';
+import { partitionRange, type Range } from '../../src/sum/delta.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import type { Random } from '../../src/support/random.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { ReplicaHost } from '../replica/replica-host.ts';
+import type { ResidualAge } from '../replica/residual-age.ts';
+import { ResidualSelector } from '../replica/residual-selector.ts';
+import type { CodedDelta, EncodedUpdate, UpdatePart } from '../replica/update-frames.ts';
+import { clipUpdate } from '../replica/update-frames.ts';
+import { isClipped, requireRoom } from '../replica/weight-range.ts';
+
+export const encodeJob: Job<{ residual: Float32Array; rate: number; context: CodecContext }, CodedUpdate> = {
+  name: 'encode',
+  run: ({ residual, rate, context }) =>
+    (rate < MIN_DENSE_RATE ? encodeWithDeadZone : encodeDensely)(residual, rate, context),
+};
+
+export interface UpdateEncoderComponents {
+  readonly host: Pick<ReplicaHost, 'replica' | 'memory'>;
+  readonly pool: JobPool;
+  readonly clock: Clock;
+  /** Seeds top-k sampling. */
+  readonly random: Random;
+  /** Throws TRAINING_DIVERGED if an update must not be published. */
+  readonly guard?: (delta: Delta) => Promise<void>;
+  /** If set, it measures the residual with each update, which takes two more passes over it. */
+  readonly age?: ResidualAge;
+}
+
+export interface Encoding {
+  /** The bits per entry, or infinity to empty the residual. */
+  readonly rate: number;
+  /** Whether a sparse update uses the dead-zone quantizer, instead of top-k with signs. */
+  readonly isStreamed: boolean;
+}
+
+/** Selects and quantizes the updates of the default exchange. It leaves the residual unchanged. */
+export class UpdateEncoder {
+  readonly #components: UpdateEncoderComponents;
+  readonly #config: SwarmConfig;
+  readonly #selector: ResidualSelector;
+
+  constructor(components: UpdateEncoderComponents, config: SwarmConfig) {
+    this.#components = components;
+    this.#config = config;
+    this.#selector = new ResidualSelector(components.host.replica, components.random, config.exchange);
+  }
+
+  /** Throws TRAINING_DIVERGED. With a null `encoding`, the update is empty, and only announces the sample count. */
+  async encode(part: UpdatePart, encoding: Encoding | null): Promise<EncodedUpdate & { readonly isClipped: boolean }> {
+    const { host, clock, guard, age } = this.#components;
+    const { replica } = host;
+    const { layout } = this.#config;
+    const nowMs = clock.nowMs();
+    const range = partitionRange(part.partition, part.partitions, layout.size);
+    const update = { ...part, ...clipUpdate(await this.#quantize(range, encoding), range, this.#config) };
+    await guard?.(update.delta);
+    const measures = age?.measure(replica, update, { beganMs: nowMs, nowMs }) ?? { residualMs: 0 };
+    const isLarge = isClipped(update.delta);
+    const { carries } = replica.sum;
+    if (carries !== null && (isLarge || carries.size > 0)) requireRoom(replica, layout, range);
+    return { ...update, ...measures, isClipped: isLarge };
+  }
+
+  async #quantize(range: Range, encoding: Encoding | null): Promise<CodedDelta> {
+    const { host, pool } = this.#components;
+    const { residual, unit } = host.replica;
+    const slice = sliceContextOf(this.#config.layout, range, unit);
+    if (encoding !== null && this.#runsOnPool(encoding)) {
+      // An entry of a sparse update takes two words. An update with more than half of the entries gets new memory instead.
+      const lease = host.memory?.lease(range.high - range.low);
+      const context = { ...narrowed(slice), into: lease?.words };
+      const job = { residual: residual.subarray(context.base, range.high), rate: encoding.rate, context };
+      const coded = await pool.call(encodeJob, job);
+      return { ...coded, delta: { ...inModel(coded.delta, context), lease } };
+    }
+    const coded = this.#quantizeHere(residual.subarray(slice.base), encoding?.rate ?? null, slice);
+    return { ...coded, delta: inModel(coded.delta, slice) };
+  }
+
+  #runsOnPool({ rate, isStreamed }: Encoding): boolean {
+    return this.#config.maxUpdateNorm === null && (rate >= MIN_DENSE_RATE ? Number.isFinite(rate) : isStreamed);
+  }
+
+  #quantizeHere(residual: Float32Array, rate: number | null, slice: SliceContext): CodedUpdate {
+    if (rate === null) return { code: deadZoneCodec.id, ...deadZoneCodec.encode(residual, new Uint32Array(0), slice) };
+    // Only top-k with signs can be scaled down to the norm limit of untrusted peers.
+    const usable = this.#config.maxUpdateNorm === null ? rate : Math.min(rate, MAX_SPARSE_RATE);
+    if (usable === Number.POSITIVE_INFINITY)
+      return { code: denseInt32Codec.id, ...denseInt32Codec.encode(residual, null, slice) };
+    return encodeAtRate(residual, usable, slice, (part, wanted) => this.#selector.topK(part, wanted, null, slice.base));
+  }
+}
