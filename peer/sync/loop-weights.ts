@@ -116,11 +116,6 @@ export class LoopWeights {
     addScaled(residual, residual, factor - 1);
   }
 
-  /** Whether any part of a range is left to publish. */
-  hasResidual(range: Range): boolean {
-    return !isZero(this.residual(range));
-  }
-
   /**
    * Shrinks the residual, which holds a share of the loop's change, so that it and the queued updates together do not
    * exceed the whole change. The loop has not seen those updates, so its own steps may duplicate them.

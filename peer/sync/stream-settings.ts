@@ -6,11 +6,11 @@ import type { RoundPlannerInit } from '../planner/round-planner.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
 import { PARTITION_PARAMETERS } from '../replica/replica-host.ts';
 
-/** Copying a larger model would hold up the loop, so it is streamed on any link. */
+/** Above this size, a model is always streamed, because copying it at once would block the loop. */
 const MAX_WHOLE_PARAMETERS = 2 ** 23;
-/** A smaller model learns more from a dense update after every step, if its link allows that. */
+/** Below this size, a model is streamed only on a slow link, because it learns more from a dense update per step. */
 const MIN_PREFERRED_PARAMETERS = 2 ** 15;
-/** The partitions of a smaller model would be mostly headers. */
+/** Below this size, a model is never streamed, because its updates would be mostly headers. */
 const MIN_STREAMED_PARAMETERS = 2 ** 11;
 
 /** Returns the fewest updates that cover a model. */

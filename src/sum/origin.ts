@@ -28,11 +28,6 @@ export function isOf(key: OriginKey, peer: PeerName): boolean {
   return key.lastIndexOf('/') === peer.length && key.startsWith(peer);
 }
 
-export function parseOriginKey(key: OriginKey): Origin {
-  const slash = key.lastIndexOf('/');
-  return { peer: key.slice(0, slash), incarnation: BigInt(`0x${key.slice(slash + 1)}`) };
-}
-
 /**
  * Returns the interned copy of a string. Names arrive with every message and are used as map keys, and interned strings
  * compare by pointer. This works because V8 interns property keys for as long as they are in use.

@@ -18,9 +18,9 @@ const NEGLIGIBLE = 0.01;
 const NOTICEABLE = 0.15;
 /** The passes may always take this long, however short the run was. */
 const FREE_MS = 5_000;
-/** A pass that has run out of time still covers its other partitions, at the pace of a pass of this length. */
+/** If the time runs out during a pass, the remaining partitions get the bit rate of a pass of this duration. */
 const MIN_PASS_MS = 500;
-/** A pass of four bits leaves about a tenth of the residual, so the peer then decides again whether to go on. */
+/** The highest bit rate of a pass. It leaves about a tenth of the residual, and another pass may follow. */
 const PASS_RATE = 4.125;
 /** A pass that leaves more than this fraction of the residual is the last one, unless the next can be denser. */
 const MAX_LEFT_BY_PASS = 0.9;
@@ -37,8 +37,8 @@ export interface ClosingPassesComponents {
 }
 
 /**
- * Publishes what is left in the residual when a loop finishes, for as long as that is worth the time. Learning a
- * fraction of the run again would take that fraction of its time, so delivering it may take as long.
+ * Publishes what is left in the residual when a loop finishes. The time limit is the time that it would take to learn
+ * the same again: if 10% of the training is unpublished, the passes may take 10% of the training time.
  */
 export class ClosingPasses {
   /** The fraction of this peer's training that is still in the residual, according to the latest survey. */
@@ -68,9 +68,9 @@ export class ClosingPasses {
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
     for (; !isOver(); survey = await this.#survey()) {
       const untilMs = Math.min(limitMs, worthMs());
-      // A pass also sends little if the link estimate is far too low, which its deliveries then correct.
+      // The last pass may have achieved little only because the link estimate was too low, so compare the rates too.
       const { rate } = planOf(survey.partitions, (untilMs - this.#spentMs) * this.#bytesPerMs);
-      // A small tensor is rounded to zero until the residual of its neighbors has shrunk.
+      // The norm counts as progress too, because a small tensor is quantized to zero until the large ones have shrunk.
       const isStuck: boolean =
         before !== null &&
         rate <= before.rate &&
@@ -104,7 +104,7 @@ export class ClosingPasses {
     const [startMs, startBytes] = [clock.nowMs(), this.#sentBytes];
     const spentMs = () => this.#spentMs + (this.#sentBytes - startBytes) / this.#bytesPerMs;
     let totalBytes = startBytes;
-    // A published update may take long to cross the link.
+    // Report the bytes that have probably arrived, because a published update may take long to cross the link.
     const carriedBytes = () => Math.min(this.#sentBytes, startBytes + (clock.nowMs() - startMs) * this.#bytesPerMs);
     const progress = new PeriodicTasks(clock);
     progress.every(PROGRESS_MS, () => this.#reportProgress(carriedBytes(), 1 + Math.max(totalBytes, this.#sentBytes)));
@@ -119,20 +119,20 @@ export class ClosingPasses {
         this.#sentBytes += await this.#publish(partition, rate);
       }
       await engine.uplink.awaitRoom(0, isOver, signal);
-      // The estimate of the link may be far too low.
+      // If the link estimate is too low, the pass has taken less time than estimated.
       this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
     } finally {
       progress.stop();
     }
   }
 
-  /** The passes of a large swarm leave much behind, so they use the codec of the stream, which favors small tensors. */
+  /** A large swarm can publish only part of its residual, so it uses the dead-zone codec, which favors small tensors. */
   #publish({ index, tensorEntries }: SurveyedPartition, rate: number): Promise<number> {
     const { engine, partitions } = this.#components;
     const { exchange, layout, maxUpdateNorm } = this.#config;
     if (rate >= MAX_SPARSE_RATE || maxUpdateNorm !== null || engine.node.split.contributing() <= LINEAR_PEERS)
       return partitions.publishAt(index, { rate, isStreamed: false });
-    // That codec would also spend the bits of the tensors that have not changed.
+    // That codec's rate counts all entries of the partition, including those of unchanged tensors.
     const { low, high } = partitionRange(index, exchange.partitions, layout.size);
     return partitions.publishAt(index, { rate: (rate * tensorEntries) / (high - low), isStreamed: true });
   }

@@ -13,12 +13,14 @@ import type { SyncedTensor } from '../synced-tensor.ts';
 import { Agreement } from './agreement.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
-import { Factors, type Swarm } from './factors.ts';
+import { type BlockKind, factorsOf, type Swarm, withEdit } from './factors.ts';
+import type { Similarity } from './row-factors.ts';
+import { rowFactorsOf } from './row-factors.ts';
 import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
 import type { TensorState } from './tensor-state.ts';
 import { createTensorState, rowRecord } from './tensor-state.ts';
 
-/** With non-IID shards, a replica begins a pass this fraction of its last change behind, to center on the shared weights. */
+/** With non-IID shards, a replica starts each pass at the shared weights minus this fraction of its last change. */
 const SETBACK = 0.5;
 
 export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight' | 'scaling'> {
@@ -26,27 +28,28 @@ export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight' | 'sca
   readonly effectivePeers: number;
   /** The planned bits per entry of an update. */
   readonly rate: number;
-  /** This peer's steps, including those of the sync. */
+  /** The number of steps that this peer has taken, including those of this sync. */
   readonly takenSteps: number;
   /** See `LoopFairness.swing`. */
   readonly swing: number;
-  /** The fraction of the other peers' latest changes that has been published, but will miss the next weights. */
+  /** The fraction of the other peers' latest updates that will arrive only after the loop has its next weights. */
   readonly inFlight: number;
-  /** Whether updates are being held back, so that the other peers learn the same in the meantime. */
+  /** Whether this peer cannot publish at the moment. The other peers then learn the same change on their own. */
   readonly isStalled: boolean;
   /** See `ReplicaSchedule.soloFactor`. */
   readonly soloFactor: number | null;
-  /** In the last sync of a run, how much the replicas of all other peers count, relative to this one. Otherwise null. */
+  /** In the last sync of a run, the total weight of the other replicas in the final model, relative to this one. Otherwise null. */
   readonly finalOthers: number | null;
 }
 
 /** A block of the loop's weights in a sync. */
 export interface SyncedBlock extends Block, Difference {
-  /** The steps that have made the change. */
+  /** The number of steps since the block's last sync. */
   readonly steps: number;
   readonly residual: Float32Array;
-  /** Whether the change may be an edit that all peers have made, and whether the residual holds one. */
+  /** Whether the change may be an edit of the weights, such as `load_state_dict`, that all peers have made. */
   readonly isEdit: boolean;
+  /** Whether the residual holds an edit that has not been published in full. */
   readonly holdsEdit: boolean;
 }
 
@@ -58,11 +61,11 @@ function addDamped(
   residual: Float32Array,
   change: Matrix,
   dominant: Matrix,
-  factorsOf: (row: number) => { decay: number; gain: number; dominantGain?: number },
+  rowFactors: (row: number) => { decay: number; gain: number; dominantGain?: number },
 ): Float32Array {
   const coefficients = empty(change.rows, 3);
   for (let row = 0, at = 0; row < change.rows; row++) {
-    const { decay, gain, dominantGain = gain } = factorsOf(row);
+    const { decay, gain, dominantGain = gain } = rowFactors(row);
     coefficients.values[at++] = decay;
     coefficients.values[at++] = gain;
     coefficients.values[at++] = dominantGain - gain;
@@ -73,7 +76,7 @@ function addDamped(
 /** The learning rule for one tensor: sum the peers' steps, but average their dominant part. See docs/algorithm.md. */
 export class DampedSum {
   readonly view: MatrixView;
-  /** Nonzero for the rows that the current upload leaves out. */
+  /** Nonzero for the rows that are not part of the current upload. */
   readonly skipped: Float32Array;
   readonly sharing: RowSharing;
   readonly agreement: Agreement;
@@ -96,38 +99,34 @@ export class DampedSum {
     this.#offered = rowRecord(state, 'offered');
   }
 
-  /** Adds a change to the residual. Returns a setback to subtract from the next weights, which is negative for updates in flight. */
+  /** Adds a change to the residual, and updates the lookahead. Returns the setback, if there is one. See `#setback`. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
     const { peers, shares } = this.#measureRows(block, conditions);
-    const { factors, dominant, renewal } = this.#measureBlock(block, conditions);
-    const { weight } = factors;
+    const kind = this.#kindOf(block, conditions);
+    const left = energyOf({ values: block.residual, columns: block.columns });
+    const factors = withEdit(factorsOf(kind, this.#swarmOf(block, conditions, left)), block);
+    const dominant = this.#dominantPartOf(block, kind, factors.knee);
+    const similarity = this.#measureSimilarity(block, conditions, dominant, left);
+    if (block.change.rows > 1) this.state.measures.extraLookahead = factors.extraLookahead * (1 - similarity.consensus);
     const lookaheads = this.lookahead.subarray(block.firstRow);
     const offered = addDamped(block.residual, block.change, dominant, (row) => {
-      const share = shares[row]!;
-      // A private row is neither scaled, hidden nor forgotten.
-      const common = commonnessOf(share, conditions.members);
-      const extra = factors.extraLookahead * common;
-      const ahead = lerp(lerp(1, factors.lookahead, common) + extra, 1 / (weight * share), factors.consensus);
-      const lookahead = lerp(lookaheads[row]!, ahead * (1 - factors.hiding * Math.min(1, 2 * common)), renewal);
-      lookaheads[row] = lookahead;
-      // A residual that stands in for several has to be divided by their number, and must not decay.
-      const copies = lookahead - extra;
-      const divisor = Math.max(copies, lerp(1 / lerp(1, factors.gain, common), peers[row]!, factors.averaging));
-      const gain = this.sharing.hasDecayed(block, row) ? share : Math.max(share, 1 / divisor);
-      const dominantGain = Math.min(gain, factors.dominantGain * share);
-      return {
-        decay: copies > 1 ? 1 : lerp(1, factors.decay, common),
-        gain: weight * lerp(gain, dominantGain, factors.dominance),
-        dominantGain: weight * dominantGain,
-      };
+      const rowFactors = rowFactorsOf(factors, similarity, {
+        peers: peers[row]!,
+        share: shares[row]!,
+        commonness: commonnessOf(shares[row]!, conditions.members),
+        lookahead: lookaheads[row]!,
+        isWeightDecay: this.sharing.hasDecayed(block, row),
+      });
+      lookaheads[row] = rowFactors.lookahead;
+      return rowFactors;
     });
     if (block.columns === this.view.columns) this.#offered.set(offered, block.firstRow);
     return this.#setback(block, conditions, dominant, shares);
   }
 
   /**
-   * Sets the residual to this peer's share of what its replica is ahead of the shared weights. A row that all peers train
-   * thus ends as the mean of the replicas, and a private one keeps its whole change. Returns the share of each row.
+   * Handles the last sync of a run: sets the residual to this peer's share of `replica - shared weights`. A row that all
+   * peers train thus ends as the mean of the replicas, and a private row keeps its whole change. Returns each row's share.
    */
   conclude(block: SyncedBlock, conditions: SyncConditions): Float32Array {
     const { members, finalOthers } = conditions;
@@ -145,7 +144,7 @@ export class DampedSum {
     return shares;
   }
 
-  /** Sets the residual to all that the replica is ahead of the shared weights, with a factor on its latest steps. */
+  /** Sets the residual to `replica - shared weights`, for a peer that trains on its own. `ofSteps` scales the latest change. */
   keepAll({ change, residual, firstRow, isEdit }: SyncedBlock, ofSteps: number): void {
     const lookahead = this.lookahead.subarray(firstRow, firstRow + change.rows);
     addDamped(residual, change, change, (row) => ({ decay: lookahead[row]!, gain: isEdit ? 1 : ofSteps }));
@@ -164,35 +163,41 @@ export class DampedSum {
     return this.sharing.measure(block, conditions);
   }
 
-  /** Finds the factors and the dominant part. The `renewal` is how far the change outweighs the residual, and so decides the lookahead. */
-  #measureBlock(block: SyncedBlock, conditions: SyncConditions) {
-    const { change, columns, residual, energies, firstRow, steps, isEdit, holdsEdit } = block;
-    const { members, effectivePeers: peers, weight, scaling, rate, conflict, swing, isStalled } = conditions;
-    const { measures } = this.state;
-    const { isTable } = measures;
-    const hasDirections = !(isTable || isEdit || this.view.isVector || change.rows === 1 || members === 1);
-    const gradient = hasDirections && this.gradient !== null ? matrixOf(this.gradient, columns) : null;
-    const left = energyOf({ values: residual, columns });
-    const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
-
-    const factors = new Factors({ peers, weight, scaling, steps, backlog: backlogOf(left / offered, rate) });
-    if (gradient !== null) factors.forMuon();
-    factors.forNonIidShards(conflict, swing);
-    if (isTable) factors.forTable();
-    else if (!hasDirections) factors.withoutDirections();
-    if (isEdit || holdsEdit) factors.forEdit(isEdit, holdsEdit);
-
-    const { knee } = factors;
-    const dominant = hasDirections ? dominantPart(block, { knee, gradient, seed: measures.syncs++ }) : change;
-    this.agreement.measure(block, change.values, dominant.values, residual);
-    const correlation = isEdit || isStalled || this.view.isVector ? 1 : measures.correlation;
-    factors.forCommonChange(correlation, measures.consensus, measures.surge);
-    if (change.rows > 1) measures.extraLookahead = factors.extraLookahead * (1 - factors.consensus);
-    const added = sumOf(energies) / lerp(1, members, correlation) ** 2;
-    return { factors, dominant, renewal: added / (added + left) || 0 };
+  #kindOf({ change, isEdit }: SyncedBlock, { members }: SyncConditions): BlockKind {
+    if (this.state.measures.isTable) return 'table';
+    if (isEdit || this.view.isVector || change.rows === 1 || members === 1) return 'vector';
+    return this.gradient === null ? 'matrix' : 'muon';
   }
 
-  /** Turns the change into the setback, if there is one. */
+  /** @param left The energy that the last update has left in the block's residual. */
+  #swarmOf({ firstRow, change, steps }: SyncedBlock, conditions: SyncConditions, left: number): Swarm {
+    const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
+    const backlog = backlogOf(left / offered, conditions.rate);
+    return { ...conditions, peers: conditions.effectivePeers, steps, backlog };
+  }
+
+  #dominantPartOf(block: SyncedBlock, kind: BlockKind, knee: number): Matrix {
+    if (kind === 'table' || kind === 'vector') return block.change;
+    const gradient = this.gradient && matrixOf(this.gradient, block.columns);
+    return dominantPart(block, { knee, gradient, seed: this.state.measures.syncs++ });
+  }
+
+  #measureSimilarity(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, left: number): Similarity {
+    const { measures } = this.state;
+    this.agreement.measure(block, block.change.values, dominant.values, block.residual);
+    const correlation = block.isEdit || conditions.isStalled || this.view.isVector ? 1 : measures.correlation;
+    const added = sumOf(block.energies) / lerp(1, conditions.members, correlation) ** 2;
+    return {
+      averaging: Math.max(correlation, measures.surge),
+      consensus: Math.max(correlation, measures.consensus),
+      renewal: added / (added + left) || 0,
+    };
+  }
+
+  /**
+   * Overwrites the change with the setback: an offset that is subtracted from the loop's next weights. With non-IID shards,
+   * it centers the next pass on the shared weights. Its negative term anticipates the updates that are still in flight.
+   */
   #setback(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, shares: Float32Array): Matrix | null {
     const { members, conflict, swing, inFlight } = conditions;
     const { isTable, surge } = this.state.measures;
@@ -210,7 +215,7 @@ function commonnessOf(share: number, members: number): number {
   return members === 1 ? 0 : (1 - share) / (1 - 1 / members);
 }
 
-/** Returns how many updates the residual's energy would fill. The rate bounds that, since one may have been skipped. */
+/** Returns `1 / p` from the fraction of energy that the last update left. If that update was skipped, the rate limits the result. */
 function backlogOf(unpublished: number, rate: number): number {
   return Number.isFinite(unpublished) && rate > 0 ? 1 / (1 - Math.min(unpublished, Math.exp(-rate))) : 1;
 }

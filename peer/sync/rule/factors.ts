@@ -3,11 +3,11 @@ import type { StepScaling } from '../../replica/step-scaling.ts';
 
 /** Up to this many peers, each one adds as much to the sum as the first. */
 export const LINEAR_PEERS = 4;
-/** Beyond this many, the knee no longer falls, and the lookahead grows only with the staleness. */
+/** The knee falls with the number of peers, up to this many. */
 const MAX_DAMPED_PEERS = 16;
 /** The gain is halved if the peers beyond `LINEAR_PEERS` together take this many steps in a pass. */
 const HALVING_STEPS = { adaptive: 330, linear: 2000 };
-/** A change's own top directions take some of the rest with them, so its gain is above 1. */
+/** The gain is above 1 because the dominant part also absorbs some of the weak directions. */
 const GAIN = 1.3;
 const KNEE = 3;
 const MUON_KNEE = 0.6;
@@ -16,99 +16,121 @@ const LOOKAHEAD = 0.5;
 /** The lookahead grows with this power of the number of peers. */
 const LOOKAHEAD_POWER = 0.6;
 
-export interface Swarm {
-  /** See `effectivePeers`. */
-  readonly peers: number;
-  /** The steps of the block's last pass. */
-  readonly steps: number;
-  /** How many updates the residual's energy would fill. */
-  readonly backlog: number;
-  /** See `fairWeight`. */
+/** The factors of the formula in docs/algorithm.md, for a row that all peers train. */
+export interface Factors {
+  /** The fraction of the residual that a sync keeps. */
+  readonly decay: number;
+  /** The factor on the part of the change that is not dominant. */
+  readonly gain: number;
+  /** The factor on the dominant part, as a multiple of `1 / n`. */
+  readonly dominantGain: number;
+  /** Half of a direction counts as dominant if its energy is this multiple of the mean energy. */
+  readonly knee: number;
+  /** The multiple of the residual that the replica adds to the shared weights. */
+  readonly lookahead: number;
+  /** A large swarm adds this to the lookahead, so that its replicas do not learn their unpublished steps again. */
+  readonly extraLookahead: number;
+  /** Scales the whole change. See `fairWeight`. */
   readonly weight: number;
-  readonly scaling: StepScaling;
+  /** Removes this fraction of the lookahead, from 0 to 1. */
+  readonly hiding: number;
+  /** Treats this fraction of the remaining change as dominant too, from 0 to 1. */
+  readonly dominance: number;
 }
 
-/** The factors of a block whose rows all peers train. Each special case is a method that modifies them. See README.md. */
-export class Factors {
-  /** The factor on the whole change. */
-  weight: number;
-  /** The factor on what is not dominant. */
-  gain: number;
-  /** The factor on the dominant part, as a multiple of the row's share. */
-  dominantGain = 1;
-  /** A direction with this multiple of the mean energy is half dominant. */
-  knee: number;
-  /** The fraction of the residual that a sync keeps, so that old noise is forgotten. */
-  decay = DECAY;
-  /** The multiple of the residual that a replica adds to the shared weights. */
-  lookahead = LOOKAHEAD;
-  /** Added to that in a large swarm, whose sum would overshoot if every replica learned its unpublished steps again. */
-  extraLookahead: number;
-  /** How far the sum becomes a mean. This and the following fields range from 0 to 1. */
-  averaging = 0;
-  /** How far the residual stands in for those of all peers. */
-  consensus = 0;
-  /** How far the residual is hidden from the replica. */
-  hiding = 0;
-  /** How far all directions count as dominant. */
-  dominance = 0;
-  readonly #damped: number;
-  /** Sparse updates damp the sum too. Where a higher knee cannot make up for that, this `dominantGain` does. */
-  readonly #sparsityGain: number;
+/** The state of the swarm, as far as the factors depend on it. */
+export interface Swarm {
+  /** The formula's `n`. See `effectivePeers`. */
+  readonly peers: number;
+  /** The number of steps since the block's last sync. */
+  readonly steps: number;
+  /** The formula's `1 / p`: the number of updates that it would take to publish the residual. */
+  readonly backlog: number;
+  readonly weight: number;
+  readonly scaling: StepScaling;
+  /** See `SyncConditions` for these two, which are 0 for IID shards. */
+  readonly conflict: number;
+  readonly swing: number;
+}
 
-  constructor({ peers, steps, backlog, weight, scaling }: Swarm) {
-    this.#damped = Math.min(peers, MAX_DAMPED_PEERS);
-    const sparsity = Math.max(1, backlog * Math.min(1, LINEAR_PEERS / this.#damped));
-    this.#sparsityGain = Math.sqrt(sparsity);
-    this.weight = weight;
-    this.knee = KNEE / (this.#damped / sparsity);
-    const staleness = (Math.max(0, peers - LINEAR_PEERS) * steps) / HALVING_STEPS[scaling];
-    // With the longest passes, the sum is that of `LINEAR_PEERS` peers, and the others only reduce its noise.
-    const most = Math.max(1, peers / LINEAR_PEERS);
-    this.gain = GAIN / Math.min(most, 1 + staleness ** 2);
-    const growth = Math.min(most, 1 + staleness) * (this.#damped / LINEAR_PEERS) ** LOOKAHEAD_POWER;
-    this.extraLookahead = LOOKAHEAD * Math.max(0, growth - 1);
-  }
+/** Selects the case of the rule. A block without singular directions, such as a single row, counts as a vector. */
+export type BlockKind = 'matrix' | 'muon' | 'table' | 'vector';
 
-  /** An orthogonalized step is as long in its gradient's weak directions as in the strong ones. */
-  forMuon(): void {
-    this.gain /= GAIN;
-    this.knee = MUON_KNEE / this.#damped;
-    this.dominantGain = this.#sparsityGain;
+/** Returns the factors for a block. The cases are explained in README.md. */
+export function factorsOf(kind: BlockKind, swarm: Swarm): Factors {
+  switch (kind) {
+    case 'matrix':
+      return withNonIidShards(ofMatrix(swarm), swarm);
+    case 'muon':
+      return withNonIidShards(ofMuon(swarm), swarm);
+    case 'table':
+      return ofTable(swarm);
+    case 'vector':
+      return ofVector(swarm);
   }
+}
 
-  /** See `SyncConditions` for the arguments, which are 0 for IID shards. */
-  forNonIidShards(conflict: number, swing: number): void {
-    this.gain = lerp(this.gain, 1, conflict);
-    this.dominantGain = lerp(this.dominantGain, this.#sparsityGain, conflict);
-    this.extraLookahead *= 1 - conflict;
-    this.hiding = conflict;
-    this.dominance = conflict - swing;
-  }
+/** An edit of the weights has to reach the shared sum exactly once, so it is not weighted and does not decay. */
+export function withEdit(factors: Factors, { isEdit, holdsEdit }: { isEdit: boolean; holdsEdit: boolean }): Factors {
+  if (!isEdit && !holdsEdit) return factors;
+  return { ...factors, hiding: 0, weight: isEdit ? 1 : factors.weight, decay: holdsEdit ? 1 : factors.decay };
+}
 
-  /** No other peer would learn a rare row in this one's place, so its residual is neither hidden nor forgotten. */
-  forTable(): void {
-    this.gain = this.decay = this.lookahead = 1;
-    this.dominantGain = this.#sparsityGain;
-    this.hiding = this.extraLookahead = 0;
-  }
+function ofMatrix(swarm: Swarm): Factors {
+  const { peers, steps, scaling, weight } = swarm;
+  const staleness = (Math.max(0, peers - LINEAR_PEERS) * steps) / HALVING_STEPS[scaling];
+  // With very long passes, the sum equals that of `LINEAR_PEERS` peers, and more peers only reduce its noise.
+  const most = Math.max(1, peers / LINEAR_PEERS);
+  const growth = Math.min(most, 1 + staleness) * (dampedPeers(swarm) / LINEAR_PEERS) ** LOOKAHEAD_POWER;
+  return {
+    decay: DECAY,
+    gain: GAIN / Math.min(most, 1 + staleness ** 2),
+    dominantGain: 1,
+    knee: KNEE / (dampedPeers(swarm) / sparsityOf(swarm)),
+    lookahead: LOOKAHEAD,
+    extraLookahead: LOOKAHEAD * Math.max(0, growth - 1),
+    weight,
+    hiding: 0,
+    dominance: 0,
+  };
+}
 
-  /** The whole change is dominant, as in a vector. */
-  withoutDirections(): void {
-    this.gain = this.dominantGain = 1;
-    this.extraLookahead = 0;
-  }
+/** Muon's steps are as long in the gradient's weak directions as in its strong ones, so more of them are damped. */
+function ofMuon(swarm: Swarm): Factors {
+  const matrix = ofMatrix(swarm);
+  const dominantGain = Math.sqrt(sparsityOf(swarm));
+  return { ...matrix, gain: matrix.gain / GAIN, knee: MUON_KNEE / dampedPeers(swarm), dominantGain };
+}
 
-  /** See `Agreement` for the arguments, which are 0 for ordinary steps. */
-  forCommonChange(correlation: number, consensus: number, surge: number): void {
-    this.averaging = Math.max(correlation, surge);
-    this.consensus = Math.max(correlation, consensus);
-  }
+/** No other peer would learn a rarely trained row again, so the replica keeps its whole residual, without decay. */
+function ofTable(swarm: Swarm): Factors {
+  const dominantGain = Math.sqrt(sparsityOf(swarm));
+  return { ...ofVector(swarm), decay: 1, lookahead: 1, hiding: 0, dominantGain };
+}
 
-  /** An edit has to arrive exactly once. See `SyncedBlock`. */
-  forEdit(isEdit: boolean, holdsEdit: boolean): void {
-    this.hiding = 0;
-    if (isEdit) this.weight = 1;
-    if (holdsEdit) this.decay = 1;
-  }
+/** The whole change of a vector is dominant, so it is averaged. */
+function ofVector(swarm: Swarm): Factors {
+  return { ...withNonIidShards(ofMatrix(swarm), swarm), gain: 1, dominantGain: 1, extraLookahead: 0 };
+}
+
+/** With non-IID shards, a lookahead would let each replica fit its own shard, independently of the shared model. */
+function withNonIidShards(factors: Factors, swarm: Swarm): Factors {
+  const { conflict, swing } = swarm;
+  return {
+    ...factors,
+    gain: lerp(factors.gain, 1, conflict),
+    dominantGain: lerp(factors.dominantGain, Math.sqrt(sparsityOf(swarm)), conflict),
+    extraLookahead: factors.extraLookahead * (1 - conflict),
+    hiding: conflict,
+    dominance: conflict - swing,
+  };
+}
+
+function dampedPeers({ peers }: Swarm): number {
+  return Math.min(peers, MAX_DAMPED_PEERS);
+}
+
+/** Sparse updates already damp the sum. Returns the factor by which the rule's own damping is weakened for that. */
+function sparsityOf(swarm: Swarm): number {
+  return Math.max(1, swarm.backlog * Math.min(1, LINEAR_PEERS / dampedPeers(swarm)));
 }

@@ -21,13 +21,15 @@ import { AnnouncementRoutes } from './announcement-routes.ts';
 import { correctionOf, type Measured, measure, sampleOf, strengthOf } from './factors.ts';
 import { ShardDifference } from './shard-difference.ts';
 
-/** A peer announces its mean gradient at this interval of steps. An announcement expires after this many intervals. */
+/** The number of steps between two announcements of a peer's mean gradient. */
 const INTERVAL_STEPS = 8;
+/** An announcement expires after this many intervals. */
 const LIFETIME = 6;
 /** In gossip, the correction is recomputed at most once in this many steps. */
 const GOSSIP_CORRECTION_STEPS = INTERVAL_STEPS / 2;
-/** Announcements may take this fraction of the link. If that allows less than this rank, the updates make better use of it. */
+/** The fraction of the link that announcements may use. */
 const LINK_SHARE = 1 / 3;
+/** If the link allows only a lower rank, nothing is announced, because updates make better use of those bytes. */
 const MIN_RANK = 2;
 /** Larger factors could overflow in a client's arithmetic. */
 const MAX_MAGNITUDE = 1e18;
@@ -100,13 +102,13 @@ export class ControlVariates {
   takeOrders(): VariateOrders {
     this.#expire();
     const announce = this.#step >= this.#requestedStep + INTERVAL_STEPS ? this.#request() : null;
-    // In gossip, some announcement arrives in every step, and a correction has a term for each peer.
+    // A correction has one term per peer. In a gossip swarm, it would be too slow to recompute for every announcement.
     const isDue = !this.#routes.isGossip || this.#step >= this.#correctedStep + GOSSIP_CORRECTION_STEPS;
     const correction = this.#hasChanged && isDue ? this.#correct() : null;
     return { ...(announce && { announce }), ...(correction && { correction }) };
   }
 
-  /** Takes a chunk of the factors that an order has asked for, and announces them after the last one. */
+  /** Receives the low-rank factors of the loop's mean gradient in chunks, and announces them after the last chunk. */
   upload(chunk: Float32Array, offset: number, ranks: readonly number[]): void {
     if (offset === 0) this.#uploaded = new Float32Array(factorsLength(ranks, this.#sides));
     this.#uploaded.set(chunk, offset);
@@ -160,12 +162,12 @@ export class ControlVariates {
     const { engine, isCommon } = this.#components;
     const { sustainedBytesPerSecond, copies, stepMs } = engine.planner;
     const perReceiver = (sustainedBytesPerSecond * Math.min(1, copies / this.#routes.receivers.length)) / 1000;
-    // Factors do not compress a long vector. In a table, their noise would move the rows that no batch has touched.
+    // Skip long vectors, which low rank cannot compress, and tables, whose untrained rows the correction would move.
     const isWanted = this.#layout.tensors.map(({ offset, size }, tensor) => {
       const { rows, columns } = this.#sides[tensor]!;
       return size > 0 && rows + columns <= Math.max(MAX_SIDE, size) && isCommon(offset);
     });
-    // The rank of a correction is the sum over all peers, so a large swarm uses lower ones.
+    // A correction's rank is the sum of all announced ranks, so each peer of a large swarm announces a lower one.
     const share = Math.min(1, MAX_DIRECT_PEERS / this.#routes.receivers.length);
     for (let rank = Math.max(MIN_RANK, Math.floor(share * MAX_RANK)); rank >= MIN_RANK; rank--) {
       const ranks = ranksUpTo(rank, this.#sides).map((each, tensor) => (isWanted[tensor] ? each : 0));

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { originKey, parseOriginKey } from '../../../src/sum/origin.ts';
 import { MAX_TOTAL, sequencesByPeer, VersionVector } from '../../../src/sum/version-vector.ts';
 
 test('classifies updates as next, covered, gap or straddling', () => {
@@ -24,18 +23,6 @@ test('covering is a partial order, and equality is covering both ways', () => {
       for (const [origin, sequence] of b.entries()) if (join.get(origin) < sequence) join.advance(origin, sequence);
       expect(join.covers(a) && join.covers(b)).toBe(true);
     }),
-  );
-});
-
-test('an origin survives a round trip through its key', () => {
-  fc.assert(
-    fc.property(
-      fc.stringMatching(/^[a-zA-Z0-9]{1,60}$/),
-      fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
-      (peer, incarnation) => {
-        expect(parseOriginKey(originKey({ peer, incarnation }))).toEqual({ peer, incarnation });
-      },
-    ),
   );
 });
 

@@ -17,6 +17,8 @@ from .weights import Change, GradientRows, Partition, Prefetch, Stage
 from .worker import InlineWorker, Worker
 
 T = TypeVar("T")
+Response = dict[str, Any]
+StagedChange = tuple[int, Change]
 
 POLL_SECONDS = 0.001
 HEARTBEAT_SECONDS = 1
@@ -27,18 +29,18 @@ LARGE_PARTITION = 2**22
 class Turn(TypedDict):
     """What all ranks do after a step."""
 
-    responses: list[dict[str, Any]]
-    """Those of the syncs that have ended."""
-    changes: list[tuple[int, Change]]
-    """What to add to the weights, each with the index of its stage."""
+    responses: list[Response]
+    """The sidecar's responses to the syncs that have ended."""
+    changes: list[StagedChange]
+    """The changes to add to the weights, each with the index of the stage that holds it."""
     stage: int | None
     """The stage of the job to start now, if any."""
     partition: Partition | None
     """The partition of that job, or None if it only collects the received updates."""
     streaming_steps: int
-    """The steps in the syncs that have not ended, including that one."""
+    """The number of steps that the running syncs cover, including the one that starts now."""
     is_busy: bool
-    """Whether any job has not ended."""
+    """Whether any job is running."""
 
 
 @dataclass
@@ -52,10 +54,10 @@ class _Job:
 
 
 class Stream:
-    """Follows the peer's plan.
+    """Runs the syncs that the sidecar plans, as background jobs. Each job has a stage: a buffer that the sidecar maps.
 
-    The loop collects the received updates just before it adds them. The thread does so in advance if there are two
-    stages, or if the sync of a large partition has begun late.
+    Normally the loop itself collects the received updates, just before it adds them to the weights. The background
+    thread collects them in advance if there are two stages, as on a GPU, or if the sync of a large partition began late.
     """
 
     def __init__(
@@ -93,38 +95,29 @@ class Stream:
         return len(self._jobs) == len(self._stages)
 
     def turn(self, plan: Mapping[str, Any], steps: int, unsynced_steps: int) -> Turn:
-        """Concludes the jobs that have ended, and chooses the next one. `steps` have been taken since the last turn."""
+        """Decides what happens after a step: which results are applied, and which job starts next.
+
+        `steps` have been taken since the last turn, and `unsynced_steps` since the last sync began.
+        """
         for job in self._jobs:
             job.age += steps
-        while self._posts and self._posts[0].done():
-            self._posts.popleft().result()
-        responses, changes = [], []
-        while self._jobs and (self._is_ready(self._jobs[0]) or self._is_overdue(self._jobs[0], plan)):
-            stage, response, change = self._conclude()
-            changes.append((stage, change))
-            if response is not None:
-                responses.append(response)
-                plan = response["next"]
-        partitions = [plan["partition"], *plan["later"]][sum(job.steps > 0 for job in self._jobs) :]
-        partition = partitions[0] if partitions and unsynced_steps >= plan["steps"] else None
-        collects = plan["partition"] is not None and unsynced_steps % plan["collectSteps"] == 0
-        free = next(iter({*range(len(self._stages))} - {job.stage for job in self._jobs}), None)
-        has_collected = self._is_early or (self._is_late and bool(changes))
-        if free is not None and not has_collected and (partition is not None or collects):
-            self._stages[free].reserve(0, self._entries)
-            self.drain()
-            changes.append((free, {"partition": None, "pieces": self._collect(free, is_early=False)}))
-        starts = free is not None and (partition is not None or (collects and self._is_early and not self._jobs))
-        partition = partition if starts else None
+        plan, responses, changes = self._conclude_jobs(plan)
+        stage = self._free_stage()
+        partition = None if stage is None else self._due_partition(plan, unsynced_steps)
+        is_collection_due = plan["partition"] is not None and unsynced_steps % plan["collectSteps"] == 0
+        has_thread_collected = self._is_early or (self._is_late and bool(changes))
+        if stage is not None and (partition is not None or is_collection_due) and not has_thread_collected:
+            changes.append((stage, self._collect_now(stage)))
         if partition is not None:
             self._is_late = unsynced_steps > plan["steps"] and _size_of(partition) > LARGE_PARTITION
+        starts_job = partition is not None or (is_collection_due and self._is_early and not self._jobs)
         return {
             "responses": responses,
             "changes": changes,
-            "stage": free if starts else None,
+            "stage": stage if starts_job else None,
             "partition": partition,
             "streaming_steps": sum(job.steps for job in self._jobs) + (0 if partition is None else unsynced_steps),
-            "is_busy": starts or bool(self._jobs),
+            "is_busy": starts_job or bool(self._jobs),
         }
 
     def prefetch(self) -> None:
@@ -208,6 +201,35 @@ class Stream:
     def close(self, timeout: float) -> None:
         self._worker.close(timeout)
         self._closed.set()
+
+    def _conclude_jobs(self, plan: Mapping[str, Any]) -> tuple[Mapping[str, Any], list[Response], list[StagedChange]]:
+        """Returns the latest plan, and the results of the jobs that have ended. It waits for a job that is overdue."""
+        while self._posts and self._posts[0].done():
+            self._posts.popleft().result()
+        responses, changes = [], []
+        while self._jobs and (self._is_ready(self._jobs[0]) or self._is_overdue(self._jobs[0], plan)):
+            stage, response, change = self._conclude()
+            changes.append((stage, change))
+            if response is not None:
+                responses.append(response)
+                plan = response["next"]
+        return plan, responses, changes
+
+    def _free_stage(self) -> int | None:
+        used = {job.stage for job in self._jobs}
+        return next((stage for stage in range(len(self._stages)) if stage not in used), None)
+
+    def _due_partition(self, plan: Mapping[str, Any], unsynced_steps: int) -> Partition | None:
+        """Returns the first planned partition that no job is syncing, once the planned steps have been taken."""
+        running = sum(job.steps > 0 for job in self._jobs)
+        waiting = [plan["partition"], *plan["later"]][running:]
+        return waiting[0] if waiting and unsynced_steps >= plan["steps"] else None
+
+    def _collect_now(self, stage: int) -> Change:
+        """Fetches the received updates on the loop's own thread."""
+        self._stages[stage].reserve(0, self._entries)
+        self.drain()
+        return {"partition": None, "pieces": self._collect(stage, is_early=False)}
 
     def _is_ready(self, job: _Job) -> bool:
         return job.outcome.done() if self._prefetch is None else job.is_prefetched

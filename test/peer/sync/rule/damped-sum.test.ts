@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
 import { DampedSum, type SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sync/rule/dominant-part.ts';
-import { Factors } from '../../../../peer/sync/rule/factors.ts';
+import { factorsOf as factorsOfBlock } from '../../../../peer/sync/rule/factors.ts';
 import { matrixOf, rowEnergies } from '../../../../src/compute/simd/matrices.ts';
 import { withWorkspace } from '../../../../src/compute/simd/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -247,7 +247,7 @@ test('the residual of a large swarm decays, although its replicas add more than 
 
 test('with long passes, a large swarm sums far more of the steps of SGD than of those of Adam', () => {
   const summed = (scaling: 'adaptive' | 'linear') =>
-    64 * new Factors({ peers: 64, steps: 32, backlog: 1, weight: 1, scaling }).gain;
+    64 * factorsOfBlock('matrix', { peers: 64, steps: 32, backlog: 1, weight: 1, scaling, conflict: 0, swing: 0 }).gain;
   expect(summed('adaptive')).toBeCloseTo(4 * 1.3);
   expect(summed('linear')).toBeCloseTo(43.3, 1);
 });

@@ -1,0 +1,59 @@
+import { lerp } from '../../../src/support/lerp.ts';
+import type { Factors } from './factors.ts';
+
+/** What is known about one row of a block. */
+export interface Row {
+  /** The number of peers that train the row. */
+  readonly peers: number;
+  /** Replaces the formula's `1 / n`. It is 1 for a private row, which no other peer trains. */
+  readonly share: number;
+  /** 0 for a private row, and 1 for a row that all peers train. */
+  readonly commonness: number;
+  /** The row's lookahead since its last sync. */
+  readonly lookahead: number;
+  /** Whether the row's change is only weight decay, which all peers apply alike. */
+  readonly isWeightDecay: boolean;
+}
+
+/** How similar the peers' changes to a block are. Each value is between 0 and 1. See `Agreement`. */
+export interface Similarity {
+  /** At 1, all peers have made the same change, so it is averaged instead of summed. */
+  readonly averaging: number;
+  /** At 1, all peers have the same residual, so the replica adds its own `n` times. */
+  readonly consensus: number;
+  /** The change's fraction of the energy in the new residual. The lookahead moves this far toward its new value. */
+  readonly renewal: number;
+}
+
+export type RowFactors = Pick<Factors, 'decay' | 'gain' | 'dominantGain' | 'lookahead'>;
+
+/**
+ * Adapts a block's factors to one row. An ordinary row, which all peers train with independent steps, keeps them, and its
+ * `dominantGain` becomes `1 / n`. For a private row, all factors are 1.
+ */
+export function rowFactorsOf(block: Factors, similarity: Similarity, row: Row): RowFactors {
+  const lookahead = lookaheadOf(block, similarity, row);
+  // If this exceeds 1, the residual stands in for those of that many peers. It must then be averaged, without decay.
+  const copies = lookahead - block.extraLookahead * row.commonness;
+  const gain = row.isWeightDecay ? row.share : gainOf(block, similarity, row, copies);
+  const dominantGain = Math.min(gain, block.dominantGain * row.share);
+  return {
+    decay: copies > 1 ? 1 : lerp(1, block.decay, row.commonness),
+    gain: block.weight * lerp(gain, dominantGain, block.dominance),
+    dominantGain: block.weight * dominantGain,
+    lookahead,
+  };
+}
+
+function lookaheadOf(block: Factors, { consensus, renewal }: Similarity, row: Row): number {
+  const ordinary = lerp(1, block.lookahead, row.commonness) + block.extraLookahead * row.commonness;
+  const ofAllPeers = 1 / (block.weight * row.share);
+  const visible = 1 - block.hiding * Math.min(1, 2 * row.commonness);
+  return lerp(row.lookahead, lerp(ordinary, ofAllPeers, consensus) * visible, renewal);
+}
+
+function gainOf(block: Factors, { averaging }: Similarity, row: Row, copies: number): number {
+  const ordinary = lerp(1, block.gain, row.commonness);
+  const divisor = Math.max(copies, lerp(1 / ordinary, row.peers, averaging));
+  return Math.max(row.share, 1 / divisor);
+}
