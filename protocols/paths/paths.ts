@@ -2,9 +2,9 @@ import * as z from 'zod';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { MAX_PEERS } from '../../src/swarm-config.ts';
+import { withStallTimeout } from '../download.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { type Network, type Path, paths, streamClosed } from '../network.ts';
-import { withStallTimeout } from '../snapshot/stall.ts';
 import { STATUS_MAX_ADDRESSES } from '../status/constants.ts';
 import { decodeTuple, listField, peerNameField } from '../tuples.ts';
 

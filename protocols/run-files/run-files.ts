@@ -1,11 +1,11 @@
 import * as z from 'zod';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import type { DownloadComponents } from '../download.ts';
+import { responsesTo, violation, withStallTimeout } from '../download.ts';
 import { packTuple } from '../flat-tuple.ts';
-import type { Channel, Network } from '../network.ts';
+import type { Channel } from '../network.ts';
+import { streamClosed } from '../network.ts';
 import { MAX_TRANSFERS, PIECE_BYTES } from '../snapshot/constants.ts';
-import { withStallTimeout } from '../snapshot/stall.ts';
 import { decodeTuple } from '../tuples.ts';
 
 /** The request names a file. The response is its content in pieces, followed by an empty message. */
@@ -16,11 +16,6 @@ const MAX_REQUEST_BYTES = 32;
 const runFiles = ['manifest', 'start'] as const;
 export type RunFile = (typeof runFiles)[number];
 
-interface Components {
-  readonly network: Network;
-  readonly clock: Clock;
-}
-
 /**
  * Serves the manifest and the initial weights to any connected peer, so use it only on a network with a key. Must be
  * called before the network starts.
@@ -28,7 +23,7 @@ interface Components {
  * @param read Yields the content of a file in chunks of any size. It throws if the run has no such file.
  */
 export function serveRunFiles(
-  { network, clock }: Components,
+  { network, clock }: DownloadComponents,
   read: (file: RunFile) => AsyncIterable<Uint8Array>,
 ): void {
   let transfers = 0;
@@ -58,26 +53,16 @@ export function serveRunFiles(
  * `maxBytes`.
  */
 export async function* fetchRunFile(
-  { network, clock }: Components,
+  components: DownloadComponents,
   { source, file, maxBytes }: { readonly source: PeerName; readonly file: RunFile; readonly maxBytes: number },
 ): AsyncGenerator<Uint8Array> {
-  const channel = await network.open(source, RUN_FILES_PROTOCOL, { maxMessageBytes: PIECE_BYTES });
-  try {
-    await withStallTimeout(clock, channel, channel.send(packTuple([file])));
-    const messages = channel.messages()[Symbol.asyncIterator]();
-    for (let bytes = 0; ; ) {
-      const { done, value } = await withStallTimeout(clock, channel, messages.next());
-      if (done)
-        throw new MurmurError({ code: 'STREAM_CLOSED', peer: source, problem: `sent only part of the ${file} file` });
-      if (value.length === 0) return;
-      bytes += value.length;
-      if (bytes > maxBytes) {
-        const problem = `exceeds the limit of ${maxBytes} bytes`;
-        throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'run file', field: file, problem });
-      }
-      yield value;
-    }
-  } finally {
-    channel.abort();
+  const to = { source, protocol: RUN_FILES_PROTOCOL, maxMessageBytes: PIECE_BYTES };
+  let bytes = 0;
+  for await (const piece of responsesTo(components, to, packTuple([file]))) {
+    if (piece.length === 0) return;
+    bytes += piece.length;
+    if (bytes > maxBytes) throw violation('run file', file, `exceeds the limit of ${maxBytes} bytes`);
+    yield piece;
   }
+  throw streamClosed(source, `sent only part of the ${file} file`);
 }

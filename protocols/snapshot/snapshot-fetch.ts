@@ -1,12 +1,11 @@
-import { createHash } from 'node:crypto';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { Clock } from '../../src/support/clock.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
+import type { DownloadComponents } from '../download.ts';
+import { Download, violation, withRetries, withStallTimeout } from '../download.ts';
 import { type Channel, type Network, streamClosed } from '../network.ts';
-import { MAX_HEAD_BYTES, MAX_TRIES, PIECE_BYTES, RETRY_DELAY_MS, SNAPSHOT_PROTOCOL } from './constants.ts';
+import { MAX_HEAD_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeSourceMessage, encodeReceiverMessage, type ReceiverMessage, type SnapshotHeader } from './messages.ts';
-import { withStallTimeout } from './stall.ts';
 
 export type { SnapshotHeader } from './messages.ts';
 
@@ -27,10 +26,7 @@ export interface FetchedSnapshot extends SnapshotHeader {
   readonly bytes: ByteStore;
 }
 
-interface Components {
-  readonly network: Network;
-  readonly clock: Clock;
-}
+const NAME = 'snapshot transfer';
 
 /**
  * Downloads a snapshot from a connected peer, resuming if the stream breaks. Returns null if `wants` declines it.
@@ -38,17 +34,12 @@ interface Components {
  * Throws MESSAGE_INVALID if the source violates the protocol or the hash does not match, STREAM_CLOSED or TIMED_OUT
  * after `MAX_TRIES` failed attempts, and STREAM_CLOSED if `signal` aborts.
  */
-export async function fetchSnapshot(components: Components, init: SnapshotFetchInit): Promise<FetchedSnapshot | null> {
+export async function fetchSnapshot(
+  components: DownloadComponents,
+  init: SnapshotFetchInit,
+): Promise<FetchedSnapshot | null> {
   const fetch = new SnapshotFetch(components, init);
-  for (let tries = 1; ; tries++) {
-    try {
-      return await fetch.attempt();
-    } catch (error) {
-      const isTransient = isFailure(error, 'STREAM_CLOSED') || isFailure(error, 'TIMED_OUT');
-      if (!isTransient || tries === MAX_TRIES || init.signal.aborted) throw error;
-    }
-    await sleep(components.clock, tries * RETRY_DELAY_MS, init.signal);
-  }
+  return withRetries({ clock: components.clock, signal: init.signal }, () => fetch.attempt());
 }
 
 /** The state of one snapshot download, preserved across attempts. */
@@ -57,11 +48,9 @@ class SnapshotFetch {
   readonly #clock: Clock;
   readonly #init: SnapshotFetchInit;
   #head: SnapshotHeader | null = null;
-  #snapshot: ByteStore = new Uint8Array(0);
-  #hash = createHash('sha256');
-  #received = 0;
+  #download = new Download(NAME, 0, new Uint8Array(0));
 
-  constructor({ network, clock }: Components, init: SnapshotFetchInit) {
+  constructor({ network, clock }: DownloadComponents, init: SnapshotFetchInit) {
     this.#network = network;
     this.#clock = clock;
     this.#init = init;
@@ -103,10 +92,16 @@ class SnapshotFetch {
     const head = await this.#readHead(channel, messages);
     if (!this.#continues(head) && !this.#begins(head)) return null;
     this.#head = head;
-    await this.#send(channel, { kind: 'send', offset: this.#received });
-    while (this.#received < head.snapshotBytes) await this.#readPiece(channel, messages, head.snapshotBytes);
-    if (this.#hash.digest('hex') !== head.snapshotHash) throw violation('hash', 'does not match the received snapshot');
-    return { ...head, bytes: this.#snapshot };
+    const download = this.#download;
+    await this.#send(channel, { kind: 'send', offset: download.offset });
+    while (!download.isComplete) {
+      const message = decodeSourceMessage(await this.#next(channel, messages));
+      if (message.kind !== 'piece') throw violation(NAME, 'kind', 'expected a piece of the snapshot');
+      download.add(message.bytes);
+      this.#init.onProgress?.(download.offset, download.bytes);
+    }
+    if (!download.hasDigest(head.snapshotHash)) throw violation(NAME, 'hash', 'does not match the received snapshot');
+    return { ...head, bytes: download.into };
   }
 
   #continues({ snapshotHash, snapshotBytes }: SnapshotHeader): boolean {
@@ -115,32 +110,19 @@ class SnapshotFetch {
 
   #begins(head: SnapshotHeader): boolean {
     if (head.snapshotBytes > this.#init.maxSnapshotBytes) {
-      throw violation('length', 'exceeds the maximum snapshot size for this model');
+      throw violation(NAME, 'length', 'exceeds the maximum snapshot size for this model');
     }
     if (!this.#init.wants(head)) return false;
-    this.#snapshot = this.#init.allocate?.(head.snapshotBytes) ?? new Uint8Array(head.snapshotBytes);
-    this.#hash = createHash('sha256');
-    this.#received = 0;
+    const into = this.#init.allocate?.(head.snapshotBytes) ?? new Uint8Array(head.snapshotBytes);
+    this.#download = new Download(NAME, head.snapshotBytes, into);
     return true;
   }
 
   async #readHead(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<SnapshotHeader> {
     const message = decodeSourceMessage(await this.#next(channel, messages));
     if (message.kind === 'busy') throw streamClosed(channel.remote, 'is busy sending snapshots to other peers');
-    if (message.kind !== 'head') throw violation('kind', 'expected a header');
+    if (message.kind !== 'head') throw violation(NAME, 'kind', 'expected a header');
     return message.head;
-  }
-
-  /** Requires full-size pieces, so that a source cannot drag out a transfer by sending a few bytes at a time. */
-  async #readPiece(channel: Channel, messages: AsyncIterator<Uint8Array>, totalBytes: number): Promise<void> {
-    const message = decodeSourceMessage(await this.#next(channel, messages));
-    if (message.kind !== 'piece') throw violation('kind', 'expected a piece of the snapshot');
-    const expected = Math.min(PIECE_BYTES, totalBytes - this.#received);
-    if (message.bytes.length !== expected) throw violation('piece', 'has the wrong length');
-    this.#snapshot.set(message.bytes, this.#received);
-    this.#hash.update(message.bytes);
-    this.#received += expected;
-    this.#init.onProgress?.(this.#received, totalBytes);
   }
 
   #send(channel: Channel, message: ReceiverMessage): Promise<void> {
@@ -152,8 +134,4 @@ class SnapshotFetch {
     if (done) throw streamClosed(channel.remote, 'closed the stream during a snapshot transfer');
     return value;
   }
-}
-
-function violation(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'snapshot transfer', field, problem });
 }

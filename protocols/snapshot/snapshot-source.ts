@@ -1,11 +1,11 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { withStallTimeout } from '../download.ts';
 import type { Channel, Network } from '../network.ts';
 import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeReceiverMessage, encodeSourceMessage, type ReceiverMessage, type SourceMessage } from './messages.ts';
 import { type CachedSnapshot, type EncodedSnapshot, RecentSnapshots } from './recent-snapshots.ts';
-import { withStallTimeout } from './stall.ts';
 
 export interface SnapshotSourceInit {
   /** Returns whether `peer` has completed the handshake. Requests from other peers are rejected. */

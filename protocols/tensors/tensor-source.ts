@@ -2,9 +2,9 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
+import { withStallTimeout } from '../download.ts';
 import type { Channel, Network } from '../network.ts';
 import { PIECE_BYTES } from '../snapshot/constants.ts';
-import { withStallTimeout } from '../snapshot/stall.ts';
 import {
   type Description,
   decodeRequest,

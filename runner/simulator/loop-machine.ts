@@ -1,14 +1,14 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
-import type { FaultTarget } from './faults.ts';
 import type { LoopSimulator } from './loop-simulator.ts';
+import type { Machine } from './run-under-faults.ts';
 import { virtualDisk } from './virtual-disk.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 import { bootstrapAddresses, peerName } from './virtual-peer.ts';
 import type { VirtualClient } from './virtual-sidecar.ts';
 import { VirtualSidecar } from './virtual-sidecar.ts';
 
-export interface LoopMachineInit {
+export interface LoopMachineInit<T> {
   readonly index: number;
   /** The planned number. A late joiner raises it. */
   readonly peers: number;
@@ -16,23 +16,24 @@ export interface LoopMachineInit {
   readonly keepsCheckpoints: boolean;
   readonly emit: (event: PeerEvent) => void;
   /** Runs the machine's program. `power` aborts when the machine crashes. */
-  readonly run: (machine: LoopMachine, power: AbortSignal) => void;
+  readonly run: (machine: LoopMachine, power: AbortSignal) => Promise<T>;
 }
 
 /** A simulated machine with a disk. It runs a user's training loop, and can crash and restart. */
-export class LoopMachine implements FaultTarget {
+export class LoopMachine<T = unknown> implements Machine<T> {
+  life: Promise<T> | null = null;
   readonly index: number;
   readonly peers: number;
   /** The sidecar of the loop's latest `join`. */
   sidecar: VirtualSidecar | null = null;
   readonly #simulator: LoopSimulator;
   readonly #timing: VirtualMachine;
-  readonly #init: LoopMachineInit;
+  readonly #init: LoopMachineInit<T>;
   readonly #files = new Map<string, Uint8Array>();
   #power = new AbortController();
   #isDiskFrozen = false;
 
-  constructor(simulator: LoopSimulator, timing: VirtualMachine, init: LoopMachineInit) {
+  constructor(simulator: LoopSimulator, timing: VirtualMachine, init: LoopMachineInit<T>) {
     this.index = init.index;
     this.peers = Math.max(init.peers, init.index + 1);
     this.#simulator = simulator;
@@ -61,10 +62,11 @@ export class LoopMachine implements FaultTarget {
 
   start(): void {
     this.#power = new AbortController();
-    this.#init.run(this, this.#power.signal);
+    this.life = this.#init.run(this, this.#power.signal);
   }
 
   crash(): void {
+    this.life = null;
     this.#power.abort();
     this.#simulator.hub.cut(peerName(this.index));
     this.sidecar?.kill();

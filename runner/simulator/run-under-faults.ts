@@ -1,81 +1,85 @@
-import type { PeerReport } from '../../peer/events/events.ts';
 import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { Trace } from '../../protocols/transports/simulated/trace.ts';
 import type { Clock } from '../../src/support/clock.ts';
-import { isFailure } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
-import { type Fault, inject } from './faults.ts';
-import type { VirtualPeer } from './virtual-peer.ts';
+import { type Fault, type FaultTarget, inject } from './faults.ts';
 
 export interface FaultPlan {
-  readonly config: SwarmConfig;
   readonly faults?: readonly Fault[];
   /** Called with the index of each fault when it is injected. Faults after the end of the run are skipped. */
   readonly onFault?: (index: number) => void;
-  /** Called if a peer that a fault has started finds no swarm. The others then go on. By default, the run fails. */
-  readonly onJoinFailure?: (peer: number) => void;
   /** Called with a text description of every event, connection and message. */
   readonly trace?: Trace | undefined;
 }
 
-interface Finisher {
-  readonly peer: VirtualPeer;
-  readonly report: PeerReport;
+/** A simulated machine, which runs one process at a time. */
+export interface Machine<T> extends FaultTarget {
+  /** The result of the running process, or null after a crash. */
+  readonly life: Promise<T> | null;
+  /** Whether the process has finished training, even if it is still running. */
+  readonly hasFinished?: boolean;
 }
 
-/**
- * Starts the peers, injects the faults, and waits until no peer runs. A peer that diverges drops out, as in a real run.
- * The run fails only if no peer finishes.
- */
-export async function runUnderFaults(
-  peers: readonly VirtualPeer[],
-  { clock, hub }: { readonly clock: Clock; readonly hub: SimulatedHub },
-  { config, faults = [], onFault, onJoinFailure, trace }: FaultPlan,
-): Promise<Finisher[]> {
-  const running = new Set<VirtualPeer>();
-  const reports = new Map<VirtualPeer, PeerReport>();
-  const dropouts: unknown[] = [];
+export interface SimulatedCluster<T> {
+  readonly clock: Clock;
+  readonly hub: SimulatedHub;
+  readonly machines: readonly Machine<T>[];
+  /** The number of machines that start at once. Faults start the others. */
+  readonly planned: number;
+  /** Returns whether the others go on after a machine's process has failed. By default, the run fails. */
+  readonly tolerates?: (error: unknown, index: number, isLate: boolean) => boolean;
+}
+
+/** Returns the number of machines that a run needs, including those that only a fault starts. */
+export function machineCount(planned: number, faults: readonly Fault[]): number {
+  return Math.max(planned, ...faults.map((fault) => ('peer' in fault ? fault.peer + 1 : 0)));
+}
+
+/** Starts the machines, injects the faults, and waits until no process runs. Returns the results by machine, in order. */
+export async function runUnderFaults<T>(
+  { clock, hub, machines, planned, tolerates }: SimulatedCluster<T>,
+  { faults = [], onFault, trace }: FaultPlan,
+): Promise<[index: number, result: T][]> {
+  const running = new Set<number>();
+  const results = new Map<number, T>();
   const failures: unknown[] = [];
   const changes = new Notifier();
-  const follow = async (peer: VirtualPeer, isLate: boolean) => {
-    const { life } = peer;
-    running.add(peer);
-    const outcome = await life!.then(
-      (report) => ({ report }),
-      (error: unknown) => ({ error }),
-    );
+  const follow = async (index: number, isLate: boolean) => {
+    const { life } = machines[index]!;
+    running.add(index);
+    const [outcome] = await Promise.allSettled([life!]);
     // The outcome of a process that has crashed does not count.
-    if (peer.life !== life) return;
-    running.delete(peer);
-    if ('report' in outcome) reports.set(peer, outcome.report);
-    else if (isFailure(outcome.error, 'TRAINING_DIVERGED')) dropouts.push(outcome.error);
-    else if (isLate && onJoinFailure && isFailure(outcome.error, 'JOIN_FAILED')) onJoinFailure(peer.index);
-    else failures.push(outcome.error);
+    if (machines[index]!.life !== life) return;
+    running.delete(index);
+    if (outcome.status === 'fulfilled') results.set(index, outcome.value);
+    else if (!tolerates?.(outcome.reason, index, isLate)) failures.push(outcome.reason);
     changes.notify();
   };
-  for (const peer of peers.slice(0, config.peers)) {
-    peer.start();
-    void follow(peer, false);
+  const hasFinished = (index: number) => results.has(index) || machines[index]!.hasFinished === true;
+  // A peer that starts after the end would find nobody, and one that crashes after its end would only lose its result.
+  const isTooLate = (fault: Fault) =>
+    fault.kind === 'start'
+      ? running.has(fault.peer) || machines.some((_, index) => hasFinished(index))
+      : fault.kind === 'crash' && hasFinished(fault.peer);
+  for (let index = 0; index < planned; index++) {
+    machines[index]!.start();
+    void follow(index, false);
   }
   let pendingStarts = faults.filter(({ kind }) => kind === 'start').length;
   for (const [index, fault] of faults.entries()) {
     clock.after(fault.atMs, () => {
       if (fault.kind === 'start') pendingStarts--;
-      // A peer that started now would find nobody, and one that crashed would only lose its report.
-      if (reports.size > 0 && (fault.kind === 'start' || (fault.kind === 'crash' && reports.has(peers[fault.peer]!))))
-        return;
+      if (isTooLate(fault)) return;
       onFault?.(index);
       trace?.('fault', JSON.stringify(fault));
-      inject(fault, peers, hub);
-      if (fault.kind === 'start') void follow(peers[fault.peer]!, true);
-      if (fault.kind === 'crash') running.delete(peers[fault.peer]!);
+      inject(fault, machines, hub);
+      if (fault.kind === 'start') void follow(fault.peer, true);
+      if (fault.kind === 'crash') running.delete(fault.peer);
       changes.notify();
     });
   }
-  const isOver = () => running.size === 0 && (reports.size > 0 || pendingStarts === 0);
+  const isOver = () => running.size === 0 && (results.size > 0 || pendingStarts === 0);
   while (failures.length === 0 && !isOver()) await changes.wait();
   if (failures.length > 0) throw failures[0];
-  if (reports.size === 0 && dropouts.length > 0) throw dropouts[0];
-  return peers.flatMap((peer) => (reports.has(peer) ? [{ peer, report: reports.get(peer)! }] : []));
+  return [...results].sort(([a], [b]) => a - b);
 }

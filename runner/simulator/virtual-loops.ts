@@ -1,6 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
-import type { Trace } from '../../protocols/transports/simulated/trace.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
 import { START_MS } from '../../scenarios/simulation.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
@@ -8,13 +7,15 @@ import { Notifier } from '../../src/support/notifier.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { systemClock } from '../../src/support/system-clock.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
-import { type Fault, inject } from './faults.ts';
+import type { Fault } from './faults.ts';
 import { LoopMachine } from './loop-machine.ts';
 import { LoopSimulator } from './loop-simulator.ts';
+import type { FaultPlan } from './run-under-faults.ts';
+import { machineCount, runUnderFaults } from './run-under-faults.ts';
 import type { ComputeModel } from './virtual-machine.ts';
 import { VirtualMachine } from './virtual-machine.ts';
 
-export interface VirtualLoopsInit {
+export interface VirtualLoopsInit extends FaultPlan {
   readonly seed: number;
   readonly peers: number;
   readonly links: LinkSettings | Links;
@@ -22,9 +23,6 @@ export interface VirtualLoopsInit {
   readonly coding: Coding;
   readonly faults: readonly Fault[];
   readonly onEvent: (event: PeerEvent, index: number) => void;
-  /** Called with the index of each fault that is injected. */
-  readonly onFault?: (index: number) => void;
-  readonly trace?: Trace | undefined;
 }
 
 /** What a machine runs, again after each restart. Once `power` has aborted, its outcome is ignored. */
@@ -35,13 +33,11 @@ export class VirtualLoops<T> {
   readonly simulator: LoopSimulator;
   readonly #init: VirtualLoopsInit;
   readonly #program: LoopProgram<T>;
-  readonly #machines: readonly LoopMachine[];
+  readonly #machines: readonly LoopMachine<T>[];
   readonly #running = new Set<LoopMachine>();
   readonly #waiting = new Set<LoopMachine>();
-  readonly #results = new Map<LoopMachine, T>();
   readonly #changes = new Notifier();
   readonly #failure = new AbortController();
-  #pendingStarts: number;
 
   constructor(init: VirtualLoopsInit, program: LoopProgram<T>) {
     const { peers, links, model, coding, faults, trace, onEvent } = init;
@@ -50,9 +46,7 @@ export class VirtualLoops<T> {
     this.simulator = new LoopSimulator({ clock, links, trace, random: random.fork('links') });
     this.#init = init;
     this.#program = program;
-    this.#pendingStarts = faults.filter(({ kind }) => kind === 'start').length;
-    const count = Math.max(peers, ...faults.map((fault) => ('peer' in fault ? fault.peer + 1 : 0)));
-    this.#machines = Array.from({ length: count }, (_, index) => {
+    this.#machines = Array.from({ length: machineCount(peers, faults) }, (_, index) => {
       return new LoopMachine(this.simulator, new VirtualMachine(model, index, random.fork(`machine ${index}`)), {
         index,
         peers,
@@ -66,17 +60,16 @@ export class VirtualLoops<T> {
 
   /** Returns the results of the programs that have ended, in the order of their machines. Throws what any of them throws. */
   async run(signal?: AbortSignal): Promise<T[]> {
-    const { peers, faults } = this.#init;
-    const { clock } = this.simulator;
-    for (const machine of this.#machines.slice(0, peers)) machine.start();
-    for (const [index, fault] of faults.entries()) clock.after(fault.atMs, () => this.#inject(fault, index));
-    const isOver = () => this.#running.size === 0 && (this.#results.size > 0 || this.#pendingStarts === 0);
+    const { clock, hub } = this.simulator;
+    const running = runUnderFaults({ clock, hub, machines: this.#machines, planned: this.#init.peers }, this.#init);
     try {
-      await clock.run(Promise.race([this.#until(isOver), rejectOnAbort(signal), rejectOnAbort(this.#failure.signal)]));
+      const results = await clock.run(
+        Promise.race([running, rejectOnAbort(signal), rejectOnAbort(this.#failure.signal)]),
+      );
+      return results.map(([, result]) => result);
     } finally {
       for (const machine of this.#running) machine.crash();
     }
-    return this.#machines.filter((machine) => this.#results.has(machine)).map((machine) => this.#results.get(machine)!);
   }
 
   /** Makes `run` throw. */
@@ -88,11 +81,7 @@ export class VirtualLoops<T> {
   async barrier(machine: LoopMachine): Promise<void> {
     this.#waiting.add(machine);
     this.#notify();
-    await this.#until(() => !this.#waiting.has(machine));
-  }
-
-  async #until(condition: () => boolean): Promise<void> {
-    while (!condition()) await this.#changes.wait();
+    while (this.#waiting.has(machine)) await this.#changes.wait();
   }
 
   #notify(): void {
@@ -100,30 +89,15 @@ export class VirtualLoops<T> {
     this.#changes.notify();
   }
 
-  #inject(fault: Fault, index: number): void {
-    if (fault.kind === 'start') this.#pendingStarts--;
-    // A peer that starts after the end would find nobody.
-    if (this.#machines.some(({ hasFinished }) => hasFinished) && (fault.kind === 'start' || fault.kind === 'crash'))
-      return;
-    if (fault.kind === 'start' && this.#running.has(this.#machines[fault.peer]!)) return;
-    this.#init.onFault?.(index);
-    inject(fault, this.#machines, this.simulator.hub);
-  }
-
-  #runProgram(machine: LoopMachine, power: AbortSignal): void {
+  async #runProgram(machine: LoopMachine, power: AbortSignal): Promise<T> {
     const end = () => {
       this.#running.delete(machine);
       this.#notify();
     };
     this.#running.add(machine);
     power.addEventListener('abort', end);
-    this.#program(machine, power).then(
-      (result) => {
-        if (power.aborted) return;
-        this.#results.set(machine, result);
-        end();
-      },
-      (error) => power.aborted || this.fail(error),
-    );
+    const result = await this.#program(machine, power);
+    if (!power.aborted) end();
+    return result;
   }
 }

@@ -6,16 +6,21 @@ import { sharedReader } from '../../protocols/updates/shared-reader.ts';
 import { type Coding, START_MS } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/support/clock.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/support/virtual-clock.ts';
-import { type FaultPlan, runUnderFaults } from './run-under-faults.ts';
+import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { type FaultPlan, machineCount, runUnderFaults } from './run-under-faults.ts';
 import { sharedStatuses } from './shared-statuses.ts';
 import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
 import { type PeerWatch, VirtualPeer } from './virtual-peer.ts';
 import type { VirtualTrainers } from './virtual-trainers.ts';
 
 export interface VirtualSwarmInit extends FaultPlan {
+  readonly config: SwarmConfig;
+  /** Called if a peer that a fault has started finds no swarm. The others then go on. By default, the run fails. */
+  readonly onJoinFailure?: (peer: number) => void;
   readonly link: LinkSettings | Links;
   readonly model: ComputeModel;
   /** Defaults to `free`. */
@@ -70,25 +75,30 @@ export async function runVirtualPeers(trainers: VirtualTrainers, init: VirtualSw
     init.onEvent?.(event);
     init.trace?.(event.peer, textOf(event));
   };
-  const named = faults.flatMap((fault) => ('peer' in fault ? [fault.peer] : []));
   const keepsCheckpoints = faults.length > 0;
-  const count = Math.max(config.peers, ...named.map((peer) => peer + 1));
-  const peers = Array.from({ length: count }, (_, index) => {
+  const peers = Array.from({ length: machineCount(config.peers, faults) }, (_, index) => {
     const machine = new VirtualMachine(init.model, index, random.fork(`machine ${index}`));
     const drawIncarnation = () => incarnations.bits64();
     const parts = { trainers, clock, hub, machine, reader, readStatus };
     return new VirtualPeer(parts, { ...init, index, keepsCheckpoints, drawIncarnation, emit });
   });
   init.accompany?.(peers, clock, hub);
-  const finishers = await clock.run(
-    Promise.race([runUnderFaults(peers, { clock, hub }, init), rejectOnAbort(init.signal)]),
-    init.limitMs,
-  );
+  // A peer that diverges drops out, as in a real run. The run fails only if no peer finishes.
+  const divergences: unknown[] = [];
+  const tolerates = (error: unknown, index: number, isLate: boolean) => {
+    if (isFailure(error, 'TRAINING_DIVERGED')) divergences.push(error);
+    else if (isLate && init.onJoinFailure && isFailure(error, 'JOIN_FAILED')) init.onJoinFailure(index);
+    else return false;
+    return true;
+  };
+  const running = runUnderFaults({ clock, hub, machines: peers, planned: config.peers, tolerates }, init);
+  const finishers = await clock.run(Promise.race([running, rejectOnAbort(init.signal)]), init.limitMs);
+  if (finishers.length === 0 && divergences.length > 0) throw divergences[0];
   return {
     events,
-    reports: finishers.map(({ report }) => report),
-    survivors: finishers.map(({ peer }) => peer.name),
-    replicas: finishers.map(({ peer }) => peer.values()),
+    reports: finishers.map(([, report]) => report),
+    survivors: finishers.map(([index]) => peers[index]!.name),
+    replicas: finishers.map(([index]) => peers[index]!.values()),
   };
 }
 
