@@ -19,9 +19,10 @@ const onRealTime = [
   'test/protocols/transports/libp2p/*.test.ts',
   'test/protocols/snapshot/transfer-over-libp2p.test.ts',
   'test/peer/{peer,rogue-node}.test.ts',
-  'test/peer/{checkpoint,machine}/*.test.ts',
+  'test/peer/checkpoint/*.test.ts',
+  'test/src/system/{proxied-fetch,thread-calls}.test.ts',
   'test/runner/{local,ssh}/*.test.ts',
-  'test/runner/report/browser.test.ts',
+  'test/runner/results/report/browser.test.ts',
 ];
 
 /**
@@ -32,7 +33,7 @@ const isolated = [
   'test/contract/{compute,layer}.test.ts',
   'test/runner/trainer/run-scenario.test.ts',
   'test/simulation/planted-bugs/*.test.ts',
-  'test/src/compute/vectors.test.ts',
+  'test/src/kernels/float-vectors.test.ts',
   'test/trainer/compute/{backend*,device-*,kernel-set,native-*,tensorflow-*,wasm-kernels,webgpu/*}.test.ts',
   'test/trainer/learner/*device*.test.ts',
 ];
@@ -52,7 +53,7 @@ const V8_FLAGS = ['--max-semi-space-size=64', '--initial-old-space-size=1024', '
 
 const SETUP_FILES = [
   'test/run/measure-file.ts',
-  'src/support/polyfill.ts',
+  'src/system/polyfill.ts',
   'test/support/property-seed.ts',
   'test/support/typed-array-equality.ts',
 ];

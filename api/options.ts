@@ -2,7 +2,7 @@ import { multiaddr } from '@multiformats/multiaddr';
 import * as z from 'zod';
 import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { check } from '../scenarios/check.ts';
-import { MAX_PEERS } from '../src/swarm-config.ts';
+import { MAX_PEERS } from '../src/config/swarm-config.ts';
 import { backendNames } from '../trainer/compute/compute.ts';
 
 const integer = (min: number, max: number) => z.number().int().min(min).max(max);

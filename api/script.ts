@@ -1,9 +1,10 @@
 /** What `run` and `compare` do with a scenario that has a command. */
+
+import { requireLogged } from '../runner/results/summary/logged-target.ts';
+import type { OwnLoopSummary } from '../runner/results/summary/own-loop-summary.ts';
 import { reportScript, runScript } from '../runner/script/run-script.ts';
 import { NO_OUTPUT, type ScriptComponents } from '../runner/script/script-run.ts';
 import { given } from '../runner/script/simulation/simulation-options.ts';
-import { requireLogged } from '../runner/summary/logged-target.ts';
-import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
 import { loadScenario } from '../scenarios/load.ts';
 import { applyScriptOverrides } from '../scenarios/overrides.ts';
 import {

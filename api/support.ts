@@ -1,13 +1,13 @@
 /** Helpers that the API functions load on first use. */
-import '../src/support/polyfill.ts';
+import '../src/system/polyfill.ts';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
-import type { ProgressOutput } from '../runner/sinks/live-view.ts';
-import type { Summary } from '../runner/summary/summary.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
+import type { ProgressOutput } from '../runner/results/sinks/live-view.ts';
+import type { Summary } from '../runner/results/summary/summary.ts';
 import type { ScenarioComponents } from '../runner/trainer/run-scenario.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 
 export { scenarioOf } from '../runner/trainer/scenario-of.ts';
 export { checkOptions } from './options.ts';

@@ -2,7 +2,7 @@
  * `murmuration/swarm`: the exchange without the built-in trainer. Keep your own loop with `joinSwarm`, or bring a
  * `Learner` and run it in the simulator or as a real peer. This entry point loads neither TensorFlow.js nor a data reader.
  */
-import '../src/support/polyfill.ts';
+import '../src/system/polyfill.ts';
 
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { CreateLearner, EvaluationScope, Learner, LearnerScores, LocalRound } from '../peer/learner/learner.ts';

@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { delimiter, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 
 const MAX_OUTPUT_BYTES = 1 << 26;
 /** Each run may hold a data set or a language model in memory. */

@@ -1,4 +1,4 @@
-import '../src/support/polyfill.ts';
+import '../src/system/polyfill.ts';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { formatSharedKey, KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
 import { type PythonProcess, startTraining } from '../runner/trainer/compare/external/python.ts';
 import { PeerHosts } from '../runner/trainer/compare/peer-hosts.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 
 const SCRIPT = resolve('python/benchmarks/rivals.py');
 const PYTHON_PACKAGE = resolve('python/src');

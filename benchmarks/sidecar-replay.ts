@@ -1,5 +1,4 @@
 import { tmpdir } from 'node:os';
-import { FileSpool } from '../peer/machine/file-spool.ts';
 import { bytesOf, RegionWriter } from '../peer/replica/region.ts';
 import { ReplicaHost } from '../peer/replica/replica-host.ts';
 import type { ArrivedFrame } from '../peer/replica/update-frames.ts';
@@ -11,14 +10,15 @@ import { LearningRule } from '../peer/sync/rule/learning-rule.ts';
 import { UpdateEncoder } from '../peer/sync/update-encoder.ts';
 import type { EntrySums } from '../peer/sync/update-queue.ts';
 import { MAX_BATCH_BYTES } from '../protocols/updates/constants.ts';
-import { allocateFloats, inlinePool } from '../src/compute/job-pool.ts';
+import { allocateFloats, inlinePool } from '../src/kernels/job-pool.ts';
 import { partitionRange } from '../src/sum/delta.ts';
 import { Identity } from '../src/sum/identity.ts';
 import { batchesOf } from '../src/support/batches.ts';
 import { seededRandom } from '../src/support/random.ts';
 import type { SlicedTask } from '../src/support/sliced-task.ts';
 import { runInSlices } from '../src/support/sliced-task.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { FileSpool } from '../src/system/file-spool.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 
 const PARTITIONS = 12;
 const TENSOR_SIZE = 1_000_000;

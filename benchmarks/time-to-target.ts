@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import * as Plot from '@observablehq/plot';
 import type { ComparisonResult } from '../api/index.ts';
 import type { RowResult } from '../runner/compare/findings.ts';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { formatBytes } from '../src/support/format.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { compareCompression } from '../runner/trainer/compare/compression.ts';
 import { requireSuited, suitedMethods } from '../runner/trainer/compare/compression-methods.ts';
 import { compressionTable } from '../runner/trainer/compare/compression-table.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
-import { nodeDisk } from '../src/support/disk.ts';
 import { lookUpRegistered } from '../src/support/registered.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { nodeDisk } from '../src/system/disk.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { collect } from './flags.ts';
 import { columns } from './output.ts';

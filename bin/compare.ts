@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { type TrainerCompareOptions, trainerWorkload } from '../runner/trainer/compare/workload.ts';
 import { besideScenario } from '../scenarios/script-scenario.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
 import { parsePeers } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';

@@ -1,11 +1,11 @@
 import { Command } from 'commander';
-import { dataCacheFolder } from '../peer/machine/cache-folder.ts';
 import { resolveScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 import { applyOverrides, parseOverride } from '../scenarios/overrides.ts';
-import { storedDataKind } from '../src/former-names.ts';
-import { nodeDisk } from '../src/support/disk.ts';
+import { storedDataKind } from '../src/config/former-names.ts';
 import { formatCount, formatList, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import { dataCacheFolder } from '../src/system/cache-folder.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import { type DataSourceName, dataSourceOf } from '../trainer/data/data-sources.ts';
 import { type Dataset, sampleSize } from '../trainer/data/dataset.ts';
 import { firstReadable, kindsAt, loadDataset } from '../trainer/data/load.ts';

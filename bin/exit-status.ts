@@ -1,12 +1,12 @@
 import { CommanderError } from 'commander';
 import pc from 'picocolors';
 import { redactInvitations } from '../runner/invitation/invitation.ts';
-import { finalLines } from '../runner/summary/final-lines.ts';
-import { ownLoopDetailLines, ownLoopResultLines } from '../runner/summary/own-loop-lines.ts';
-import type { OwnLoopSummary } from '../runner/summary/own-loop-summary.ts';
-import type { Summary } from '../runner/summary/summary.ts';
-import type { SummaryLine } from '../runner/summary/summary-line.ts';
-import { warningLines } from '../runner/summary/warning-lines.ts';
+import { finalLines } from '../runner/results/summary/final-lines.ts';
+import { ownLoopDetailLines, ownLoopResultLines } from '../runner/results/summary/own-loop-lines.ts';
+import type { OwnLoopSummary } from '../runner/results/summary/own-loop-summary.ts';
+import type { Summary } from '../runner/results/summary/summary.ts';
+import type { SummaryLine } from '../runner/results/summary/summary-line.ts';
+import { warningLines } from '../runner/results/summary/warning-lines.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { openNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { writeFileAt } from '../runner/output-files.ts';
 import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/safetensors/export-named.ts';
 import { withJsonMember } from '../src/formats/safetensors/json-member.ts';
-import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { nodeDisk } from '../src/system/disk.ts';
+import { openNamedModelFile } from '../src/system/named-model-file.ts';
 
 const MAX_CONFIG_BYTES = 2 ** 24;
 

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { isNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { writeFileAt } from '../runner/output-files.ts';
 import { encodeSafetensors } from '../src/formats/safetensors/write-safetensors.ts';
 import { printable } from '../src/support/printable.ts';
+import { isNamedModelFile } from '../src/system/named-model-file.ts';
 import { mergeLoraAdapters } from '../trainer/formats/interchange/merge-lora-adapters.ts';
 import { withPlainWeights } from '../trainer/formats/interchange/plain-weights.ts';
 import { usageMetadata } from '../trainer/formats/interchange/usage-metadata.ts';

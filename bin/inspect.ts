@@ -1,10 +1,10 @@
 import { parse } from 'node:path';
 import { Command } from 'commander';
-import { isNamedModelFile, openNamedModelFile } from '../peer/machine/named-model-file.ts';
 import { inspectNamed } from '../src/formats/mur/named/inspection.ts';
 import type { Inspection } from '../src/formats/mur/size-report.ts';
 import { formatBytes, formatCount, formatPercent } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import { isNamedModelFile, openNamedModelFile } from '../src/system/named-model-file.ts';
 import { inspect } from '../trainer/formats/mur/inspection.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { columns } from './output.ts';

@@ -3,9 +3,9 @@ import { MAX_NAMED_RELAYS } from '../protocols/transports/libp2p/relay/constants
 import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/invitation/invitation.ts';
 import { requireRunKey } from '../runner/run-key.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
-import { manifestDigest } from '../src/run-identity.ts';
+import { manifestDigest } from '../src/config/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 import { collectAddresses, parseExpiry, parsePeers } from './flags.ts';
 
 interface InviteFlags {

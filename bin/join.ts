@@ -11,9 +11,9 @@ import { readRunKey } from '../runner/run-key.ts';
 import { fetchRun } from '../runner/trainer/fetch-run.ts';
 import type { DataChoices } from '../runner/trainer/local-data.ts';
 import { prepareRun } from '../runner/trainer/prepare-peers.ts';
-import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { rejectOnAbort } from '../src/support/linked-abort.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import { printNotice } from './output.ts';
 import { type PeerFlags, runPeerProcess, settingsOf, takesPeerFlags } from './peer-process.ts';
 

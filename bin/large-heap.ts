@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { hostMemory } from '../peer/machine/host-memory.ts';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
+import { hostMemory } from '../src/system/host-memory.ts';
 import { exitStatus } from './exit-status.ts';
 import { stopOnSignals } from './stop-on-signals.ts';
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env node
-import '../src/support/polyfill.ts';
+import '../src/system/polyfill.ts';
 import { once } from 'node:events';
 import { CommanderError } from 'commander';
-import { enableCodeCache } from '../peer/machine/code-cache.ts';
 import { ARGUMENTS_TO_COME } from '../runner/local/prepared-process.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { guardOutput } from '../src/support/printable.ts';
+import { enableCodeCache } from '../src/system/code-cache.ts';
 import { commands, examples } from './commands.ts';
 import { printError } from './exit-status.ts';
 import { programFor } from './program.ts';
@@ -43,7 +43,7 @@ async function argumentsToCome(): Promise<readonly string[]> {
   const { prepareLearnerThread } = await import('../trainer/learner/threads/learner-threads.ts');
   prepareLearnerThread();
   await import('./peer.ts');
-  await import('../trainer/learner/run-peers.ts');
+  await import('../runner/trainer/run-peers.ts');
   await import('../protocols/transports/libp2p/network.ts');
   const [{ args, variables }] = await message;
   Object.assign(process.env, variables);

@@ -1,4 +1,4 @@
-import { metricNames, type Scores } from '../src/metrics.ts';
+import { metricNames, type Scores } from '../src/config/metrics.ts';
 import { formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import type { PredictionScore } from '../trainer/inference/prediction.ts';

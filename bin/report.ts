@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { directionWarning, parseLoggedTarget } from '../runner/summary/logged-target.ts';
+import { directionWarning, parseLoggedTarget } from '../runner/results/summary/logged-target.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import type { LoggedTarget } from '../scenarios/script-scenario.ts';
 import { printOwnLoopSummary, printSummary } from './exit-status.ts';
@@ -34,14 +34,14 @@ export const reportCommand = new Command('report')
   .action(async (files: string[], { run, target, out, json = false }: ReportFlags) => {
     // The reports are imported lazily, because the charting library is slow to load.
     if (run === undefined) {
-      const { reportOwnLoop } = await import('../runner/report-own-loop.ts');
+      const { reportOwnLoop } = await import('../runner/results/report-own-loop.ts');
       const { remarks, summary, reportFile } = await reportOwnLoop(files, out, target ?? null);
       for (const remark of remarks) printNotice(remark);
       process.exitCode = printOwnLoopSummary(summary, reportFile, json);
       return;
     }
     const manifest = await readManifest(run);
-    const { reportRun } = await import('../runner/report-run.ts');
+    const { reportRun } = await import('../runner/results/report-run.ts');
     const { remarks, ...measured } = await reportRun(manifest, files, out);
     for (const remark of remarks) printNotice(remark);
     process.exitCode = printSummary({ ...measured, control: null }, json);

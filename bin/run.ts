@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { given } from '../runner/script/simulation/simulation-options.ts';
 import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-scenario.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
@@ -10,7 +10,7 @@ import type { ScenarioDefinition } from '../scenarios/define-scenario.ts';
 import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import { besideScenario } from '../scenarios/script-scenario.ts';
 import { formatQuantity } from '../src/support/format.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { parseProcesses } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';

@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import { openCompute } from '../api/open-model.ts';
 import { writeFileAt } from '../runner/output-files.ts';
-import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import { budgetSearches, budgetSearchOf } from '../trainer/compression/budgets/budget-searches.ts';
 import { loadTestSet } from '../trainer/data/load.ts';
 import { encodeContainer } from '../trainer/formats/mur/encode-container.ts';

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { ownPeerCommand } from '../runner/local/peer-process.ts';
+import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import type { ComparedRun } from '../runner/trainer/compare/compared-run.ts';
 import type { ExchangeTrial } from '../runner/trainer/compare/exchange-trials.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
-import { nodeDisk } from '../src/support/disk.ts';
 import { formatBytes, formatScore, formatSeconds } from '../src/support/format.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { nodeDisk } from '../src/system/disk.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { parseTrials } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { PeerName } from '../src/sum/origin.ts';
-import { type Clock, sleep } from '../src/support/clock.ts';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
 import type { ByteStore } from '../src/support/spool.ts';
+import { type Clock, sleep } from '../src/system/clock.ts';
 import { type Channel, MIN_PROGRESS_BYTES, type Network } from './network.ts';
 import { MAX_TRIES, PIECE_BYTES, RETRY_DELAY_MS, STALL_TIMEOUT_MS } from './snapshot/constants.ts';
 

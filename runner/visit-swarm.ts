@@ -4,9 +4,9 @@ import type { Network } from '../protocols/network.ts';
 import { createLibp2pNetwork } from '../protocols/transports/libp2p/network.ts';
 import type { Libp2pNetworkInit } from '../protocols/transports/libp2p/node-options.ts';
 import type { PeerName } from '../src/sum/origin.ts';
-import { sleep } from '../src/support/clock.ts';
 import { type FailureCode, isFailure, MurmurError } from '../src/support/errors.ts';
-import { systemClock } from '../src/support/system-clock.ts';
+import { sleep } from '../src/system/clock.ts';
+import { systemClock } from '../src/system/system-clock.ts';
 import { unlessKeysDiffer } from './key-watch.ts';
 
 const POLL_MS = 100;

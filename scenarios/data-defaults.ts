@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { nodeDisk } from '../src/support/disk.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import { dataSources } from '../trainer/data/data-sources.ts';
 import { firstReadable, kindsAt } from '../trainer/data/load.ts';
 import { zooNames } from '../trainer/models/zoo.ts';

@@ -1,9 +1,9 @@
 import { access } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { dataCacheFolder } from '../peer/machine/cache-folder.ts';
-import { nodeDisk } from '../src/support/disk.ts';
+import { MAX_PEERS } from '../src/config/swarm-config.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { MAX_PEERS } from '../src/swarm-config.ts';
+import { dataCacheFolder } from '../src/system/cache-folder.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import type { DataSpec } from '../trainer/data/data-source.ts';
 import { dataSourceOf } from '../trainer/data/data-sources.ts';
 import type { Dataset } from '../trainer/data/dataset.ts';

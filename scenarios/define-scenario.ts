@@ -1,5 +1,5 @@
 import type * as z from 'zod';
-import { withCurrentNames } from '../src/former-names.ts';
+import { withCurrentNames } from '../src/config/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { requireKnownParts } from '../trainer/learner/check-manifest.ts';
 import type { TaskName } from '../trainer/tasks/task.ts';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { strategyOf } from '../peer/strategies/registry.ts';
-import { perfect } from '../src/metrics.ts';
+import { perfect } from '../src/config/metrics.ts';
 import { modelAtFault, requireMatchingShapes } from '../trainer/data/check-sample-shape.ts';
 import { taskForData } from '../trainer/data/task-for-data.ts';
 import { readContainer } from '../trainer/formats/mur/read-container.ts';

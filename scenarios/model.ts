@@ -1,7 +1,7 @@
 import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import { foldedLike } from '../trainer/compression/model/fold-norms.ts';
 import { refuseHuggingFaceModel } from '../trainer/formats/interchange/hugging-face.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';

@@ -1,5 +1,5 @@
 import type * as z from 'zod';
-import { currentPath, withCurrentNames } from '../src/former-names.ts';
+import { currentPath, withCurrentNames } from '../src/config/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
 import { expandShorthands, type ScenarioDefinition } from './define-scenario.ts';

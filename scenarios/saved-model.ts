@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { isCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
-import { nodeDisk } from '../src/support/disk.ts';
 import { isFailure } from '../src/support/errors.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import type { Reference } from '../trainer/data/reference.ts';
 import { modelFormatOf } from '../trainer/formats/interchange/model-formats.ts';
 import { readSafetensorsUsage } from '../trainer/formats/interchange/read-safetensors.ts';

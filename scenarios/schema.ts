@@ -1,7 +1,7 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
 import * as z from 'zod';
 import type { StrategyName } from '../peer/strategies/registry.ts';
-import { defaultExchange, MAX_PEERS } from '../src/swarm-config.ts';
+import { defaultExchange, MAX_PEERS } from '../src/config/swarm-config.ts';
 import type { DataSourceName } from '../trainer/data/data-sources.ts';
 import { manifestSchema } from '../trainer/manifest.ts';
 import type { Network } from '../trainer/models/network.ts';

@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { dirname, parse, resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_RUN_NAME_LENGTH } from '../protocols/tensors/messages.ts';
+import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../src/config/swarm-config.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { knownGreaterIsBetter } from '../src/support/score-names.ts';
-import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../src/swarm-config.ts';
 import { check } from './check.ts';
 import { scriptSimulationSchema } from './simulation.ts';
 

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { MAX_PEERS } from '../src/swarm-config.ts';
+import { MAX_PEERS } from '../src/config/swarm-config.ts';
 
 /** More faults than this suggest an endless loop in the script. */
 const MAX_FAULTS = 10_000;

@@ -1,7 +1,7 @@
 import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { nodeDisk } from '../src/support/disk.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import { refuseHuggingFaceModel } from '../trainer/formats/interchange/hugging-face.ts';
 import { conversionHint, HEAD_BYTES } from '../trainer/formats/interchange/model-formats.ts';
 

@@ -1,7 +1,7 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
 import { isCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
-import { nodeDisk } from '../src/support/disk.ts';
+import { nodeDisk } from '../src/system/disk.ts';
 import { modelFormatOf } from '../trainer/formats/interchange/model-formats.ts';
 import type { ImportedModel } from '../trainer/formats/interchange/read-layers-model.ts';
 import { readSafetensors } from '../trainer/formats/interchange/read-safetensors.ts';

@@ -1,4 +1,4 @@
-import type { Scores, Target } from '../src/metrics.ts';
+import type { Scores, Target } from '../src/config/metrics.ts';
 import { formatScore } from '../src/support/format.ts';
 import { type Dataset, readTargets, type Split } from '../trainer/data/dataset.ts';
 import type { Task } from '../trainer/tasks/task.ts';

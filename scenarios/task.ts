@@ -1,4 +1,4 @@
-import type { Goal } from '../src/metrics.ts';
+import type { Goal } from '../src/config/metrics.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import type { DataSpec } from '../trainer/data/data-source.ts';
 import { dataSourceOf } from '../trainer/data/data-sources.ts';

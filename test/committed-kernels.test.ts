@@ -11,7 +11,7 @@ const workplace = new Workplace();
 
 beforeAll(() => symlink(join(CHECKOUT, 'node_modules'), workplace.path('node_modules')));
 
-test.each(['src/compute/simd', 'trainer/compute/kernels'])(
+test.each(['src/kernels', 'trainer/compute/kernels'])(
   'the binaries in %s are what their sources compile to',
   async (folder) => {
     const [original, cwd] = [join(CHECKOUT, folder), workplace.path(folder)];

@@ -22,7 +22,6 @@ const peerLayers = [
   'sync',
   'strategies',
   'learner',
-  'machine',
   'sidecar',
 ];
 
@@ -157,17 +156,17 @@ describe('layers', () => {
   });
 });
 
-describe('the code in src and the math of the trainer is pure', () => {
-  const pure = sources.filter(({ path }) => /^(src\/|trainer\/(?!learner|machine))/.test(path));
+describe('the code in src, apart from src/system, and the math of the trainer are pure', () => {
+  const pure = sources.filter(({ path }) => /^(src\/(?!system)|trainer\/(?!learner|machine))/.test(path));
   const importersOf = (...names: string[]) =>
     pure.filter(({ imports }) => imports.some((name) => names.includes(name))).map(({ path }) => path);
 
-  test('it opens no sockets, no threads, and files in one place alone', () => {
+  test('it opens no sockets, threads or files', () => {
     expect(importersOf('node:net', 'node:tls', 'node:http', 'node:https', 'node:dgram', 'node:child_process')).toEqual(
       [],
     );
     expect(importersOf('node:worker_threads', 'node:cluster')).toEqual([]);
-    expect(importersOf('node:fs', 'node:fs/promises')).toEqual(['src/support/disk.ts']);
+    expect(importersOf('node:fs', 'node:fs/promises')).toEqual([]);
   });
 
   test.each([
@@ -178,7 +177,7 @@ describe('the code in src and the math of the trainer is pure', () => {
     ['randomBytes', /\brandom(?:Bytes|UUID|Int|FillSync)\b|\bgetRandomValues\b/],
     ['process', /\bprocess\.(?:env|argv|exit|hrtime)\b/],
   ])('it has no %s of its own', (_name, pattern) => {
-    const users = pure.filter(({ path, code }) => path !== 'src/support/system-clock.ts' && pattern.test(code));
+    const users = pure.filter(({ code }) => pattern.test(code));
     expect(users.map(({ path }) => path)).toEqual([]);
   });
 });
@@ -198,6 +197,6 @@ describe('files', () => {
     const silent = sources.filter(
       ({ path, exports }) => !exports && !entries(path) && !/-(thread|process)\.ts$/.test(path),
     );
-    expect(silent.map(({ path }) => path)).toEqual(['src/support/polyfill.ts']);
+    expect(silent.map(({ path }) => path)).toEqual(['src/system/polyfill.ts']);
   });
 });

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_LEVELS } from '../src/compression/coded-tensor.ts';
-import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/swarm-config.ts';
+import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/config/swarm-config.ts';
 import { backendNames } from './compute/compute.ts';
 import { columnTypesSchema } from './data/tables/column-types.ts';
 

@@ -5,11 +5,7 @@ import type { CreateLearner, LearnerSetup } from '../../peer/learner/learner.ts'
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { check } from '../../scenarios/check.ts';
 import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
-import type { Goal } from '../../src/metrics.ts';
-import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { concatenate } from '../../src/sum/tensor-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import type { Goal } from '../../src/config/metrics.ts';
 import {
   defaultExchange,
   type ExchangeConfig,
@@ -18,7 +14,11 @@ import {
   MAX_PEERS,
   type SwarmConfig,
   targetSchema,
-} from '../../src/swarm-config.ts';
+} from '../../src/config/swarm-config.ts';
+import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { concatenate } from '../../src/sum/tensor-layout.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 
 /** A run of a custom learner. Every peer must be given the same definition. */
 export interface SwarmDefinition {

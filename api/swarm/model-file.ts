@@ -1,9 +1,9 @@
-import { openNamedModelFile, writeNamedModelFile } from '../../peer/machine/named-model-file.ts';
 import { shapeText } from '../../peer/sidecar/model-layout.ts';
 import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
 import { asBytes, type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { openNamedModelFile, writeNamedModelFile } from '../../src/system/named-model-file.ts';
 import { type LoopTensor, listTensors, type WeightSource } from './loop-tensors.ts';
 
 /** What a file records about the run that a model comes from. */

@@ -1,6 +1,6 @@
+import { AppendedLog } from '../../runner/results/sinks/appended-log.ts';
 import type { Responses } from '../../runner/sidecar/messages.ts';
-import { AppendedLog } from '../../runner/sinks/appended-log.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 
 /** Records the scores or the size of a final model, which a script knows only after its sidecar has exited. */
 export function appendResult(

@@ -5,13 +5,13 @@ import type { SendCall } from '../../peer/learner/learner-calls.ts';
 import { answerCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
-import { yieldWhenDue } from '../../peer/machine/yield-when-due.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { uploadBudgetOf } from '../../peer/strategies/strategy.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
+import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
 import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
 
 const KEY_BYTES = 32;

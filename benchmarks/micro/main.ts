@@ -4,7 +4,7 @@
  *
  * Usage: npm run bench [-- --json]
  */
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { useKernelThreads } from '../../trainer/compute/kernel-set.ts';
 import { codecRows, entropyRows } from './codec.ts';
 import { goodputRows } from './goodput.ts';

@@ -5,7 +5,7 @@ import { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { layoutOf } from '../../test/support/layouts.ts';
 import { Countdown, type Pair } from './countdown.ts';
 

@@ -1,4 +1,4 @@
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { parseArgs } from 'node:util';
 import { runCell, type StudyExchange, secondsToTarget, settledSeconds } from './controller-cell.ts';
 

@@ -1,4 +1,4 @@
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { parseArgs } from 'node:util';
 import { findDataset } from '../local-datasets.ts';
 import { accuracyOfCell, type Cell } from './mnist-cell.ts';

@@ -1,6 +1,6 @@
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { parseArgs } from 'node:util';
-import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
+import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { findDataset } from '../local-datasets.ts';
 import { type Attack, attacks, runPoisoned } from './poisoned-swarm.ts';
 

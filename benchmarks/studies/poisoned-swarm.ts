@@ -9,8 +9,8 @@ import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluati
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { loadDataset } from '../../trainer/data/load.ts';

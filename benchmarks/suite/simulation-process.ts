@@ -1,4 +1,4 @@
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import type { Cell } from './cells.ts';
 import { simulateCell } from './simulate-cell.ts';
 import { type Inputs, type SimulatedWorkload, workloads } from './workloads.ts';

@@ -1,7 +1,7 @@
-import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { failedTrial } from '../../trainer/compute/backend-selection.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { type BackendName, backendNames, hasDeviceMemory, isGpu } from '../../trainer/compute/compute.ts';

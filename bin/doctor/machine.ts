@@ -4,7 +4,7 @@ import { statfs } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { homedir } from 'node:os';
 import { promisify } from 'node:util';
-import { nativeProblem } from '../../src/compute/simd/workspace.ts';
+import { nativeProblem } from '../../src/kernels/workspace.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 

@@ -1,10 +1,10 @@
 import type { Network } from '../../protocols/network.ts';
 import { fetchPaths, type MemberPath, type PathList } from '../../protocols/paths/paths.ts';
-import { pathHints } from '../../runner/watch/path-hints.ts';
+import { pathHints } from '../../runner/results/watch/path-hints.ts';
+import { MAX_DIRECT_PEERS } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { MAX_DIRECT_PEERS } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 
 const DIAL_WITHIN_MS = 10_000;

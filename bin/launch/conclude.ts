@@ -83,7 +83,7 @@ async function printLaunchedScript(run: LaunchedRun, json: boolean, isRunning: b
 
 async function printTrainer(run: LaunchedRun, manifest: Manifest, json: boolean): Promise<number> {
   // Imported lazily, because the charting library is slow to load.
-  const { reportRun } = await import('../../runner/report-run.ts');
+  const { reportRun } = await import('../../runner/results/report-run.ts');
   const folder = RunFolder.open(run.folder);
   const { remarks, ...measured } = await reportRun(manifest, [folder.file('events.jsonl')], folder, FILES.models);
   for (const remark of remarks) printNotice(remark);

@@ -8,9 +8,9 @@ import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
 import { MAX_COPY_BYTES } from '../../runner/ssh/uploads.ts';
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import { collectAddresses, parsePeers, parsePort, parseRestarts } from '../flags.ts';
 import { targetOption } from '../report.ts';
 

@@ -1,12 +1,12 @@
 /** The commands for a run that has been launched. */
 import { Command } from 'commander';
 import { quote } from 'shlex';
-import type { PeerMetrics } from '../../runner/sinks/run-metrics.ts';
+import type { PeerMetrics } from '../../runner/results/sinks/run-metrics.ts';
+import { formatLogged } from '../../runner/results/summary/logged-values.ts';
 import { describeLost, isFetched } from '../../runner/ssh/collect.ts';
 import { describeFullDisk, type FollowedHost } from '../../runner/ssh/followed-host.ts';
 import { latestLaunch } from '../../runner/ssh/launch-record.ts';
 import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
-import { formatLogged } from '../../runner/summary/logged-values.ts';
 import { formatCount, formatList } from '../../src/support/format.ts';
 import { exitStatus } from '../exit-status.ts';
 import { columns, printNotice } from '../output.ts';

@@ -1,6 +1,6 @@
-import { LiveView } from '../../runner/sinks/live-view.ts';
+import { LiveView } from '../../runner/results/sinks/live-view.ts';
 import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { printNotice } from '../output.ts';
 
 /** Shows the trainer's progress table or a script's output during an action. */

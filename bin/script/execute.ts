@@ -1,6 +1,6 @@
+import { requireLogged } from '../../runner/results/summary/logged-target.ts';
 import { type ReportedScript, reportScript, runScript } from '../../runner/script/run-script.ts';
 import type { ScriptComponents } from '../../runner/script/script-run.ts';
-import { requireLogged } from '../../runner/summary/logged-target.ts';
 import type { ScriptScenario, ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
 import { resolveScriptScenario } from '../../scenarios/script-scenario.ts';
 import { exitStatus, printOwnLoopSummary } from '../exit-status.ts';

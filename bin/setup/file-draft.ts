@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { type FileHandle, mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import type { DownloadTarget } from '../../src/support/download.ts';
+import type { DownloadTarget } from '../../src/system/download.ts';
 
 /** A partial download on disk, which the next attempt resumes. */
 export class FileDraft implements DownloadTarget {

@@ -1,7 +1,7 @@
 import { rm, rmdir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { type FetchComponents, fetchFile, rootMessage } from '../../src/support/download.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { type FetchComponents, fetchFile, rootMessage } from '../../src/system/download.ts';
 import { type NativeBackend, nativeBuilds } from '../../trainer/compute/native-builds.ts';
 import { buildBinding, compiler } from './binding.ts';
 import { FileDraft } from './file-draft.ts';

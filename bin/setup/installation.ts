@@ -1,8 +1,8 @@
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { sha256OfFile } from './file-draft.ts';
 import { runTool } from './tool.ts';
 

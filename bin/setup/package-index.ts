@@ -1,5 +1,5 @@
-import { rootMessage } from '../../src/support/download.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { rootMessage } from '../../src/system/download.ts';
 import type { Wheel } from './wheels.ts';
 
 /** TensorFlow's index page, the largest one needed, is under 1 MB. */

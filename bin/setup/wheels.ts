@@ -1,5 +1,5 @@
-import type { PublishedFile } from '../../src/support/download.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { PublishedFile } from '../../src/system/download.ts';
 import { type NativeBackend, nativeBuilds } from '../../trainer/compute/native-builds.ts';
 
 /** A Python wheel that contains native libraries. Its Python code is not used. */

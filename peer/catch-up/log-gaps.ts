@@ -2,7 +2,7 @@ import { SHARE_SNAPSHOT_MS } from '../../protocols/snapshot/constants.ts';
 import { MAX_FEED_ORIGINS } from '../../protocols/updates/constants.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { VersionVector } from '../../src/sum/version-vector.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Members } from '../membership/members.ts';
 
 /**

@@ -1,6 +1,6 @@
-import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';

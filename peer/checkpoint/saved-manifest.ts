@@ -1,4 +1,4 @@
-import { withCurrentNames } from '../../src/former-names.ts';
+import { withCurrentNames } from '../../src/config/former-names.ts';
 import {
   canonicalJson,
   type ManifestSection,
@@ -6,7 +6,7 @@ import {
   manifestDigests,
   manifestSections,
   type RunDescription,
-} from '../../src/run-identity.ts';
+} from '../../src/config/run-identity.ts';
 import type { SavedRun } from './checkpoint.ts';
 import { invalidCheckpoint } from './checkpoint.ts';
 import { stateError } from './checkpoint-store.ts';

@@ -2,9 +2,9 @@ import { link, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/p
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { type Disk, DRAFT_PREFIX } from '../../src/support/disk.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
-import { explainWriteError } from '../../src/support/write-errors.ts';
+import { type Disk, DRAFT_PREFIX } from '../../src/system/disk.ts';
+import { explainWriteError } from '../../src/system/write-errors.ts';
 import type { CheckpointStore } from './checkpoint-store.ts';
 import { checkpointFile, stateError, withStateErrors } from './checkpoint-store.ts';
 

@@ -1,10 +1,10 @@
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { peerOf } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { CheckpointHead, SavedRun } from '../checkpoint/checkpoint.ts';
 import { invalidCheckpoint, maxCheckpointBytes } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../checkpoint/checkpoint-format.ts';

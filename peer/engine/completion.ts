@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/support/clock.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { PeerEvent } from '../events/events.ts';
 import { contributes, type Member } from '../membership/member.ts';
 import type { Completeness } from '../membership/split-watch.ts';

@@ -1,6 +1,6 @@
 import type { Status } from '../../protocols/status/messages.ts';
+import { isGossip } from '../../src/config/swarm-config.ts';
 import { peerOf } from '../../src/sum/origin.ts';
-import { isGossip } from '../../src/swarm-config.ts';
 import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
 import type { OwnLoopRun } from '../events/events.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';

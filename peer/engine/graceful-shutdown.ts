@@ -1,7 +1,7 @@
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
-import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
+import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';

@@ -1,12 +1,13 @@
 import type { Network, Path } from '../../protocols/network.ts';
 import type { MemberPath } from '../../protocols/paths/paths.ts';
 import type { Status } from '../../protocols/status/messages.ts';
-import type { Scores } from '../../src/metrics.ts';
+import type { Scores } from '../../src/config/metrics.ts';
+import { MAX_DIRECT_PEERS } from '../../src/config/swarm-config.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';
 import { sequencesByPeer } from '../../src/sum/version-vector.ts';
-import { MAX_DIRECT_PEERS } from '../../src/swarm-config.ts';
-import type { Footprint, MemoryUse, PeerReport, Progress, ReportedScores } from '../events/events.ts';
+import type { MemoryUse } from '../../src/system/process-memory.ts';
+import type { Footprint, PeerReport, Progress, ReportedScores } from '../events/events.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';

@@ -1,8 +1,8 @@
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Member } from '../membership/member.ts';
 import type { PlannedRound, RoundPlanner } from '../planner/round-planner.ts';
 import type { TrainedRound } from '../progress/counters.ts';

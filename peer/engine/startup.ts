@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/support/clock.ts';
-import { isGossip, MAX_DIRECT_PEERS, type SwarmConfig } from '../../src/swarm-config.ts';
+import { isGossip, MAX_DIRECT_PEERS, type SwarmConfig } from '../../src/config/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { awaitLostSwarm } from '../catch-up/lost-swarm.ts';
 import { Bootstrap } from '../membership/bootstrap.ts';
 import { agreeOnShard, type OwnShard } from '../membership/shard-assignment.ts';

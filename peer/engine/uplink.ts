@@ -1,6 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { BitReservoir } from '../planner/bit-reservoir.ts';
 import type { PlannedRound, RoundPlanner } from '../planner/round-planner.ts';
 import type { SendAllowance } from '../planner/send-allowance.ts';

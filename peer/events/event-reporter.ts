@@ -1,6 +1,6 @@
 import type { Status } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { PeerEvent } from './events.ts';
 import { TransferMeter } from './transfer-meter.ts';
 

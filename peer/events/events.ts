@@ -1,19 +1,12 @@
 import type { Path } from '../../protocols/network.ts';
 import type { BytesByKind } from '../../protocols/traffic.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import type { MemoryUse } from '../../src/system/process-memory.ts';
 
 /** Median and 99th percentile. */
 export interface Quantiles {
   readonly p50: number;
   readonly p99: number;
-}
-
-/** The memory use of a process: the resident size of all threads, and the V8 memory of the network thread. */
-export interface MemoryUse {
-  readonly rssBytes: number;
-  readonly heapUsedBytes: number;
-  /** Buffers outside the V8 heap, including the frames in the update log. */
-  readonly externalBytes: number;
 }
 
 /** A peer's use of network and memory. Counters are totals since the peer started. */

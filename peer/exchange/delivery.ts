@@ -1,9 +1,9 @@
 import type { Network } from '../../protocols/network.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { CatchUp } from '../catch-up/catch-up.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';

@@ -1,10 +1,10 @@
 import { setMaxListeners } from 'node:events';
 import type { Network } from '../../protocols/network.ts';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { whileLive } from '../membership/failure-detector.ts';
 import type { Members } from '../membership/members.ts';
 import { FeedRunner, type FeedRunnerInit } from './feed-runner.ts';

@@ -4,8 +4,8 @@ import type { Scope } from '../../protocols/updates/scope.ts';
 import { UpdateFeed } from '../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import type { Members } from '../membership/members.ts';
 import type { Inbox } from './inbox.ts';
 

@@ -1,7 +1,7 @@
 import { FORWARD_TIMEOUT_MS } from '../../protocols/forward/messages.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Members } from '../membership/members.ts';
 import type { Inbox } from './inbox.ts';
 

@@ -9,9 +9,9 @@ import {
   scopeTest,
 } from '../../protocols/updates/scope.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import { type FingerTable, sortClockwise } from '../membership/finger-table.ts';
 import type { Members } from '../membership/members.ts';
 import { FeedRunner, type FeedRunnerInit } from './feed-runner.ts';

@@ -7,9 +7,9 @@ import type { Identity } from '../../src/sum/identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { FrameTimes } from '../progress/delay-meter.ts';
 import type { ArrivedFrame } from '../replica/update-frames.ts';
 

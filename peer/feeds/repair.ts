@@ -1,9 +1,9 @@
 import type { Status } from '../../protocols/status/messages.ts';
 import { ringDistance, ringPosition, type Scope } from '../../protocols/updates/scope.ts';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { Inbox } from './inbox.ts';

@@ -7,9 +7,9 @@ import {
 } from '../../protocols/forward/messages.ts';
 import type { Channel, Network } from '../../protocols/network.ts';
 import { isOf, type PeerName } from '../../src/sum/origin.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { MovingMedian } from '../../src/support/moving-median.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import type { Exchange } from '../exchange/exchange.ts';
 import { byCapacity } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';

@@ -10,8 +10,8 @@ import {
 import type { Channel, Network } from '../../protocols/network.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import { LinkEstimate } from '../planner/link-estimate.ts';
 import { BUDGET_SHARE, LINK_SHARE } from '../planner/round-plan.ts';
 

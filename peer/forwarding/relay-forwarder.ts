@@ -8,8 +8,8 @@ import { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { Forwarder, type ForwarderInit } from './forwarder.ts';
 
 /** A subscriber that falls further behind than this turns to the publisher. It fits the memory of the smallest hosts. */

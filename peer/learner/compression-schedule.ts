@@ -1,5 +1,5 @@
 import { ALTERNATE_TO, PRUNE_FROM, REFRESHES } from '../../src/compression/schedule.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Members } from '../membership/members.ts';
 
 /** A model that starts at its target needs time to recover from pruning too, so a refresh has at least this many steps. */

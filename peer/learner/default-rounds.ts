@@ -1,7 +1,7 @@
-import { inlinePool } from '../../src/compute/job-pool.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { peerRandom } from '../../src/config/swarm-config.ts';
+import { inlinePool } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
-import { peerRandom } from '../../src/swarm-config.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
 import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';

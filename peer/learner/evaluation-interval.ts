@@ -1,4 +1,4 @@
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 
 /** An evaluation is assumed to cost about half this many steps. */
 const FIRST_INTERVAL_STEPS = 16;

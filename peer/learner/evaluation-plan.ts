@@ -1,5 +1,5 @@
-import { type Goal, merit, reaches, type Scores } from '../../src/metrics.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import { type Goal, merit, reaches, type Scores } from '../../src/config/metrics.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import { CompressionSchedule } from './compression-schedule.ts';

@@ -1,4 +1,4 @@
-import { scaleAndAddEntries } from '../../src/compute/simd/scatter.ts';
+import { scaleAndAddEntries } from '../../src/kernels/scatter.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { relativeStep, sampleEntries } from '../replica/guards/step-size.ts';
 import type { Learner } from './learner.ts';

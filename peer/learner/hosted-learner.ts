@@ -1,11 +1,11 @@
-import { inlinePool } from '../../src/compute/job-pool.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { inlinePool } from '../../src/kernels/job-pool.ts';
 import { requireRange } from '../../src/sum/fixed-point.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import { copyOfBytes } from '../../src/support/spool.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint.ts';
 import type { RoundConditions } from '../engine/round-driver.ts';
 import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';

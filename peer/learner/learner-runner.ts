@@ -1,12 +1,12 @@
 import type { Factors } from '../../protocols/variates/messages.ts';
-import type { Scores } from '../../src/metrics.ts';
+import type { Scores } from '../../src/config/metrics.ts';
+import { peerRandom } from '../../src/config/swarm-config.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
-import { peerRandom } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { readFloats } from '../checkpoint/checkpoint.ts';
 import type { SiteShare } from '../membership/site-weights.ts';
 import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';

@@ -1,7 +1,7 @@
 import type { Factors } from '../../protocols/variates/messages.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
-import type { Clock } from '../../src/support/clock.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { PartitionSync, RoundReport } from '../sync/partition-sync.ts';
 import type { CompressionSchedule } from './compression-schedule.ts';

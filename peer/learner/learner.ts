@@ -1,7 +1,7 @@
-import type { Scores } from '../../src/metrics.ts';
+import type { Scores } from '../../src/config/metrics.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { LossProbe } from '../replica/guards/loss-probe.ts';
 import type { LearnerInfo } from '../replica/replica-client.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';

@@ -1,9 +1,9 @@
-import { writeFloats } from '../../src/compute/simd/elementwise.ts';
-import { addScaled, type UnprunedIndices } from '../../src/compute/vectors.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { writeFloats } from '../../src/kernels/elementwise.ts';
+import { addScaled, type UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import { type Fingerprint, LinearHash } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { GradientCorrector } from '../sync/variates/gradient-corrector.ts';
 
 /** A copy of the shared sum, and of what a peer has added to it in private. */

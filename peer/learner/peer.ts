@@ -1,4 +1,4 @@
-import { manifestDigest } from '../../src/run-identity.ts';
+import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { requireSameRun } from '../checkpoint/saved-manifest.ts';
 import type { Engine, EngineInit } from '../engine/engine.ts';

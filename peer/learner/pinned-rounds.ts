@@ -1,7 +1,7 @@
 import { MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
+import { contributionFactor, peerRandom } from '../../src/config/swarm-config.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
-import type { Clock } from '../../src/support/clock.ts';
-import { contributionFactor, peerRandom } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
 import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';

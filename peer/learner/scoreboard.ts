@@ -1,4 +1,4 @@
-import type { Target } from '../../src/metrics.ts';
+import type { Target } from '../../src/config/metrics.ts';
 import { type Metrics, progressOf, reportedScores } from '../engine/metrics.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { ReplicaScores } from './learner-runner.ts';

@@ -1,6 +1,6 @@
-import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
-import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { drainTimeoutMs, reannounceMs } from '../engine/graceful-shutdown.ts';
 import type { Members } from '../membership/members.ts';
 

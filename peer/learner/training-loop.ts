@@ -1,4 +1,4 @@
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { FinishReason } from '../engine/completion.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { CompressionSchedule } from './compression-schedule.ts';

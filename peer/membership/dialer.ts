@@ -1,8 +1,8 @@
 import type { Network } from '../../protocols/network.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { type FailureCode, isFailure } from '../../src/support/errors.ts';
-import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { MAX_MEMBERS, type Members } from './members.ts';
 
 /** The peer with the lower name dials first. The other dials after this delay, in case only that direction works. */

@@ -1,6 +1,6 @@
 import { ringDistance, ringPosition } from '../../protocols/updates/scope.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Members } from './members.ts';
 
 /**

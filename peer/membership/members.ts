@@ -1,10 +1,10 @@
 import { statusMaxIntervalMs } from '../../protocols/status/constants.ts';
 import type { Status } from '../../protocols/status/messages.ts';
 import { ringPosition } from '../../protocols/updates/scope.ts';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { FailureDetector, MAX_CHECK_GAP_MS, STALLED_AFTER_MS } from './failure-detector.ts';
 import { contributes, isAwaited, isCurrentStatus, type Member, type MemberChange, pastWith } from './member.ts';
 import { UnmetPeers } from './unmet-peers.ts';

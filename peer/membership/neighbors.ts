@@ -1,7 +1,7 @@
 import type { Network } from '../../protocols/network.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { type Rate, RateLimit } from '../../src/support/rate-limit.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Dialer } from './dialer.ts';
 import type { FingerTable } from './finger-table.ts';
 import type { Members } from './members.ts';

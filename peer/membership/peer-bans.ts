@@ -1,6 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { type Rate, RateLimit } from '../../src/support/rate-limit.ts';
+import type { Clock } from '../../src/system/clock.ts';
 
 /** Tolerated rate of invalid messages per peer. Random corruption happens, but far less often than this. */
 const VIOLATION_RATE: Rate = { perSecond: 1 / 3600, burst: 8 };

@@ -1,6 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { startupTimeoutMs } from './bootstrap.ts';
 import type { Members } from './members.ts';
 

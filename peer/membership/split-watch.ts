@@ -1,8 +1,8 @@
 import type { Network } from '../../protocols/network.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { formatQuantity } from '../../src/support/format.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import { SILENT_AFTER_MS } from './failure-detector.ts';
 import { contributes, type Member } from './member.ts';

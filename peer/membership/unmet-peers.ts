@@ -1,6 +1,6 @@
 import type { Status } from '../../protocols/status/messages.ts';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
 
 /** The latest status message from a peer that has not completed the handshake. */
 export interface HeldStatus {

@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/support/clock.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { ROUND_OVERHEAD_BYTES } from './round-plan.ts';
 
 /** The initial rate limit in bytes per second, which is a quarter of a 1 Mbit/s uplink. */

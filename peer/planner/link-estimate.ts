@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/support/clock.ts';
 import type { Notifier } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { LateDeliveries } from './late-deliveries.ts';
 import { LinkDelay } from './link-delay.ts';
 

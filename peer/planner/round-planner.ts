@@ -1,8 +1,8 @@
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { Limit } from '../events/events.ts';
 import type { Inbox } from '../feeds/inbox.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/support/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { BUDGET_SHARE } from './round-plan.ts';
 
 /** A peer still counts as catching up this long after it was last seen behind, as it may briefly close its feeds. */

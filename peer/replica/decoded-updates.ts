@@ -4,7 +4,7 @@ import type { SliceContext } from '../../src/codecs/slices.ts';
 import { narrowed, sliceContextOf } from '../../src/codecs/slices.ts';
 import type { EncodedDelta } from '../../src/codecs/update-codec.ts';
 import { decodeInSlice, updateCodecById } from '../../src/codecs/update-codecs.ts';
-import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';

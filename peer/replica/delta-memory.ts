@@ -1,5 +1,5 @@
-import type { JobPool } from '../../src/compute/job-pool.ts';
-import { widthOf } from '../../src/compute/job-pool.ts';
+import type { JobPool } from '../../src/kernels/job-pool.ts';
+import { widthOf } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 
 /** A smaller delta costs the garbage collector less than it would to track. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Job, JobPool } from '../../src/compute/job-pool.ts';
-import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
+import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
+import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { chunksOf } from '../../src/sum/delta.ts';
 import type { Spool } from '../../src/support/spool.ts';
 import { MAX_MAPPED_VIEW, piecesOf } from '../../src/support/spool.ts';

@@ -5,7 +5,7 @@ import {
   type SnapshotContext,
 } from '../../protocols/snapshot/block-snapshot.ts';
 import { invalidSnapshot } from '../../protocols/snapshot/byte-planes.ts';
-import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
 import { chunksOf } from '../../src/sum/delta.ts';
 import {
   addFingerprints,

@@ -1,8 +1,8 @@
-import type { JobPool } from '../../src/compute/job-pool.ts';
-import { allocateFloats, inlinePool } from '../../src/compute/job-pool.ts';
-import { writeFloats } from '../../src/compute/simd/elementwise.ts';
-import { adviseHugePages } from '../../src/compute/simd/workspace.ts';
-import { addScaled } from '../../src/compute/vectors.ts';
+import { writeFloats } from '../../src/kernels/elementwise.ts';
+import { addScaled } from '../../src/kernels/float-vectors.ts';
+import type { JobPool } from '../../src/kernels/job-pool.ts';
+import { allocateFloats, inlinePool } from '../../src/kernels/job-pool.ts';
+import { adviseHugePages } from '../../src/kernels/workspace.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { AddedDelta } from '../../src/sum/replicated-sum.ts';

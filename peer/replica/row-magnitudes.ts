@@ -1,5 +1,5 @@
 import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
-import { addDenseRowMagnitudes, addRowMagnitudes } from '../../src/compute/simd/vectors.ts';
+import { addDenseRowMagnitudes, addRowMagnitudes } from '../../src/kernels/vectors.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 
 /** A range of the model, viewed as rows of equal length. */

@@ -1,5 +1,5 @@
 import { extentOf } from '../../src/codecs/gaps.ts';
-import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
 import { Carries } from '../../src/sum/carries.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { addInUnits, intersects } from '../../src/sum/delta.ts';

@@ -1,4 +1,4 @@
-import type { ExchangeConfig } from '../../src/swarm-config.ts';
+import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
 import { SKEWED_LABELS } from '../replica/shard-conflict.ts';
 
 /** With IID shards and up to this many peers, the residual alone does at least as well as the recent steps. */

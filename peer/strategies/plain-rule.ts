@@ -1,4 +1,4 @@
-import { addScaled, lookAhead } from '../../src/compute/vectors.ts';
+import { addScaled, lookAhead } from '../../src/kernels/float-vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { areFinite, diverged } from '../../src/sum/fixed-point.ts';
 import type { Replica } from '../replica/replica.ts';

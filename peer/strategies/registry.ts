@@ -1,5 +1,5 @@
+import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
-import type { ExchangeConfig } from '../../src/swarm-config.ts';
 import { adaptive } from './adaptive.ts';
 import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';

@@ -1,5 +1,5 @@
+import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import type { ExchangeConfig, SwarmConfig } from '../../src/swarm-config.ts';
 import type { Members } from '../membership/members.ts';
 import type { ExchangeSetting } from '../planner/round-planner.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';

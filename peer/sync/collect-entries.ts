@@ -1,7 +1,7 @@
-import type { Job, JobPool } from '../../src/compute/job-pool.ts';
-import { roundTo } from '../../src/compute/simd/elementwise.ts';
-import { scaleAndAddEntries } from '../../src/compute/simd/scatter.ts';
-import { allocate, withWorkspace } from '../../src/compute/simd/workspace.ts';
+import { roundTo } from '../../src/kernels/elementwise.ts';
+import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
+import { scaleAndAddEntries } from '../../src/kernels/scatter.ts';
+import { allocate, withWorkspace } from '../../src/kernels/workspace.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';

@@ -1,7 +1,7 @@
 import { MAX_RATE } from '../../src/codecs/rate-encoder.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { partitionRange, type Range } from '../../src/sum/delta.ts';
 import { Notifier, waitUntil } from '../../src/support/notifier.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { BackgroundWork } from '../engine/round-driver.ts';
 

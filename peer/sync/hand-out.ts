@@ -1,9 +1,9 @@
-import type { Job } from '../../src/compute/job-pool.ts';
-import { roundTo, toCorrection } from '../../src/compute/simd/elementwise.ts';
-import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
-import type { WeightParts } from '../../src/compute/simd/vectors.ts';
-import { nextWeights } from '../../src/compute/simd/vectors.ts';
-import { addScaled } from '../../src/compute/vectors.ts';
+import { roundTo, toCorrection } from '../../src/kernels/elementwise.ts';
+import { addScaled } from '../../src/kernels/float-vectors.ts';
+import type { Job } from '../../src/kernels/job-pool.ts';
+import { releasePages } from '../../src/kernels/mapped-memory.ts';
+import type { WeightParts } from '../../src/kernels/vectors.ts';
+import { nextWeights } from '../../src/kernels/vectors.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 
 /** The client's memory for the next weights. */

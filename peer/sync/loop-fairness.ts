@@ -1,5 +1,5 @@
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { lerp } from '../../src/support/lerp.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { Member } from '../membership/member.ts';

@@ -11,12 +11,12 @@ import {
 import type { SliceContext } from '../../src/codecs/slices.ts';
 import { inModel, narrowed, sliceContextOf } from '../../src/codecs/slices.ts';
 import type { CodecContext } from '../../src/codecs/update-codec.ts';
-import type { Job, JobPool } from '../../src/compute/job-pool.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange, type Range } from '../../src/sum/delta.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import type { Random } from '../../src/support/random.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { ReplicaHost } from '../replica/replica-host.ts';
 import type { ResidualAge } from '../replica/residual-age.ts';
 import { ResidualSelector } from '../replica/residual-selector.ts';

@@ -1,5 +1,5 @@
 import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
-import { findNonzero, shiftEntries } from '../../src/compute/simd/vectors.ts';
+import { findNonzero, shiftEntries } from '../../src/kernels/vectors.ts';
 import { chunksOf, intersects, type Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
 import type { LeasedDelta } from '../replica/delta-memory.ts';

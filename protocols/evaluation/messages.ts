@@ -1,6 +1,6 @@
 import * as z from 'zod';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { MAX_GOSSIP_BYTES } from '../network.ts';
 import { countField, decodeTuple, hexField, listField, originField, vectorField } from '../tuples.ts';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, MAX_COUNT, vectorField } from '../tuples.ts';
 import { MAX_INCARNATIONS } from '../updates/constants.ts';

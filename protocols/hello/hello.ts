@@ -1,8 +1,8 @@
-import type { ManifestSection } from '../../src/run-identity.ts';
+import type { ManifestSection } from '../../src/config/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { RateLimit } from '../../src/support/rate-limit.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Network } from '../network.ts';
 import { HELLO_MAX_BYTES, HELLO_PROTOCOL, HELLO_RATE, HELLO_TIMEOUT_MS } from './constants.ts';
 import { decodeHello, differingSections, encodeHello, type Greeting, OWN_VERSION } from './messages.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { type ManifestSection, manifestSections } from '../../src/run-identity.ts';
+import { type ManifestSection, manifestSections } from '../../src/config/run-identity.ts';
 import { VERSION } from '../../src/version.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { decodeTuple, hexField } from '../tuples.ts';

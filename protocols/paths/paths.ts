@@ -1,7 +1,7 @@
 import * as z from 'zod';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { withStallTimeout } from '../download.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { type Network, type Path, paths, streamClosed } from '../network.ts';

@@ -1,4 +1,4 @@
-import { addTo } from '../../src/compute/simd/elementwise.ts';
+import { addTo } from '../../src/kernels/elementwise.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Contribution } from './messages.ts';

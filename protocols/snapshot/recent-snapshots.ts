@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { OriginKey } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { KEEP_SNAPSHOT_MS, KEPT_SNAPSHOTS, SHARE_SNAPSHOT_MS } from './constants.ts';
 
 /** An encoded snapshot and its version vector, captured at the same instant. */

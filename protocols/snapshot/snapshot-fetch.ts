@@ -1,6 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { DownloadComponents } from '../download.ts';
 import { Download, violation, withRetries, withStallTimeout } from '../download.ts';
 import { type Channel, type Network, streamClosed } from '../network.ts';

@@ -1,6 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { withStallTimeout } from '../download.ts';
 import type { Channel, Network } from '../network.ts';
 import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';

@@ -1,5 +1,5 @@
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { Rate } from '../../src/support/rate-limit.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
 
 /** Returns a run's gossip topic. The manifest digest separates runs that share a network. */
 export const statusTopic = (manifestDigest: string): string => `/murmuration/status/1/${manifestDigest.slice(0, 16)}`;

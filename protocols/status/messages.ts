@@ -1,6 +1,6 @@
 import * as z from 'zod';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField, MAX_COUNT, peerNameField, vectorField } from '../tuples.ts';
 import {

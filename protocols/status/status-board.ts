@@ -1,7 +1,7 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { RateLimit } from '../../src/support/rate-limit.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Network } from '../network.ts';
 import { ringPosition } from '../updates/scope.ts';
 import {

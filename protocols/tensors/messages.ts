@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField, listField } from '../tuples.ts';
 

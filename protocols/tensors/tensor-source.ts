@@ -1,7 +1,7 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { withStallTimeout } from '../download.ts';
 import type { Channel, Network } from '../network.ts';
 import { PIECE_BYTES } from '../snapshot/constants.ts';

@@ -1,6 +1,6 @@
 import type { UpdateLog } from '../../src/sum/update-log.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import {
   BATCH_FREE_ORIGINS,
   BATCH_INTERVAL_MS,

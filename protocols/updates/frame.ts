@@ -1,11 +1,11 @@
 import { sliceContextOf } from '../../src/codecs/slices.ts';
 import { decodeInSlice } from '../../src/codecs/update-codecs.ts';
+import { MAX_PARTITIONS } from '../../src/config/swarm-config.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { isMagnitude } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { MAX_PARTITIONS } from '../../src/swarm-config.ts';
 import { packTuple, unpackTuple } from '../flat-tuple.ts';
 import { MAX_TENSORS } from '../tensors/messages.ts';
 import { MAX_COUNT } from '../tuples.ts';

@@ -1,7 +1,7 @@
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { sameBits } from '../../src/support/bytes.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
 import { type DecodedUpdate, FrameReader, type UpdateReader } from './update-reader.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import { batchesOf } from '../../src/support/batches.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Channel, Network } from '../network.ts';
 import {
   CLOSE_TIMEOUT_MS,

@@ -2,9 +2,9 @@ import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Channel, Network } from '../network.ts';
 import { BatchTimer } from './batch-timer.ts';
 import {

@@ -1,7 +1,7 @@
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
-import type { Point } from '../report/curves.ts';
-import { sum } from '../report/over-peers.ts';
-import { spread } from '../summary/summary.ts';
+import type { Point } from '../results/report/curves.ts';
+import { sum } from '../results/report/over-peers.ts';
+import { spread } from '../results/summary/summary.ts';
 import type { Crossing } from './comparison.ts';
 
 /** A mean score within this many standard errors of the target may be on either side of it. */

@@ -1,7 +1,7 @@
 import { formatBytes, formatCount, formatList, formatSeconds } from '../../src/support/format.ts';
-import { formatLogged } from '../summary/logged-values.ts';
-import { rangeText } from '../summary/simulation-lines.ts';
-import { isRoutine } from '../summary/warning-lines.ts';
+import { formatLogged } from '../results/summary/logged-values.ts';
+import { rangeText } from '../results/summary/simulation-lines.ts';
+import { isRoutine } from '../results/summary/warning-lines.ts';
 import type { Comparison } from './comparison.ts';
 import { contrast, type SpeedUp, type SpeedUpRange, speedUpOf, speedUpRangeOf } from './contrast.ts';
 import { countsCompleteRuns } from './lengths.ts';

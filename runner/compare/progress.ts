@@ -1,6 +1,6 @@
 import { formatBytes, formatList, formatSeconds } from '../../src/support/format.ts';
-import type { ProgressOutput } from '../sinks/live-view.ts';
-import { formatLogged } from '../summary/logged-values.ts';
+import type { ProgressOutput } from '../results/sinks/live-view.ts';
+import { formatLogged } from '../results/summary/logged-values.ts';
 
 /** Prints one line per finished run, with an estimate of the remaining time. */
 export class Progress {

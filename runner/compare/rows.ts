@@ -1,5 +1,5 @@
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
-import type { Point } from '../report/curves.ts';
+import type { Point } from '../results/report/curves.ts';
 import type { Comparison, MeasuredSystem, ReplicaResult, Run, Trial } from './comparison.ts';
 import { NOISE_DEVIATIONS, shortfallOf } from './crossing.ts';
 import { type Estimate, trimmedMean } from './trimmed-mean.ts';

@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { canonicalJson } from '../../src/run-identity.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
+import { canonicalJson } from '../../src/config/run-identity.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import { BUILD } from '../../src/version.ts';
-import { jsonIn } from '../logs/read-log.ts';
+import { jsonIn } from '../results/logs/read-log.ts';
 
 /** It marks a run's folder as finished. */
 const RECORD_FILE = 'compared.json';

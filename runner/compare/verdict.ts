@@ -1,5 +1,5 @@
 import { formatList, formatSeconds } from '../../src/support/format.ts';
-import { goalText } from '../summary/logged-values.ts';
+import { goalText } from '../results/summary/logged-values.ts';
 import { commandWith } from './command-line.ts';
 import type { Comparison, Doubt } from './comparison.ts';
 import { type Contrast, contrast, type SpeedUpRange, speedUpOf, speedUpRangeOf } from './contrast.ts';

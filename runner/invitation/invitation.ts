@@ -3,12 +3,12 @@ import * as z from 'zod';
 import { packTuple } from '../../protocols/flat-tuple.ts';
 import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import { decodeTuple, hexField, listField } from '../../protocols/tuples.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 
 /** Everything that a peer needs in order to find a run and be admitted to it. It is as secret as the key. */
 export interface Invitation {

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { statsOf } from './file-stamps.ts';
 import { LineSplitter } from './line-splitter.ts';
-import { MAX_LINE_BYTES } from './peer-process.ts';
+import { MAX_LINE_BYTES } from './supervised-peer.ts';
 
 const CHUNK_BYTES = 1 << 20;
 

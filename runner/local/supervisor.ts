@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { RESTARTS_VARIABLE, STARTING_VARIABLE } from '../../peer/machine/supervision.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
-import type { RunnerEvent } from '../sinks/event-sink.ts';
-import type { ProcessEnd } from '../sinks/run-metrics.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
+import { RESTARTS_VARIABLE, STARTING_VARIABLE } from '../../src/system/supervision.ts';
+import type { RunnerEvent } from '../results/sinks/event-sink.ts';
+import type { ProcessEnd } from '../results/sinks/run-metrics.ts';
 
 export interface SupervisedProcess<Exit = ProcessEnd> {
   readonly pid: number | undefined;

@@ -1,14 +1,14 @@
 import { resolve } from 'node:path';
 import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
-import { PeriodicTasks } from '../../src/support/periodic-tasks.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { parseEvent } from '../local/event-schema.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { freePort } from '../local/free-port.ts';
 import type { RunFolder } from '../local/run-folder.ts';
 import { Supervisor } from '../local/supervisor.ts';
-import { AppendedLog } from '../sinks/appended-log.ts';
-import type { RunnerEvent } from '../sinks/event-sink.ts';
+import { AppendedLog } from '../results/sinks/appended-log.ts';
+import type { RunnerEvent } from '../results/sinks/event-sink.ts';
 import { type Copy, startCopy } from './copy.ts';
 import { copyEnvironments } from './copy-environments.ts';
 import type { ScriptComponents, ScriptRun } from './script-run.ts';

@@ -1,7 +1,7 @@
 import { formatList } from '../../src/support/format.ts';
-import type { PeerEnding } from '../summary/endings.ts';
-import { exitText } from '../summary/final-lines.ts';
-import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
+import type { PeerEnding } from '../results/summary/endings.ts';
+import { exitText } from '../results/summary/final-lines.ts';
+import type { OwnLoopSummary } from '../results/summary/own-loop-summary.ts';
 import type { EndedCopy } from './script-run.ts';
 
 /** Explains why a run of a script failed. Returns null if every copy succeeded and all hold the same weights. */

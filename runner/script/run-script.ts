@@ -1,10 +1,10 @@
 import type { LoggedTarget, ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
-import type { MergedLogs } from '../logs/merge-logs.ts';
-import { ownLoopIn } from '../logs/own-loop-logs.ts';
-import { readLog } from '../logs/read-log.ts';
-import type { ReportedOwnLoop } from '../report-own-loop.ts';
-import type { RunMetrics } from '../sinks/run-metrics.ts';
+import type { MergedLogs } from '../results/logs/merge-logs.ts';
+import { ownLoopIn } from '../results/logs/own-loop-logs.ts';
+import { readLog } from '../results/logs/read-log.ts';
+import type { ReportedOwnLoop } from '../results/report-own-loop.ts';
+import type { RunMetrics } from '../results/sinks/run-metrics.ts';
 import { execCopies } from './exec-copies.ts';
 import { execProblem } from './exec-problem.ts';
 import type { ScriptComponents, ScriptRun } from './script-run.ts';
@@ -41,7 +41,7 @@ export async function reportScript(
   target: LoggedTarget | null,
 ): Promise<ReportedScript> {
   // Imported lazily, because the charting library is slow to load.
-  const { writeOwnLoopResults } = await import('../report-own-loop.ts');
+  const { writeOwnLoopResults } = await import('../results/report-own-loop.ts');
   const logged = ownLoopIn([await readLog(folder.file('events.jsonl'))]);
   const reported = await writeOwnLoopResults(folder, logged, target, simulation);
   return {

@@ -2,13 +2,13 @@ import { readdir, rm } from 'node:fs/promises';
 import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { runNameOf } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { RunFolder, safeFolderName } from '../local/run-folder.ts';
-import type { Point } from '../report/curves.ts';
-import type { RunEvent } from '../sinks/event-sink.ts';
-import type { ProcessEnd } from '../sinks/run-metrics.ts';
-import { exitText } from '../summary/final-lines.ts';
-import type { SimulatedSetup } from '../summary/simulation-lines.ts';
+import type { Point } from '../results/report/curves.ts';
+import type { RunEvent } from '../results/sinks/event-sink.ts';
+import type { ProcessEnd } from '../results/sinks/run-metrics.ts';
+import { exitText } from '../results/summary/final-lines.ts';
+import type { SimulatedSetup } from '../results/summary/simulation-lines.ts';
 import type { TextOutput } from './prefix-lines.ts';
 
 /** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */

@@ -7,8 +7,8 @@ import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { Activity } from '../../peer/sidecar/sidecar.ts';
 import type { CompressedReplica } from '../../peer/sidecar/syncing/loop-compression.ts';
 import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { formatBytes, formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
+import type { Clock } from '../../src/system/clock.ts';
 
 /** The first progress line comes early, so that the user sees the exchange work. The others must not flood the log. */
 const FIRST_PROGRESS_MS = 10_000;

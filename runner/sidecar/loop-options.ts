@@ -7,9 +7,9 @@ import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../../protocols/tr
 import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { type CompressionPlan, compressionOptionsSchema, planCompression } from '../../src/compression/named/plan.ts';
+import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/config/swarm-config.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { knownGreaterIsBetter } from '../../src/support/score-names.ts';
-import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/swarm-config.ts';
 import { type Invitation, redactInvitations } from '../invitation/invitation.ts';
 import { FIRST_PORT, launchedPlace, launchedRanks } from '../launcher-environment.ts';
 import { type Environment, expandHome, unknownVariables, variableIn } from './environment.ts';

@@ -1,10 +1,10 @@
 /** The child process with which the Python client saves and loads `.mur` files. See README.md. */
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { pipeline } from 'node:stream/promises';
-import { openNamedModelFile, writeNamedModelFile } from '../../peer/machine/named-model-file.ts';
 import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
 import { headerSchema } from '../../src/formats/mur/named/header.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { openNamedModelFile, writeNamedModelFile } from '../../src/system/named-model-file.ts';
 
 async function save(path: string): Promise<void> {
   const input = new ByteStream(process.stdin);

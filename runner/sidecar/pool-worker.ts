@@ -1,6 +1,5 @@
 /** A thread of the sidecar's pool. It imports no schemas, which would take 6 MB in each thread. */
 
-import { serveJobs } from '../../peer/machine/thread-pool.ts';
 import { decodeJob } from '../../peer/replica/decoded-updates.ts';
 import { digestJob } from '../../peer/replica/region.ts';
 import { hashJob } from '../../peer/replica/replica-snapshots.ts';
@@ -10,8 +9,9 @@ import { collectJob } from '../../peer/sync/collect-entries.ts';
 import { handOutJob } from '../../peer/sync/hand-out.ts';
 import { accumulateJob } from '../../peer/sync/rule/accumulate-job.ts';
 import { encodeJob } from '../../peer/sync/update-encoder.ts';
-import { useSmallPages } from '../../src/compute/simd/workspace.ts';
-import '../../src/support/polyfill.ts';
+import { useSmallPages } from '../../src/kernels/workspace.ts';
+import { serveJobs } from '../../src/system/thread-pool.ts';
+import '../../src/system/polyfill.ts';
 import { parentPort } from 'node:worker_threads';
 
 useSmallPages();

@@ -1,6 +1,6 @@
-import type { Clock } from '../../src/support/clock.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Timeout } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Session } from './session.ts';
 
 /** The failed task may still hold the replica's lock. This is long enough for a checkpoint of the largest model. */

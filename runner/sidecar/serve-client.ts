@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { allowHeadroom, tuneGarbageCollection, useStartupFlags } from './garbage-collection.ts';
 import { LoopLog } from './loop-log.ts';
 import { departureSchema, HEARTBEAT, HEARTBEAT_MS, parseRequest } from './messages.ts';

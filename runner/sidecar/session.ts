@@ -4,7 +4,7 @@ import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
-import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
+import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import type { LoopLog } from './loop-log.ts';

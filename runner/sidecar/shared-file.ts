@@ -1,9 +1,9 @@
 import { closeSync, fstatSync, openSync, readSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { temporaryFileError } from '../../peer/machine/temporary-file-error.ts';
-import type { JobPool } from '../../src/compute/job-pool.ts';
-import { inlinePool } from '../../src/compute/job-pool.ts';
-import { mapFile, releasePages } from '../../src/compute/simd/mapped-memory.ts';
+import type { JobPool } from '../../src/kernels/job-pool.ts';
+import { inlinePool } from '../../src/kernels/job-pool.ts';
+import { mapFile, releasePages } from '../../src/kernels/mapped-memory.ts';
+import { temporaryFileError } from '../../src/system/temporary-file-error.ts';
 
 const WORD_BYTES = Float32Array.BYTES_PER_ELEMENT;
 

@@ -1,8 +1,8 @@
 import { extname } from 'node:path';
-import { startThreadPool } from '../../peer/machine/thread-pool.ts';
-import { usableCores } from '../../peer/machine/usable-cores.ts';
-import type { JobPool } from '../../src/compute/job-pool.ts';
+import type { JobPool } from '../../src/kernels/job-pool.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { startThreadPool } from '../../src/system/thread-pool.ts';
+import { usableCores } from '../../src/system/usable-cores.ts';
 import { type Environment, variableIn } from './environment.ts';
 
 /** The loop needs a core, and the sidecar's main thread a part of one. */

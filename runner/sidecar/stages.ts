@@ -1,8 +1,8 @@
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { entryCountOf } from '../../peer/sync/collect-entries.ts';
-import { releasePages } from '../../src/compute/simd/mapped-memory.ts';
-import { sliceOf } from '../../src/compute/simd/workspace.ts';
+import { releasePages } from '../../src/kernels/mapped-memory.ts';
+import { sliceOf } from '../../src/kernels/workspace.ts';
 import type { RequestOf } from './messages.ts';
 import { SharedFile } from './shared-file.ts';
 

@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { temporaryFileError } from '../../peer/machine/temporary-file-error.ts';
-import type { JobPool } from '../../src/compute/job-pool.ts';
-import { sliceOf } from '../../src/compute/simd/workspace.ts';
+import type { JobPool } from '../../src/kernels/job-pool.ts';
+import { sliceOf } from '../../src/kernels/workspace.ts';
+import { temporaryFileError } from '../../src/system/temporary-file-error.ts';
 import { BUFFER_SLOTS } from './messages.ts';
 import { SharedFile } from './shared-file.ts';
 

@@ -5,8 +5,8 @@ import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../peer/strategies/strategy.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import { referenceCosts } from '../sidecar/estimate-loop.ts';
 import type { CodingTime, SyncActivity } from './coding-time.ts';
 

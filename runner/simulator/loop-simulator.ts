@@ -6,10 +6,10 @@ import type { LinkSettings, Links } from '../../protocols/transports/simulated/l
 import type { Trace } from '../../protocols/transports/simulated/trace.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { sleep } from '../../src/support/clock.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import type { Random } from '../../src/support/random.ts';
-import type { VirtualClock } from '../../src/support/virtual-clock.ts';
+import { sleep } from '../../src/system/clock.ts';
+import type { VirtualClock } from '../../src/system/virtual-clock.ts';
 
 /** A sidecar takes a new origin only when it has to abandon its history. */
 const ORIGINS_PER_SIDECAR = 1000n;

@@ -1,7 +1,7 @@
 import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { Trace } from '../../protocols/transports/simulated/trace.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { type Fault, type FaultTarget, inject } from './faults.ts';
 
 export interface FaultPlan {

@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path';
-import type { Disk } from '../../src/support/disk.ts';
 import { joinPieces } from '../../src/support/spool.ts';
+import type { Disk } from '../../src/system/disk.ts';
 
 /** Returns a disk whose files are in memory, by path. While `isWritable` is false, writes are lost without an error. */
 export function virtualDisk(files: Map<string, Uint8Array>, isWritable = () => true): Disk {

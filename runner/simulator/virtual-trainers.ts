@@ -3,8 +3,8 @@ import type { LearnerCall, SendCall } from '../../peer/learner/learner-calls.ts'
 import { answerCall } from '../../peer/learner/learner-calls.ts';
 import type { StepsRequest } from '../../peer/learner/learner-runner.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
-import type { Clock } from '../../src/support/clock.ts';
-import { sleep } from '../../src/support/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import { sleep } from '../../src/system/clock.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 
 /**

@@ -2,7 +2,7 @@ import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { MurmurError } from '../../src/support/errors.ts';
 import { FileTail } from '../local/file-tail.ts';
-import { jsonIn } from '../logs/read-log.ts';
+import { jsonIn } from '../results/logs/read-log.ts';
 import { type Entry, entrySchema, type ReadyHost } from './agent/protocol.ts';
 import type { Frame } from './frames.ts';
 import { followScript, type HostRequest } from './host-scripts.ts';

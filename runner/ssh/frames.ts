@@ -6,7 +6,7 @@
  * skips its input up to a line that holds the tag, runs, and sends `exit` with its status. Its standard error arrives
  * as `error` frames.
  */
-import { MAX_LINE_BYTES } from '../local/peer-process.ts';
+import { MAX_LINE_BYTES } from '../local/supervised-peer.ts';
 import { oneLine } from './shell-words.ts';
 
 export interface Frame {

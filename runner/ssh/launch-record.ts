@@ -2,11 +2,11 @@ import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'n
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { configError } from '../../src/support/errors.ts';
-import { MAX_PEERS } from '../../src/swarm-config.ts';
 import { namesIn, statsOf } from '../local/file-stamps.ts';
 import { isOtherProcess } from '../local/folder-lock.ts';
-import { jsonIn } from '../logs/read-log.ts';
+import { jsonIn } from '../results/logs/read-log.ts';
 
 export const RECORD_FILE = 'launch.json';
 export const RECORD_VERSION = 1;

@@ -6,7 +6,7 @@ import { formatCount } from '../../src/support/format.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { peerEventSchema } from '../local/event-schema.ts';
-import { type PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
+import { type PeerMetrics, RunMetrics } from '../results/sinks/run-metrics.ts';
 import { readManifest } from '../trainer/manifest-file.ts';
 import { CLEAN_CODES, type Entry } from './agent/protocol.ts';
 import { ConnectionWatch } from './connection-watch.ts';

@@ -5,7 +5,7 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import { peerEventSchema } from '../local/event-schema.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { LineFile } from '../local/line-file.ts';
-import { jsonIn } from '../logs/read-log.ts';
+import { jsonIn } from '../results/logs/read-log.ts';
 import { entrySchema, FILES } from './agent/protocol.ts';
 import type { LaunchedRun } from './launched-run.ts';
 

@@ -1,7 +1,7 @@
 /** Decides which files of a host's folder are results, and where they belong on the launcher. */
 import { join } from 'node:path';
 import { START_FILE } from '../../scenarios/manifest.ts';
-import { DRAFT_PREFIX } from '../../src/support/disk.ts';
+import { DRAFT_PREFIX } from '../../src/system/disk.ts';
 import { FILES, isRelativePath, type Job } from './agent/protocol.ts';
 
 const OWN_FILE = /^([\da-f]{12}\.journal|events-\d+\.jsonl)$/;

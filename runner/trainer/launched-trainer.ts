@@ -1,6 +1,6 @@
 import { basename, posix, relative, sep } from 'node:path';
 import { START_FILE } from '../../scenarios/manifest.ts';
-import { withStoredNames } from '../../src/former-names.ts';
+import { withStoredNames } from '../../src/config/former-names.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
 import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import type { Manifest } from '../../trainer/manifest.ts';

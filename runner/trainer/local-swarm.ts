@@ -2,14 +2,14 @@ import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import type { MurmurError } from '../../src/support/errors.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { freePort } from '../local/free-port.ts';
-import { affectsAllPeers, exitError, type PeerExit, startPeerProcess } from '../local/peer-process.ts';
 import type { PeerCommand } from '../local/prepared-process.ts';
+import { affectsAllPeers, exitError, type PeerExit, startPeerProcess } from '../local/supervised-peer.ts';
 import { type Attempt, type StopStep, type SupervisedProcess, Supervisor, type Workload } from '../local/supervisor.ts';
-import type { RunEvent } from '../sinks/event-sink.ts';
+import type { RunEvent } from '../results/sinks/event-sink.ts';
 import { RunDeadline } from './run-deadline.ts';
 
 /** The time to acknowledge a stop request, which may require finishing a round. It grows with the number of processes. */

@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { check } from '../../scenarios/check.ts';
-import { withCurrentNames } from '../../src/former-names.ts';
+import { withCurrentNames } from '../../src/config/former-names.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { requireKnownParts, requirePrunable } from '../../trainer/learner/check-manifest.ts';

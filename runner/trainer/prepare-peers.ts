@@ -12,8 +12,8 @@ import type { Manifest } from '../../trainer/manifest.ts';
 import { allowedPeers } from '../allowed-peers.ts';
 import { FIRST_PORT, launchedPlace, launchedRanks, localPlace, threadsOfProcess } from '../launcher-environment.ts';
 import { showDownloads } from '../local/download-bar.ts';
+import type { ProgressOutput } from '../results/sinks/live-view.ts';
 import { readRunKey } from '../run-key.ts';
-import type { ProgressOutput } from '../sinks/live-view.ts';
 import { readManifest } from './manifest-file.ts';
 
 /** The settings of one peer process. `PeerOptions` in api/peer.ts documents them. */
@@ -83,7 +83,7 @@ async function run(
   const local = localPlace(process.env);
   setTensorFlowEnvironment(settings.localRank ?? local.localRank, settings.localSize ?? local.localSize ?? 1);
   // Imported lazily, because libp2p and TensorFlow.js are slow to load.
-  const { runPeers } = await import('../../trainer/learner/run-peers.ts');
+  const { runPeers } = await import('./run-peers.ts');
   const shards = settings.shards ?? [null];
   const converged = new Set<PeerName>();
   const reports: PeerReport[] = [];

@@ -1,5 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 
 /**

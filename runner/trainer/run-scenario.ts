@@ -5,24 +5,24 @@ import { ignoredSimulationWarning } from '../../scenarios/ignored-settings.ts';
 import { manifestOf, peersCounted, requireData, START_FILE } from '../../scenarios/manifest.ts';
 import { machinesOf, START_MS } from '../../scenarios/simulation.ts';
 import { startFileOf } from '../../scenarios/start.ts';
-import { withStoredNames } from '../../src/former-names.ts';
-import { manifestDigest } from '../../src/run-identity.ts';
-import type { Clock } from '../../src/support/clock.ts';
+import { withStoredNames } from '../../src/config/former-names.ts';
+import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
-import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
 import { requireHostMemory } from '../../trainer/machine/memory-needs.ts';
 import { type Manifest, resolveManifestPaths } from '../../trainer/manifest.ts';
 import { showDownloads } from '../local/download-bar.ts';
 import type { PeerCommand } from '../local/prepared-process.ts';
 import { folderName, RunFolder } from '../local/run-folder.ts';
-import { tensorBoardFile } from '../report/tensorboard.ts';
-import type { RunEvent } from '../sinks/event-sink.ts';
-import { LiveView, type ProgressOutput } from '../sinks/live-view.ts';
-import { RunMetrics } from '../sinks/run-metrics.ts';
-import { runSinks } from '../sinks/sinks.ts';
-import { type Summary, summarize } from '../summary/summary.ts';
+import { tensorBoardFile } from '../results/report/tensorboard.ts';
+import type { RunEvent } from '../results/sinks/event-sink.ts';
+import { LiveView, type ProgressOutput } from '../results/sinks/live-view.ts';
+import { RunMetrics } from '../results/sinks/run-metrics.ts';
+import { runSinks } from '../results/sinks/sinks.ts';
+import { type Summary, summarize } from '../results/summary/summary.ts';
 import { type PeerPlace, runSwarm, type SwarmEnding } from './local-swarm.ts';
 import type { SimulatedSwarmComponents } from './simulator/simulate-swarm.ts';
 import type { TrainerThreadPool } from './simulator/thread-pool.ts';
@@ -104,7 +104,7 @@ export async function runScenario(
   const control = ending.kind === 'finished' ? await runControl(components, state, summary, folder, paths) : null;
   const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
   // Imported after the run, because the charting library would delay the peers' start.
-  const { renderReport } = await import('../report/report.ts');
+  const { renderReport } = await import('../results/report/report.ts');
   const reportFile = await folder.tryWrite(
     'report.html',
     renderReport({ manifest, metrics, summary, control: controlSummary, startedAtMs }),

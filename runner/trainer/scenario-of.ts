@@ -3,8 +3,8 @@ import type { Scenario, ScenarioDefinition } from '../../scenarios/define-scenar
 import { withEpochsAsSamples } from '../../scenarios/epochs.ts';
 import { loadScenario } from '../../scenarios/load.ts';
 import { applyOverrides, type Override, parseOverride } from '../../scenarios/overrides.ts';
+import { resolveScenarioForData } from '../../scenarios/resolve-for-data.ts';
 import { hasCommand } from '../../scenarios/script-scenario.ts';
-import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** The fields that have a flag of their own. These take precedence over the scenario and over `set`. */

@@ -4,7 +4,7 @@ import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
 import { ignoredSimulationWarning } from '../../scenarios/ignored-settings.ts';
 import { manifestOf, requireData } from '../../scenarios/manifest.ts';
 import { startFileOf } from '../../scenarios/start.ts';
-import { withStoredNames } from '../../src/former-names.ts';
+import { withStoredNames } from '../../src/config/former-names.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
 import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import type { Manifest } from '../../trainer/manifest.ts';

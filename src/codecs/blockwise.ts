@@ -1,4 +1,4 @@
-import { BLOCK, dequantize, quantize } from '../compute/simd/blockwise.ts';
+import { BLOCK, dequantize, quantize } from '../kernels/blockwise.ts';
 import { requireFinite } from '../sum/fixed-point.ts';
 import { type CodecContext, deltaMemory, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 

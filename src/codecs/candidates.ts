@@ -1,4 +1,4 @@
-import { FoundEntries, scan } from '../compute/simd/vectors.ts';
+import { FoundEntries, scan } from '../kernels/vectors.ts';
 import type { Range } from '../sum/delta.ts';
 import { requireFinite } from '../sum/fixed-point.ts';
 import { BIN_SHIFT, binOf, edgeOf } from './magnitude-bins.ts';

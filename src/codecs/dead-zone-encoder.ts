@@ -1,5 +1,5 @@
-import { FoundEntries } from '../compute/simd/vectors.ts';
-import { withWorkspace } from '../compute/simd/workspace.ts';
+import { FoundEntries } from '../kernels/vectors.ts';
+import { withWorkspace } from '../kernels/workspace.ts';
 import { tensorIndexAt, tensorSlices } from '../sum/tensor-layout.ts';
 import { type Candidates, estimateFirstBin, findCandidates } from './candidates.ts';
 import { deadZoneCodec, encodeEntries } from './dead-zone.ts';

@@ -1,3 +1,4 @@
+import { BitReader, BitWriter, invalidCode } from '../entropy-coding/bits.ts';
 import {
   findHigher,
   fromLevels,
@@ -7,10 +8,9 @@ import {
   readGaps,
   toLevels,
   writeGaps,
-} from '../compute/simd/dead-zone.ts';
-import type { Entries } from '../compute/simd/vectors.ts';
-import { withWorkspace } from '../compute/simd/workspace.ts';
-import { BitReader, BitWriter, invalidCode } from '../entropy-coding/bits.ts';
+} from '../kernels/dead-zone.ts';
+import type { Entries } from '../kernels/vectors.ts';
+import { withWorkspace } from '../kernels/workspace.ts';
 import type { Delta, Range } from '../sum/delta.ts';
 import { fixedPointValue, isMagnitude, isWithin, MAX_MAGNITUDE, requireFinite } from '../sum/fixed-point.ts';
 import { countBits, everyPosition, readCount, runsByTensor } from './gaps.ts';

@@ -1,5 +1,5 @@
-import { countBins, type FoundEntries, selectBins } from '../compute/simd/vectors.ts';
 import { sparseSignBits } from '../entropy-coding/entropy.ts';
+import { countBins, type FoundEntries, selectBins } from '../kernels/vectors.ts';
 import type { Candidates } from './candidates.ts';
 import { DEAD_ZONE } from './dead-zone.ts';
 import { BIN_SHIFT, binOf, edgeOf } from './magnitude-bins.ts';

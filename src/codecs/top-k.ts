@@ -1,4 +1,4 @@
-import { gather } from '../compute/simd/vectors.ts';
+import { gather } from '../kernels/vectors.ts';
 import type { Range } from '../sum/delta.ts';
 import type { Random } from '../support/random.ts';
 

@@ -1,4 +1,4 @@
-import type { Layout } from '../variable-layout.ts';
+import type { Layout } from '../config/variable-layout.ts';
 
 /** The largest codebook size. A code is one byte, and code 0 means pruned. */
 export const MAX_LEVELS = 255;

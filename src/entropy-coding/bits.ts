@@ -1,4 +1,4 @@
-import type { PartialByte } from '../compute/simd/dead-zone.ts';
+import type { PartialByte } from '../kernels/dead-zone.ts';
 import { MurmurError } from '../support/errors.ts';
 
 /** Creates the error that an entropy decoder throws for malformed input. */

@@ -1,5 +1,5 @@
-import { addUnits } from '../compute/simd/elementwise.ts';
-import { addScaledEntries } from '../compute/simd/scatter.ts';
+import { addUnits } from '../kernels/elementwise.ts';
+import { addScaledEntries } from '../kernels/scatter.ts';
 
 /**
  * Integers to add to the shared sum. In a sparse delta, `values[i]` is added at `offset + positions[i]`, and the

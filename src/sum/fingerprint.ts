@@ -1,4 +1,4 @@
-import { hashedEntries, hashedSum } from '../compute/simd/vectors.ts';
+import { hashedEntries, hashedSum } from '../kernels/vectors.ts';
 import type { Delta } from './delta.ts';
 
 /**

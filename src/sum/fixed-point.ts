@@ -1,6 +1,6 @@
-import { magnitudeRange } from '../compute/simd/dead-zone.ts';
-import { writeFixedPoint } from '../compute/simd/elementwise.ts';
-import { largestMagnitude } from '../compute/simd/vectors.ts';
+import { magnitudeRange } from '../kernels/dead-zone.ts';
+import { writeFixedPoint } from '../kernels/elementwise.ts';
+import { largestMagnitude } from '../kernels/vectors.ts';
 import { MurmurError } from '../support/errors.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { addTo } from '../compute/simd/elementwise.ts';
-import { addIntegerEntries } from '../compute/simd/scatter.ts';
+import { addTo } from '../kernels/elementwise.ts';
+import { addIntegerEntries } from '../kernels/scatter.ts';
 import { Carries } from './carries.ts';
 import type { Delta } from './delta.ts';
 import { addFingerprints, type Fingerprint, LinearHash, sameFingerprint, zeroFingerprint } from './fingerprint.ts';

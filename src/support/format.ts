@@ -1,4 +1,4 @@
-import type { MetricName } from '../metrics.ts';
+import type { MetricName } from '../config/metrics.ts';
 
 /** Printed in place of a value that is not known. */
 const UNKNOWN = '–';

@@ -1,4 +1,4 @@
-import type { Clock } from './clock.ts';
+import type { Clock } from '../system/clock.ts';
 
 /** An async condition variable: `notify` wakes every caller that is currently waiting. */
 export class Notifier {

@@ -1,4 +1,4 @@
-import type { Clock } from './clock.ts';
+import type { Clock } from '../system/clock.ts';
 
 /** A long computation. It yields nothing wherever it may be paused, and a promise where it has to wait for one. */
 export type SlicedTask<T = void> = Generator<Promise<unknown> | undefined, T>;

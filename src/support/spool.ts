@@ -1,4 +1,4 @@
-import type { LargeFile } from './disk.ts';
+import type { LargeFile } from '../system/disk.ts';
 
 /** Bytes with random access. A `Uint8Array` is one implementation, and a temporary file is another. */
 export interface ByteStore {

@@ -6,8 +6,8 @@ import { machineFindings } from '../../bin/doctor/machine.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
 import { readRunKey } from '../../runner/run-key.ts';
 import { readManifest } from '../../runner/trainer/manifest-file.ts';
-import { withBuild } from '../../src/compute/simd/workspace.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { withBuild } from '../../src/kernels/workspace.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { testManifest } from '../support/manifest.ts';
 

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { until } from '../end-to-end/built-murmur.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
-import { jsonLines, losses, type OwnLoopPeer, ownLoopEvents } from '../runner/logs/own-loop-logs.ts';
+import { jsonLines, losses, type OwnLoopPeer, ownLoopEvents } from '../runner/results/logs/own-loop-logs.ts';
 
 const workplace = new Workplace();
 

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { type BuiltMurmur, until } from '../end-to-end/built-murmur.ts';
 import { freePort } from '../end-to-end/severable-wire.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
-import { jsonLines, losses, ownLoopEvents } from '../runner/logs/own-loop-logs.ts';
+import { jsonLines, losses, ownLoopEvents } from '../runner/results/logs/own-loop-logs.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const workplace = new Workplace();

@@ -1,7 +1,7 @@
 import { traceLine } from '../../protocols/transports/simulated/trace.ts';
 import { START_MS } from '../../scenarios/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { applicableTo, checkers } from './checkers.ts';
 import { drawSwarm } from './draw-swarm.ts';
 import { attemptLoops } from './own-loops/loop-trial.ts';

@@ -4,7 +4,7 @@
  * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops]`.
  * Trace one seed with `npm run simulate -- --first S --seeds 1 --trace`.
  */
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';

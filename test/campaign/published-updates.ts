@@ -1,9 +1,9 @@
 import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
+import type { Layout } from '../../src/config/variable-layout.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
-import type { Layout } from '../../src/variable-layout.ts';
 
 export interface PublishedUpdate {
   readonly from: number;

@@ -3,7 +3,7 @@ import * as core from '@tensorflow/tfjs-core';
 import '@tensorflow/tfjs-layers';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type MetricName, metrics, type Scores } from '../../src/metrics.ts';
+import { type MetricName, metrics, type Scores } from '../../src/config/metrics.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';

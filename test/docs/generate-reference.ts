@@ -1,5 +1,5 @@
 // Rewrites the generated blocks of docs/reference.md. Run it with `npm run docs:reference`.
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { writeFile } from 'node:fs/promises';
 import { generateReference, REFERENCE_PAGE } from './reference.ts';
 

@@ -5,7 +5,7 @@ import { peerFindings } from '../../bin/doctor/peers.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
 import { readInvitation } from '../../runner/invitation/invitation.ts';
 import { readRunKey } from '../../runner/run-key.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 

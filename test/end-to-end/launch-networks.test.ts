@@ -2,8 +2,8 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { beforeAll, type TestContext, test } from 'vitest';
-import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
 import { Hosts } from '../../runner/local/hosts.ts';
+import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { describeOnHosts } from '../support/hosts.ts';
 import { BuiltMurmur, until } from './built-murmur.ts';
 import { noisyLoop } from './noisy-loop.ts';

@@ -4,7 +4,7 @@ import { packTuple } from '../../protocols/flat-tuple.ts';
 import { decodeHello, differingSections } from '../../protocols/hello/messages.ts';
 import { decodeStatus } from '../../protocols/status/messages.ts';
 import { decodeReceiverMessage, decodeSourceMessage } from '../../protocols/updates/messages.ts';
-import { manifestDigests } from '../../src/run-identity.ts';
+import { manifestDigests } from '../../src/config/run-identity.ts';
 import { testManifest } from '../support/manifest.ts';
 import { collect } from './collect.ts';
 import { type FuzzTarget, fuzz } from './fuzz.ts';

@@ -3,7 +3,7 @@
  * `npm run fuzz -- --seed S --target T --case N`.
  */
 import { parseArgs } from 'node:util';
-import '../../src/support/polyfill.ts';
+import '../../src/system/polyfill.ts';
 import { collect } from './collect.ts';
 import { fuzz } from './fuzz.ts';
 import { casesOf, targets } from './targets.ts';

@@ -10,7 +10,7 @@ import { writeJob } from '../../runner/trainer/compare/external/job.ts';
 import { openData } from '../../scenarios/data.ts';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { Minibatches } from '../../trainer/data/sampling/minibatches.ts';
 import { peerShard, sampleRandom } from '../../trainer/learner/peer-shard.ts';

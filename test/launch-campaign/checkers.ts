@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { DRAFT_PREFIX } from '../../src/support/disk.ts';
+import { DRAFT_PREFIX } from '../../src/system/disk.ts';
 import { type DrawnLaunch, HOSTS, type HostName } from './draw-launch.ts';
 import { AGENT } from './faults.ts';
 import { filesIn, type Lab, textOf } from './lab.ts';

@@ -11,8 +11,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
 import { Hosts } from '../../runner/local/hosts.ts';
+import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { HOSTS, type HostName } from './draw-launch.ts';
 
 export interface HostProcess {

@@ -21,10 +21,10 @@ import { UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';
 import { encodeReceiverMessage, encodeSourceMessage } from '../../protocols/updates/messages.ts';
 import { FrameReader } from '../../protocols/updates/update-reader.ts';
 import { UpdateSource } from '../../protocols/updates/update-source.ts';
-import { manifestDigests } from '../../src/run-identity.ts';
+import { manifestDigests } from '../../src/config/run-identity.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
-import { systemClock as clock } from '../../src/support/system-clock.ts';
+import { systemClock as clock } from '../../src/system/system-clock.ts';
 import { frameLayout, frameOf, frameUnit } from '../support/frames.ts';
 import { testManifest } from '../support/manifest.ts';
 

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { tf } from '../../api/index.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { manifestDigest } from '../../src/run-identity.ts';
+import { manifestDigest } from '../../src/config/run-identity.ts';
 import { manifestSchema } from '../../trainer/manifest.ts';
 import { failureOf } from '../support/failures.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf, requireData } from '../../scenarios/manifest.ts';
-import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
+import { resolveScenarioForData } from '../../scenarios/resolve-for-data.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';

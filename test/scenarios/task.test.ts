@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { manifestDigests } from '../../src/run-identity.ts';
+import { manifestDigests } from '../../src/config/run-identity.ts';
 import { dataSources } from '../../trainer/data/data-sources.ts';
 import { stripes } from '../support/stripes.ts';
 

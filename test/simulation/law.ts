@@ -6,8 +6,8 @@ import {
   type TrainerSwarmInit,
   type VirtualSwarmComponents,
 } from '../../runner/trainer/simulator/trainer-swarm.ts';
+import { trainableLayout } from '../../src/config/variable-layout.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import { trainableLayout } from '../../src/variable-layout.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import type { SwarmState } from '../campaign/checker.ts';
 import { applicableTo, fingerprints, law, ledger, once } from '../campaign/checkers.ts';

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { openData } from '../../scenarios/data.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
-import { resolveScenarioForData } from '../../scenarios/tabular-defaults.ts';
+import { resolveScenarioForData } from '../../scenarios/resolve-for-data.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { type Dataset, readTargets, type Split, sampleSize } from '../../trainer/data/dataset.ts';

@@ -1,8 +1,8 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, test } from 'vitest';
 import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import { type DataSourceName, dataSources } from '../../trainer/data/data-sources.ts';
 import { loadDataset } from '../../trainer/data/load.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';

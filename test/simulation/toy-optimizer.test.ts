@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from 'vitest';
-import type { Layout } from '../../src/variable-layout.ts';
+import type { Layout } from '../../src/config/variable-layout.ts';
 import { optimizers } from '../../trainer/optimizers/optimizers.ts';
 import { ToyOptimizer } from '../support/toy-optimizer.ts';
 import { expectOneModel, runAudited } from './law.ts';

@@ -11,9 +11,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { sleep } from '../../src/support/clock.ts';
 import { formatBytes, formatSeconds } from '../../src/support/format.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { sleep } from '../../src/system/clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { SoakPeer, type Usage } from './soak-peer.ts';
 
 const PEERS = 3;

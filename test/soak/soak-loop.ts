@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import '@tensorflow/tfjs-backend-cpu';
 import * as tf from '@tensorflow/tfjs-core';
 import { joinSwarm } from '../../api/swarm.ts';
-import { sleep } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { sleep } from '../../src/system/clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 
 export interface SoakLoopInit {
   readonly parameters: number;

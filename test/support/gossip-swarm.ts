@@ -7,7 +7,7 @@ import type { Channel, Network } from '../../protocols/network.ts';
 import { MAX_SUBSCRIPTION_BYTES, UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';
 import { decodeReceiverMessage } from '../../protocols/updates/messages.ts';
 import { type Scope, scopesOverlap } from '../../protocols/updates/scope.ts';
-import { manifestDigests } from '../../src/run-identity.ts';
+import { manifestDigests } from '../../src/config/run-identity.ts';
 import { frameLayout } from './frames.ts';
 import { testManifest } from './manifest.ts';
 import type { SimulatedWorld } from './simulated-world.ts';

@@ -2,7 +2,7 @@ import { Connector } from '../../peer/membership/connector.ts';
 import { Members } from '../../peer/membership/members.ts';
 import { Hello } from '../../protocols/hello/hello.ts';
 import type { Network } from '../../protocols/network.ts';
-import { manifestDigests } from '../../src/run-identity.ts';
+import { manifestDigests } from '../../src/config/run-identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { testManifest } from './manifest.ts';

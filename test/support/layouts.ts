@@ -1,4 +1,4 @@
-import { type Layout, layoutOf as layoutOfVariables, type Role, zeros } from '../../src/variable-layout.ts';
+import { type Layout, layoutOf as layoutOfVariables, type Role, zeros } from '../../src/config/variable-layout.ts';
 
 /** A layout of tensors that no layer has declared: those of one dimension are biases, or gains where they are named so, the others kernels or embeddings. */
 export function layoutOf(tensors: readonly { readonly name: string; readonly shape: readonly number[] }[]): Layout {

@@ -1,9 +1,9 @@
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { LoopSimulator } from '../../runner/simulator/loop-simulator.ts';
 import { virtualDisk } from '../../runner/simulator/virtual-disk.ts';
-import { sleep } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import { sleep } from '../../src/system/clock.ts';
+import { VirtualClock } from '../../src/system/virtual-clock.ts';
 
 import { type LoopInit, SimulatedLoop } from './simulated-loops.ts';
 

@@ -1,4 +1,4 @@
-import type { Disk } from '../../src/support/disk.ts';
+import type { Disk } from '../../src/system/disk.ts';
 
 /** A disk with these files in `/data`, which nobody can write to. */
 export function memoryDisk(files: Readonly<Record<string, Uint8Array | string>>): Disk {

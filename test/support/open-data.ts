@@ -1,4 +1,4 @@
-import { type Disk, nodeDisk } from '../../src/support/disk.ts';
+import { type Disk, nodeDisk } from '../../src/system/disk.ts';
 import type { SampleCounts } from '../../trainer/data/data-source.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
 import { loadDataset } from '../../trainer/data/load.ts';

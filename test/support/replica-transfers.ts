@@ -6,8 +6,8 @@ import {
   type SnapshotFetchInit,
 } from '../../protocols/snapshot/snapshot-fetch.ts';
 import { SnapshotSource, type SnapshotSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { Clock } from '../../src/system/clock.ts';
 
 export const snapshotVector = [['s/0000000000000001', 7]] as const;
 export const snapshotSamples = [

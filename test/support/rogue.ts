@@ -5,10 +5,10 @@ import { statusTopic } from '../../protocols/status/constants.ts';
 import { encodeStatus, type Status } from '../../protocols/status/messages.ts';
 import { UPDATES_PROTOCOL } from '../../protocols/updates/constants.ts';
 import { encodeReceiverMessage, encodeSourceMessage, type SourceMessage } from '../../protocols/updates/messages.ts';
-import type { RunDescription } from '../../src/run-identity.ts';
-import { manifestDigest, manifestDigests } from '../../src/run-identity.ts';
+import type { RunDescription } from '../../src/config/run-identity.ts';
+import { manifestDigest, manifestDigests } from '../../src/config/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { type Clock, sleep } from '../../src/support/clock.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import { statusOf } from './status.ts';
 
 const MAX_MESSAGE_BYTES = 2 ** 24;

@@ -19,12 +19,12 @@ import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { syncWorkMs } from '../../runner/simulator/coding-time.ts';
 import type { CompressionOptions } from '../../src/compression/named/plan.ts';
 import { planCompression } from '../../src/compression/named/plan.ts';
-import { addScaled } from '../../src/compute/vectors.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { addScaled } from '../../src/kernels/float-vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import type { Spool } from '../../src/support/spool.ts';
-import type { SwarmConfig } from '../../src/swarm-config.ts';
 import type { LoopWorld } from './loop-world.ts';
 
 export const STEP_MS = 500;

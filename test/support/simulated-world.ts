@@ -2,9 +2,9 @@ import type { Network } from '../../protocols/network.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { sleep } from '../../src/support/clock.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import { sleep } from '../../src/system/clock.ts';
+import { VirtualClock } from '../../src/system/virtual-clock.ts';
 
 /** Virtual time in which any test here is over, or hangs. */
 const LIMIT_MS = 3_600_000;

@@ -9,7 +9,7 @@ import { PlainRule } from '../../peer/strategies/plain-rule.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { VirtualClock } from '../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { checkpointHead } from './checkpoints.ts';
 
 export const originOf = (shard: number) => `peer-${shard}/000000000000000${shard}`;

@@ -1,6 +1,6 @@
-import type { UnprunedIndices } from '../../src/compute/vectors.ts';
+import type { Layout } from '../../src/config/variable-layout.ts';
+import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import type { Layout } from '../../src/variable-layout.ts';
 import type { Optimizer, StepInput } from '../../trainer/optimizers/optimizer.ts';
 
 /** Adagrad (Duchi, Hazan, Singer, JMLR 2011), with a counter beside it: state of another shape than SGD's. */

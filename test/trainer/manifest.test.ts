@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { canonicalJson, manifestDigest, manifestDigests, manifestSections } from '../../src/run-identity.ts';
+import { canonicalJson, manifestDigest, manifestDigests, manifestSections } from '../../src/config/run-identity.ts';
+import { MAX_FEEDS, MAX_PARTITIONS, MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { MAX_FEEDS, MAX_PARTITIONS, MAX_PEERS } from '../../src/swarm-config.ts';
 import { type Manifest, manifestSchema, resolveManifestPaths } from '../../trainer/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 

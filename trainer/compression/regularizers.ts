@@ -1,5 +1,5 @@
+import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
-import type { Layout, TensorSlot } from '../../src/variable-layout.ts';
 import { nativeLoop } from '../compute/native-loop.ts';
 
 /** A sparsity penalty that pulls weights toward zero during training, so that they can be pruned. */

@@ -1,6 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
-import type { Scores } from '../../src/metrics.ts';
-import type { Layout } from '../../src/variable-layout.ts';
+import type { Scores } from '../../src/config/metrics.ts';
+import type { Layout } from '../../src/config/variable-layout.ts';
 import type { Minibatch } from '../data/dataset.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as core from '@tensorflow/tfjs-core';
-import { isTrainable } from '../../src/variable-layout.ts';
+import { isTrainable } from '../../src/config/variable-layout.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import { withSoftTargets } from '../tasks/soft-targets.ts';

@@ -8,8 +8,8 @@ import {
   tidy,
   valueAndGrads,
 } from '@tensorflow/tfjs-core';
-import { addScaled } from '../../src/compute/vectors.ts';
-import { isTrainable } from '../../src/variable-layout.ts';
+import { isTrainable } from '../../src/config/variable-layout.ts';
+import { addScaled } from '../../src/kernels/float-vectors.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import { withSoftTargets } from '../tasks/soft-targets.ts';

@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { findBackend } from '@tensorflow/tfjs-core';
-import { type NativeVectors, useNativeVectors } from '../../src/compute/vectors.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
+import { type NativeVectors, useNativeVectors } from '../../src/kernels/float-vectors.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import { loadAddon } from './native-loop.ts';
 import { WASM, type WasmBackend } from './wasm-backend.ts';
 

@@ -1,15 +1,15 @@
 import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
-import { sumOf } from '../../src/compute/simd/matrices.ts';
+import { sumOf } from '../../src/kernels/matrices.ts';
 import { largestTensorOf, maxMicroBatchSize, requireDeviceMemory } from '../machine/memory-needs.ts';
 import { hasDeviceMemory, isGpu } from './compute.ts';
 import { DeviceGradient } from './device-gradient.ts';
 import { microBatches } from './micro-batches.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
-import type { MetricName, Scores } from '../../src/metrics.ts';
+import type { MetricName, Scores } from '../../src/config/metrics.ts';
+import { isMeasured, isTrainable, type Layout } from '../../src/config/variable-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { isMeasured, isTrainable, type Layout } from '../../src/variable-layout.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';

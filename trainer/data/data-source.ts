@@ -1,5 +1,5 @@
-import type { Disk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import type { TaskName } from '../tasks/task.ts';
 import type { DownloadComponents, DownloadOptions } from './builtin/download.ts';
 import type { Dataset } from './dataset.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import type { Disk } from '../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import type { DownloadComponents, DownloadOptions } from './builtin/download.ts';
 import { type DataSource, type DataSpec, trainCountForEvaluation } from './data-source.ts';
 import { dataSourceOf, dataSources } from './data-sources.ts';

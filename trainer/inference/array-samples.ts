@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path';
-import type { Disk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import { openArrays, type StoredArray } from '../data/arrays/array-file.ts';
 import { arrayRole } from '../data/arrays/array-names.ts';
 import { targetsAsIn } from '../data/arrays/array-targets.ts';

@@ -1,7 +1,7 @@
-import { storedDataKind } from '../../src/former-names.ts';
-import type { Scores } from '../../src/metrics.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
+import { storedDataKind } from '../../src/config/former-names.ts';
+import type { Scores } from '../../src/config/metrics.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import type { BackendName } from '../compute/compute.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { findImageColumn } from '../data/images/image-metadata.ts';

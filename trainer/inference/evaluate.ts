@@ -1,6 +1,6 @@
-import { type MetricName, merit, type Scores } from '../../src/metrics.ts';
+import { type MetricName, merit, type Scores } from '../../src/config/metrics.ts';
+import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import type { TensorSlot } from '../../src/variable-layout.ts';
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import type { BackendName, Compute } from '../compute/compute.ts';
 import { requireMatchingShapes } from '../data/check-sample-shape.ts';

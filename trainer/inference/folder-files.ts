@@ -1,5 +1,5 @@
-import type { Disk } from '../../src/support/disk.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import { arrays } from '../data/arrays/arrays.ts';
 import { type FileSource, findFiles, findTables } from '../data/discovery/find-files.ts';
 import { splitsOf } from '../data/tables/table-files.ts';

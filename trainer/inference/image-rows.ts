@@ -1,4 +1,4 @@
-import type { Disk } from '../../src/support/disk.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import { findImageColumn, openImageTable } from '../data/images/image-metadata.ts';
 import { distinctNames, sourceOf } from '../data/images/image-records.ts';
 import { findLabelColumn } from '../data/images/label-column.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Disk } from '../../src/support/disk.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import { isSystemName } from '../data/discovery/system-files.ts';
 import { type DecodeImage, imageDecoder } from '../data/images/decode.ts';
 import { withChannels } from '../data/images/image.ts';

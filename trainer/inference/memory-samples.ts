@@ -1,5 +1,5 @@
-import type { Disk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import { writeNumbers } from '../data/arrays/numbers-preparation.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
 import type { Usage } from '../formats/mur/usage.ts';

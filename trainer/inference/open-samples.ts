@@ -1,5 +1,5 @@
-import type { Disk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import { imageFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { arraySamples } from './array-samples.ts';

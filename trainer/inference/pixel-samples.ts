@@ -1,5 +1,5 @@
-import type { Disk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import type { NpyArray } from '../data/arrays/npy-array.ts';
 import { MAX_IDX_BYTES, parseIdx } from '../data/builtin/idx.ts';
 import { openShards } from '../data/tables/open-rows.ts';

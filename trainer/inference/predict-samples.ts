@@ -1,4 +1,4 @@
-import type { MetricName } from '../../src/metrics.ts';
+import type { MetricName } from '../../src/config/metrics.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';

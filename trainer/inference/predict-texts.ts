@@ -1,4 +1,4 @@
-import { nodeDisk } from '../../src/support/disk.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import type { TextFile } from '../data/text/text-file.ts';
 import { findText } from '../data/text/text-files.ts';
 import type { Tokenizer } from '../data/text/tokenizer.ts';

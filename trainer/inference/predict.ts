@@ -1,5 +1,5 @@
-import { nodeDisk } from '../../src/support/disk.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 import type { BackendName } from '../compute/compute.ts';
 import { inputsOf } from '../data/tables/table-samples.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';

@@ -1,4 +1,4 @@
-import type { Scores } from '../../src/metrics.ts';
+import type { Scores } from '../../src/config/metrics.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 
 /** The model's prediction for one sample. `right` is the true target, if the data includes it. */

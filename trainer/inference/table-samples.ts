@@ -1,5 +1,5 @@
-import type { Disk } from '../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { Disk } from '../../src/system/disk.ts';
 import { withLabelIndices } from '../data/records/record-rows.ts';
 import { isMissing, isMissingNumber } from '../data/tables/cells.ts';
 import { columnFinder } from '../data/tables/column-types.ts';

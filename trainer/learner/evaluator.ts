@@ -1,5 +1,5 @@
 import type { EvaluationScope } from '../../peer/learner/learner.ts';
-import { reaches, type Scores, type Target } from '../../src/metrics.ts';
+import { reaches, type Scores, type Target } from '../../src/config/metrics.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import { type EvaluationSamples, pickSamples } from '../data/sampling/evaluation-samples.ts';
 import type { SharedModel } from './shared-model.ts';

@@ -1,6 +1,6 @@
 import type { BatchLosses, LossProbe } from '../../peer/replica/guards/loss-probe.ts';
+import { peerRandom } from '../../src/config/swarm-config.ts';
 import type { Random } from '../../src/support/random.ts';
-import { peerRandom } from '../../src/swarm-config.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
 import { testSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches, type Source } from '../data/sampling/minibatches.ts';

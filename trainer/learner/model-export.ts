@@ -1,9 +1,9 @@
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
 import { restoreTensors, type StoredTensor } from '../../src/compression/coded-tensor.ts';
-import { merit } from '../../src/metrics.ts';
+import { merit } from '../../src/config/metrics.ts';
+import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import type { TensorSlot } from '../../src/variable-layout.ts';
 import { distill } from '../compression/model/distillation.ts';
 import type { FileSizer } from '../compression/model/file-size.ts';
 import type { ModelCompressor, Student } from '../compression/model/model-compressor.ts';

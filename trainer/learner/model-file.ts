@@ -1,6 +1,6 @@
 import type { StoredTensor } from '../../src/compression/coded-tensor.ts';
+import { isTrainable, type TensorSlot } from '../../src/config/variable-layout.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
-import { isTrainable, type TensorSlot } from '../../src/variable-layout.ts';
 import type { FileSizer } from '../compression/model/file-size.ts';
 import { foldNorms } from '../compression/model/fold-norms.ts';
 import type { Dataset } from '../data/dataset.ts';

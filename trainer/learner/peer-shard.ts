@@ -1,5 +1,5 @@
+import { peerRandom } from '../../src/config/swarm-config.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import { peerRandom } from '../../src/swarm-config.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { type Shard, shardOf } from '../data/sampling/split-shards.ts';
 import type { Manifest } from '../manifest.ts';

@@ -1,11 +1,11 @@
-import type { Scores } from '../../src/metrics.ts';
+import type { Scores } from '../../src/config/metrics.ts';
 import {
   isTrainable,
   type Layout,
   type TensorSlot,
   trainableLayout,
   usesBatchStatistics,
-} from '../../src/variable-layout.ts';
+} from '../../src/config/variable-layout.ts';
 import type { Compute, LayerInputs } from '../compute/compute.ts';
 import { DeviceModel } from '../compute/device/device-model.ts';
 import type { Minibatch } from '../data/dataset.ts';

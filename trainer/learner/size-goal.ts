@@ -1,7 +1,7 @@
+import { isTrainable, trainableLayout } from '../../src/config/variable-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { isTrainable, trainableLayout } from '../../src/variable-layout.ts';
 import { budgetOf } from '../compression/model/budget.ts';
 import { CompressedModel } from '../compression/model/compressed-model.ts';
 import type { CompressionBudget } from '../compression/model/model-compressor.ts';

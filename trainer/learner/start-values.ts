@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
+import { isMeasured, isTrainable, type Layout, trainableLayout } from '../../src/config/variable-layout.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { isMeasured, isTrainable, type Layout, trainableLayout } from '../../src/variable-layout.ts';
 import { NEW_HEAD_HINT } from '../data/reference.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { openContainer } from '../machine/container-file.ts';

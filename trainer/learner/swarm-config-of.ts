@@ -1,6 +1,6 @@
+import { contributionFactor, type SwarmConfig } from '../../src/config/swarm-config.ts';
+import { type Layout, trainableLayout } from '../../src/config/variable-layout.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import { contributionFactor, type SwarmConfig } from '../../src/swarm-config.ts';
-import { type Layout, trainableLayout } from '../../src/variable-layout.ts';
 import { kindsOfReplica, maxAllowedLoss } from '../compression/model/budget.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';

@@ -1,5 +1,5 @@
 import type { LearnerInfo } from '../../peer/replica/replica-client.ts';
-import { usesBatchStatistics } from '../../src/variable-layout.ts';
+import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { excessSkew } from '../data/sampling/split-shards.ts';

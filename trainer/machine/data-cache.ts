@@ -1,7 +1,7 @@
-import { dataCacheFolder } from '../../peer/machine/cache-folder.ts';
-import { proxiedFetch } from '../../peer/machine/proxied-fetch.ts';
-import { nodeDisk } from '../../src/support/disk.ts';
-import { systemClock } from '../../src/support/system-clock.ts';
+import { dataCacheFolder } from '../../src/system/cache-folder.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
+import { proxiedFetch } from '../../src/system/proxied-fetch.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import type { DownloadComponents, DownloadOptions } from '../data/builtin/download.ts';
 import { fetchDataset } from '../data/load.ts';
 import type { Manifest } from '../manifest.ts';

@@ -1,9 +1,9 @@
-import { hostMemory } from '../../peer/machine/host-memory.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { isPlanned } from '../../peer/strategies/strategy.ts';
+import { trainableLayout } from '../../src/config/variable-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
-import { trainableLayout } from '../../src/variable-layout.ts';
+import { hostMemory } from '../../src/system/host-memory.ts';
 import { type BackendName, isGpu } from '../compute/compute.ts';
 import type { Manifest } from '../manifest.ts';
 import { elementCount } from '../models/layers/layer.ts';

@@ -1,5 +1,5 @@
+import type { Layout } from '../../src/config/variable-layout.ts';
 import type { Random } from '../../src/support/random.ts';
-import type { Layout } from '../../src/variable-layout.ts';
 
 /**
  * Returns random initial weights according to each tensor's initializer. Each tensor uses its own fork of `random`, and

@@ -1,6 +1,6 @@
 import * as z from 'zod';
+import { isTrainable, type Layout, layoutOf, type VariableSpec } from '../../src/config/variable-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { isTrainable, type Layout, layoutOf, type VariableSpec } from '../../src/variable-layout.ts';
 import { type GraphLayer, isChain, layerGraph } from './layer-graph.ts';
 import { elementCount, type Layer, type LayerSpec, outputShapeSchema, shapeSchema } from './layers/layer.ts';
 import { layers } from './layers/layers.ts';

@@ -1,6 +1,6 @@
-import type { UnprunedIndices } from '../../src/compute/vectors.ts';
-import { adamStep, type Indices } from '../../src/compute/vectors.ts';
-import type { Layout, TensorSlot } from '../../src/variable-layout.ts';
+import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
+import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
+import { adamStep, type Indices } from '../../src/kernels/float-vectors.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
 /** The default beta2. The usual 0.999 averages over too long a window for runs of a few thousand steps. */

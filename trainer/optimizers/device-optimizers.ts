@@ -1,6 +1,6 @@
 import type * as core from '@tensorflow/tfjs-core';
 import type { Tensor, Tensor1D, Tensor2D } from '@tensorflow/tfjs-core';
-import type { Layout, TensorSlot } from '../../src/variable-layout.ts';
+import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
 import { DEFAULT_BETA2, EPSILON } from './adamw.ts';
 import { orthogonalize, stepLength } from './muon.ts';
 import { decays, type OptimizerSettings } from './optimizer.ts';

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import type { Tensor2D } from '@tensorflow/tfjs-core';
-import { directedStep, type Indices, meanAhead } from '../../src/compute/vectors.ts';
-import type { Layout, TensorSlot } from '../../src/variable-layout.ts';
+import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
+import { directedStep, type Indices, meanAhead } from '../../src/kernels/float-vectors.ts';
 import { AdamW, partOf } from './adamw.ts';
 import type { OptimizerSettings, StepInput } from './optimizer.ts';
 

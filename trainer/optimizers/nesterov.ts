@@ -1,5 +1,5 @@
-import type { UnprunedIndices } from '../../src/compute/vectors.ts';
-import type { Layout } from '../../src/variable-layout.ts';
+import type { Layout } from '../../src/config/variable-layout.ts';
+import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import type { OptimizerSettings, StepInput } from './optimizer.ts';
 import { Sgd } from './sgd.ts';
 

@@ -1,6 +1,6 @@
-import type { UnprunedIndices } from '../../src/compute/vectors.ts';
+import type { Layout, Role } from '../../src/config/variable-layout.ts';
+import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import type { Layout, Role } from '../../src/variable-layout.ts';
 
 /** The inputs to one optimizer step. */
 export interface StepInput {

@@ -1,7 +1,7 @@
-import type { UnprunedIndices } from '../../src/compute/vectors.ts';
-import { addScaled, momentumStep } from '../../src/compute/vectors.ts';
+import type { Layout } from '../../src/config/variable-layout.ts';
+import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
+import { addScaled, momentumStep } from '../../src/kernels/float-vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import type { Layout } from '../../src/variable-layout.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 
 /**

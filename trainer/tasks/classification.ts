@@ -1,5 +1,5 @@
 import type * as core from '@tensorflow/tfjs-core';
-import type { Scores } from '../../src/metrics.ts';
+import type { Scores } from '../../src/config/metrics.ts';
 import { fused } from '../models/layers/fused.ts';
 import { withBinaryLogit } from './binary-logit.ts';
 import type { TargetMismatch, Task, TaskKind, TaskSettings } from './task.ts';

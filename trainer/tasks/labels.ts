@@ -1,4 +1,4 @@
-import type { Scores } from '../../src/metrics.ts';
+import type { Scores } from '../../src/config/metrics.ts';
 import type { Task, TaskKind } from './task.ts';
 
 /** Multi-label classification. Each target is 0 or 1, and the model outputs one logit per label. */

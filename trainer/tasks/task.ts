@@ -1,5 +1,5 @@
 import type * as core from '@tensorflow/tfjs-core';
-import type { MetricName, Scores } from '../../src/metrics.ts';
+import type { MetricName, Scores } from '../../src/config/metrics.ts';
 
 export type TaskName = 'classification' | 'labels' | 'next-token' | 'regression';
 

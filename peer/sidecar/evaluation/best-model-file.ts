@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import type { Site } from '../../../protocols/evaluation/messages.ts';
 import type { TensorSpec } from '../../../src/sum/tensor-layout.ts';
-import type { Disk } from '../../../src/support/disk.ts';
 import { contentOfFile, piecesOf, type Spool, sectionOf } from '../../../src/support/spool.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { stateError, withStateErrors } from '../../checkpoint/checkpoint-store.ts';
 import { headerLineOf, tensorSpecsSchema } from './stored-tensors.ts';
 

@@ -1,8 +1,8 @@
 import type { Criterion, Scores, Site } from '../../../protocols/evaluation/messages.ts';
 import { MAX_SCORES } from '../../../protocols/evaluation/messages.ts';
-import type { Disk } from '../../../src/support/disk.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
 import { type KeptModel, loadBestModel, saveBestModel } from './best-model-file.ts';
 import { isBetter, lossOf, meanLoss, scoredShards } from './pooling.ts';

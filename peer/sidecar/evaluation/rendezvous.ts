@@ -14,10 +14,10 @@ import {
 } from '../../../protocols/evaluation/messages.ts';
 import type { Network } from '../../../protocols/network.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { firstNotified, Notifier, Timeout } from '../../../src/support/notifier.ts';
 import { RateLimit } from '../../../src/support/rate-limit.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { pool } from './pooling.ts';
 

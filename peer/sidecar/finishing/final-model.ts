@@ -1,8 +1,8 @@
 import type { BestScore, FinalStatus } from '../../../protocols/status/messages.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { sleep } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { isFinishing } from '../../engine/completion.ts';
 import { drainTimeoutMs } from '../../engine/graceful-shutdown.ts';
 import type { PeerReport } from '../../events/events.ts';

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import type { Network } from '../../../protocols/network.ts';
-import { inlinePool } from '../../../src/compute/job-pool.ts';
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
+import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
-import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { reportOf } from '../../engine/metrics.ts';
 import type { PeerReport } from '../../events/events.ts';

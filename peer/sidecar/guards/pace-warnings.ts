@@ -1,4 +1,4 @@
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { isSidecarTooSlow, LOOP_LIMITS, SIDECAR_TOO_SLOW_MESSAGE, TOO_SLOW_MESSAGE } from '../../planner/estimate.ts';
 

@@ -2,8 +2,8 @@ import type { Network } from '../../../protocols/network.ts';
 import { fetchDescription } from '../../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import { firstDifference } from '../model-layout.ts';
 import { describeRun } from '../storage/run-record.ts';
 

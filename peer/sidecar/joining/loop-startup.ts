@@ -1,6 +1,6 @@
 import type { Launch } from '../../../protocols/tensors/messages.ts';
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import { formatCount } from '../../../src/support/format.ts';
-import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { OwnLoopRun } from '../../events/events.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';

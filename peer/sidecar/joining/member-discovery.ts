@@ -1,10 +1,10 @@
 import type { Network } from '../../../protocols/network.ts';
 import { fetchPaths, type MemberPath } from '../../../protocols/paths/paths.ts';
+import { isGossip, type SwarmConfig } from '../../../src/config/swarm-config.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
-import { isGossip, type SwarmConfig } from '../../../src/swarm-config.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 
 /** A live member connects to a new peer and sends its status within this time, even if the first dial fails. */

@@ -11,8 +11,8 @@ import type {
 import { fetchDescription, fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import { type CreateSpool, PIECE_BYTES } from '../../../src/support/spool.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { type Region, RegionWriter } from '../../replica/region.ts';
 import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from '../model-layout.ts';

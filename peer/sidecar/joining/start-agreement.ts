@@ -7,9 +7,9 @@ import {
   type RegionName,
 } from '../../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { type Clock, sleep } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
+import { type Clock, sleep } from '../../../src/system/clock.ts';
 import { lostSwarmError, lostTrainers } from '../../catch-up/lost-swarm.ts';
 import { stateError } from '../../checkpoint/checkpoint-store.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { Description, RegionName } from '../../../protocols/tensors/messages.ts';
-import type { Disk } from '../../../src/support/disk.ts';
 import type { CreateSpool, ReadableBytes } from '../../../src/support/spool.ts';
 import { contentOfFile, piecesOf } from '../../../src/support/spool.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import type { SavedRun } from '../../checkpoint/checkpoint.ts';
 import { invalidCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { CheckpointStore, EncodedCheckpoint } from '../../checkpoint/checkpoint-store.ts';

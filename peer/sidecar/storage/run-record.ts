@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import * as z from 'zod';
 import { MAX_RUN_NAME_LENGTH } from '../../../protocols/tensors/messages.ts';
-import type { Disk } from '../../../src/support/disk.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { stateError, withStateErrors } from '../../checkpoint/checkpoint-store.ts';
 
 const FILE = 'run.json';

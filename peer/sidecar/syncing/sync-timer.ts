@@ -1,4 +1,4 @@
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 
 /** Splits a loop's time into training and syncing, and measures the sidecar's part in its transfers. */
 export class SyncTimer {

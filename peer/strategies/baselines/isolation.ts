@@ -1,5 +1,5 @@
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
-import type { SwarmConfig } from '../../../src/swarm-config.ts';
 import type { CatchingUp, Delivery } from '../../exchange/delivery.ts';
 import type { Feeds } from '../../feeds/feeds.ts';
 import type { Members } from '../../membership/members.ts';

@@ -1,4 +1,4 @@
-import { type Clock, sleep } from '../../../src/support/clock.ts';
+import { type Clock, sleep } from '../../../src/system/clock.ts';
 import { drainTimeoutMs } from '../../engine/graceful-shutdown.ts';
 import type { RoundDriver } from '../../engine/round-driver.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';

@@ -1,11 +1,11 @@
 import { MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../../src/codecs/rate-encoder.ts';
-import type { JobPool } from '../../../src/compute/job-pool.ts';
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
+import type { JobPool } from '../../../src/kernels/job-pool.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import { formatBytes, formatSeconds } from '../../../src/support/format.ts';
-import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
-import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import type { Clock } from '../../../src/system/clock.ts';
+import { PeriodicTasks } from '../../../src/system/periodic-tasks.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { PartitionSync } from '../partition-sync.ts';

@@ -1,5 +1,5 @@
-import type { Job, JobPool } from '../../../src/compute/job-pool.ts';
-import { surveyBlocks } from '../../../src/compute/simd/blockwise.ts';
+import { surveyBlocks } from '../../../src/kernels/blockwise.ts';
+import type { Job, JobPool } from '../../../src/kernels/job-pool.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';

@@ -1,6 +1,6 @@
-import type { Job } from '../../../src/compute/job-pool.ts';
-import { subtractRows, sumOf } from '../../../src/compute/simd/matrices.ts';
-import { withWorkspace } from '../../../src/compute/simd/workspace.ts';
+import type { Job } from '../../../src/kernels/job-pool.ts';
+import { subtractRows, sumOf } from '../../../src/kernels/matrices.ts';
+import { withWorkspace } from '../../../src/kernels/workspace.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { isSame, isZero } from '../loop-weights.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';

@@ -6,7 +6,7 @@ import {
   type Matrix,
   matrixOf,
   sumOf,
-} from '../../../src/compute/simd/matrices.ts';
+} from '../../../src/kernels/matrices.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';

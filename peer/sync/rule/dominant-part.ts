@@ -10,7 +10,7 @@ import {
   matrixOf,
   sumOf,
   transpose,
-} from '../../../src/compute/simd/matrices.ts';
+} from '../../../src/kernels/matrices.ts';
 import { mixedBits } from '../../../src/support/random.ts';
 
 /** The number of damped directions is `perSide * sqrt(block size)`, clamped between `least` and `most`. */

@@ -1,6 +1,6 @@
 import { extentOf } from '../../../src/codecs/gaps.ts';
-import { Scratch } from '../../../src/compute/job-pool.ts';
-import { sumOf } from '../../../src/compute/simd/matrices.ts';
+import { Scratch } from '../../../src/kernels/job-pool.ts';
+import { sumOf } from '../../../src/kernels/matrices.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';

@@ -1,5 +1,5 @@
-import { type Difference, empty, sumOf } from '../../../src/compute/simd/matrices.ts';
-import { addScaled } from '../../../src/compute/vectors.ts';
+import { addScaled } from '../../../src/kernels/float-vectors.ts';
+import { type Difference, empty, sumOf } from '../../../src/kernels/matrices.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';

@@ -3,7 +3,7 @@ import type { Announcement, Sides } from '../../../protocols/variates/messages.t
 import { decodeAnnouncement, encodeAnnouncement, maxAnnouncementBytes } from '../../../protocols/variates/messages.ts';
 import { VariateChannels } from '../../../protocols/variates/variate-channels.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import type { Member } from '../../membership/member.ts';
 

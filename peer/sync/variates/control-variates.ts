@@ -9,11 +9,11 @@ import {
   type Sides,
   sidesOf,
 } from '../../../protocols/variates/messages.ts';
-import { magnitudeRange } from '../../../src/compute/simd/dead-zone.ts';
+import { MAX_DIRECT_PEERS } from '../../../src/config/swarm-config.ts';
+import { magnitudeRange } from '../../../src/kernels/dead-zone.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import type { Clock } from '../../../src/support/clock.ts';
-import { MAX_DIRECT_PEERS } from '../../../src/swarm-config.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { type ConflictBoard, exceedsChance } from '../conflict-board.ts';
 import { MAX_SIDE } from '../rule/blocks.ts';

@@ -1,9 +1,9 @@
 import type { Factors, Sides } from '../../../protocols/variates/messages.ts';
 import { factorsLength, sidesOf } from '../../../protocols/variates/messages.ts';
-import type { Matrix } from '../../../src/compute/simd/matrices.ts';
-import { empty, matmul, transpose } from '../../../src/compute/simd/matrices.ts';
-import { withWorkspace } from '../../../src/compute/simd/workspace.ts';
-import { addScaled } from '../../../src/compute/vectors.ts';
+import { addScaled } from '../../../src/kernels/float-vectors.ts';
+import type { Matrix } from '../../../src/kernels/matrices.ts';
+import { empty, matmul, transpose } from '../../../src/kernels/matrices.ts';
+import { withWorkspace } from '../../../src/kernels/workspace.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { Random } from '../../../src/support/random.ts';
 import { BLOCK_ENTRIES, MAX_SIDE } from '../rule/blocks.ts';

@@ -1,6 +1,6 @@
 import type { Connection, Libp2p } from '@libp2p/interface';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { MAX_CONNECTIONS } from './constants.ts';
 import type { PathMonitor } from './path-monitor.ts';
 import { transportOf } from './paths.ts';

@@ -1,6 +1,6 @@
 import type { Transport, Upgrader } from '@libp2p/interface';
 import { type Rate, RateLimit } from '../../../src/support/rate-limit.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 
 /** Tolerated rate of failed handshakes per host. A restart, a broken link or a wrong key causes a few. */
 const FAILURE_RATE: Rate = { perSecond: 1, burst: 64 };

@@ -3,8 +3,8 @@ import type { ComponentLogger, PeerId, PeerInfo, Startable } from '@libp2p/inter
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { type Clock, sleep } from '../../../src/support/clock.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import { type Clock, sleep } from '../../../src/system/clock.ts';
 import { STATUS_MAX_ADDRESSES } from '../../status/constants.ts';
 import { isTcp } from './addresses.ts';
 import { causeOf } from './dialer.ts';

@@ -1,6 +1,6 @@
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
-import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { PeriodicTasks } from '../../../src/system/periodic-tasks.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { HEARTBEAT_MS, PATH_TIMEOUT_MS, PATH_TIMEOUT_MS_PER_CONNECTION } from './constants.ts';
 import { isExternallyReachable } from './own-addresses.ts';
 import { transportOf } from './paths.ts';

@@ -1,5 +1,5 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 
 /**
  * Timeout for an unanswered dial. The libp2p transport allows 60 s because handshakes compete for CPU, but a simulated

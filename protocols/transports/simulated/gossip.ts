@@ -1,5 +1,5 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import { assertGossipBound } from '../../network.ts';
 
 /** Number of neighbors to which a peer forwards a message, as over libp2p. The author sends to all its neighbors. */

@@ -1,6 +1,6 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import type { Random } from '../../../src/support/random.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { Network } from '../../network.ts';
 import { ConnectionEpochs } from './connection-epochs.ts';
 import { type LinkSettings, type Links, linksOf } from './link-settings.ts';

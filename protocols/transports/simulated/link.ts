@@ -1,5 +1,5 @@
-import type { Clock } from '../../../src/support/clock.ts';
 import type { Random } from '../../../src/support/random.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { PathSettings } from './link-settings.ts';
 
 /** One direction of a peer's access link: a FIFO queue that serves each message at the rate in effect on arrival. */

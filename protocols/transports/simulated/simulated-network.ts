@@ -1,7 +1,7 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Random } from '../../../src/support/random.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import {
   type Channel,
   type ChannelOptions,

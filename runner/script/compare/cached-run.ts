@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { ScriptScenario } from '../../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { gpuShare } from '../../../trainer/compute/gpu-assignment.ts';
 import { cacheKeyOf, RunCache } from '../../compare/run-cache.ts';
 import { createFreshFolder, RunFolder, safeName } from '../../local/run-folder.ts';

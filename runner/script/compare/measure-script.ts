@@ -3,12 +3,12 @@ import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../../src/support/score-names.ts';
 import type { ReplicaResult, Run } from '../../compare/comparison.ts';
 import { crossingOf, majorityCrossing, noiseOf } from '../../compare/crossing.ts';
-import type { Point } from '../../report/curves.ts';
-import { overPeers, sum } from '../../report/over-peers.ts';
-import type { PeerMetrics } from '../../sinks/run-metrics.ts';
-import { endingOf } from '../../summary/endings.ts';
-import { loggedPoints } from '../../summary/logged-values.ts';
-import { spread } from '../../summary/summary.ts';
+import type { Point } from '../../results/report/curves.ts';
+import { overPeers, sum } from '../../results/report/over-peers.ts';
+import type { PeerMetrics } from '../../results/sinks/run-metrics.ts';
+import { endingOf } from '../../results/summary/endings.ts';
+import { loggedPoints } from '../../results/summary/logged-values.ts';
+import { spread } from '../../results/summary/summary.ts';
 import type { CachedScript } from './cached-run.ts';
 
 /** Scores of one model on one data set differ by less than this fraction, even on a GPU. */

@@ -3,7 +3,7 @@ import type { ScriptSimulation } from '../../../scenarios/simulation.ts';
 import type { MeasuredSystem } from '../../compare/comparison.ts';
 import type { SpeedUp } from '../../compare/contrast.ts';
 import { mainResultOf } from '../../compare/rows.ts';
-import { spread } from '../../summary/summary.ts';
+import { spread } from '../../results/summary/summary.ts';
 import type { MeasuredScript } from './measure-script.ts';
 
 /** The keys of `compare.json` that only a script has. */

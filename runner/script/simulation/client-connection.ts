@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import { jsonIn } from '../../logs/read-log.ts';
+import { jsonIn } from '../../results/logs/read-log.ts';
 import type { RequestOf } from '../../sidecar/messages.ts';
 import { HEARTBEAT, HEARTBEAT_MS, type Request } from '../../sidecar/messages.ts';
 

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { hostMemory } from '../../../peer/machine/host-memory.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { formatBytes, formatQuantity } from '../../../src/support/format.ts';
+import { hostMemory } from '../../../src/system/host-memory.ts';
 import type { RequestOf } from '../../sidecar/messages.ts';
 import type { ClientConnection } from './client-connection.ts';
 

@@ -6,7 +6,7 @@ import type { PeerEvent } from '../../../peer/events/events.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
-import { readLog } from '../../logs/read-log.ts';
+import { readLog } from '../../results/logs/read-log.ts';
 import { failureLine } from '../../sidecar/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../../sidecar/simulator-proxy.ts';
 import { type Copy, type CopyInit, startCopy } from '../copy.ts';

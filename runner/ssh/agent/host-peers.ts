@@ -1,12 +1,12 @@
 import { appendFileSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { PeerEvent } from '../../../peer/events/events.ts';
-import { RESTARTS_VARIABLE } from '../../../peer/machine/supervision.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { RESTARTS_VARIABLE } from '../../../src/system/supervision.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { parseEvent } from '../../local/event-schema.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
-import { MAX_LINE_BYTES } from '../../local/peer-process.ts';
 import { ProcessGroup } from '../../local/process-group.ts';
+import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
 import {
   type Attempt,
   type StopStep,
@@ -14,11 +14,11 @@ import {
   Supervisor,
   type Workload,
 } from '../../local/supervisor.ts';
+import type { ProcessEnd } from '../../results/sinks/run-metrics.ts';
+import { exitText } from '../../results/summary/final-lines.ts';
 import { machineShares } from '../../script/copy-environments.ts';
 import { prefixLines } from '../../script/prefix-lines.ts';
 import { neverJoined } from '../../script/script-run.ts';
-import type { ProcessEnd } from '../../sinks/run-metrics.ts';
-import { exitText } from '../../summary/final-lines.ts';
 import { reserveSpace } from './disk-space.ts';
 import { EventPipe } from './event-pipe.ts';
 import { CLEAN_CODES, type Entry, FILES, type Invocation, type Job, multiaddrOf, type PeerStart } from './protocol.ts';

@@ -1,5 +1,5 @@
 import type { PeerEvent } from '../../../peer/events/events.ts';
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { Entry } from './protocol.ts';
 
 /** A journal takes every entry up to this size. */

@@ -7,7 +7,7 @@ import { homedir, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isFailure } from '../../../src/support/errors.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { namesIn, statsOf } from '../../local/file-stamps.ts';
 import { LineFile } from '../../local/line-file.ts';
 import { findNodeBeside } from '../shell-words.ts';

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { dataCacheFolder } from '../../../peer/machine/cache-folder.ts';
+import { dataCacheFolder } from '../../../src/system/cache-folder.ts';
 import { BUILD } from '../../../src/version.ts';
 import { unpackArchive } from './archive.ts';
 import { which } from './check-script.ts';

@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import { overPeers, sum } from '../../report/over-peers.ts';
-import { scoresOf } from '../../report/score-curves.ts';
-import type { EvaluationPoint } from '../../sinks/run-metrics.ts';
-import { representativePeers, spread } from '../../summary/summary.ts';
+import { overPeers, sum } from '../../results/report/over-peers.ts';
+import { scoresOf } from '../../results/report/score-curves.ts';
+import type { EvaluationPoint } from '../../results/sinks/run-metrics.ts';
+import { representativePeers, spread } from '../../results/summary/summary.ts';
 import type { ScenarioOutcome } from '../run-scenario.ts';
 import type { SentBy } from './peer-hosts.ts';
 

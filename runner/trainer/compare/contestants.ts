@@ -5,7 +5,7 @@ import { privateDataFolders, resolveDataPaths } from '../../../scenarios/data.ts
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { withEpochsAsSamples } from '../../../scenarios/epochs.ts';
 import { peersCounted } from '../../../scenarios/manifest.ts';
-import { manifestDigest } from '../../../src/run-identity.ts';
+import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { runScenario, type ScenarioComponents } from '../run-scenario.ts';

@@ -1,5 +1,5 @@
 import type { ExchangeSetting } from '../../../peer/planner/round-planner.ts';
-import type { MetricName } from '../../../src/metrics.ts';
+import type { MetricName } from '../../../src/config/metrics.ts';
 import { Population } from '../../../src/support/population.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import type { ComparedRun } from './compared-run.ts';

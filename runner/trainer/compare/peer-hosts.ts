@@ -1,4 +1,4 @@
-import { type Clock, sleep } from '../../../src/support/clock.ts';
+import { type Clock, sleep } from '../../../src/system/clock.ts';
 import type { Link } from '../../compare/links.ts';
 import { Hosts } from '../../local/hosts.ts';
 import type { PeerPlace } from '../local-swarm.ts';

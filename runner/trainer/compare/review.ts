@@ -4,7 +4,7 @@ import { formatList } from '../../../src/support/format.ts';
 import type { MeasuredSystem, Review, TrialPlan } from '../../compare/comparison.ts';
 import { costOf, type Row, rowsOf } from '../../compare/rows.ts';
 import { type Estimate, trimmedMean } from '../../compare/trimmed-mean.ts';
-import { CODING_TEXTS } from '../../summary/simulation-lines.ts';
+import { CODING_TEXTS } from '../../results/summary/simulation-lines.ts';
 import type { Contestant } from './contestants.ts';
 import type { TrainerRun } from './trainer-run.ts';
 import { formatRate, TUNING_RUNS } from './tune-learning-rate.ts';

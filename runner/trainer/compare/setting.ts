@@ -1,7 +1,7 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { peersCounted } from '../../../scenarios/manifest.ts';
 import { requireTarget } from '../../../scenarios/task.ts';
-import { type MetricName, metrics } from '../../../src/metrics.ts';
+import { type MetricName, metrics } from '../../../src/config/metrics.ts';
 import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import type { Runner, Setting, System } from '../../compare/comparison.ts';

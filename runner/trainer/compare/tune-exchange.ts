@@ -1,6 +1,6 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { requireTarget } from '../../../scenarios/task.ts';
-import type { Goal } from '../../../src/metrics.ts';
+import type { Goal } from '../../../src/config/metrics.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { Progress } from '../../compare/progress.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';

@@ -1,4 +1,4 @@
-import { type MetricName, merit } from '../../../src/metrics.ts';
+import { type MetricName, merit } from '../../../src/config/metrics.ts';
 import { type ComparedRun, trainingSecondsOf } from './compared-run.ts';
 
 /** Formats a learning rate with two significant digits. */

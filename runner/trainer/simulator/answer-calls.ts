@@ -1,4 +1,4 @@
-import { failureOutcome, type Outcome, TransferResult } from '../../../peer/machine/thread-calls.ts';
+import { failureOutcome, type Outcome, TransferResult } from '../../../src/system/thread-calls.ts';
 import {
   ANSWERED,
   ASKED,

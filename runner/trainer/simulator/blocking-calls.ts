@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
-import { type Outcome, unwrapOutcome } from '../../../peer/machine/thread-calls.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
+import { type Outcome, unwrapOutcome } from '../../../src/system/thread-calls.ts';
 import { ANSWERED, ASKED, type BlockingCall, count, createCounters, type Numbered, received } from './call-channel.ts';
 import type { GuardInit } from './guard-thread.ts';
 

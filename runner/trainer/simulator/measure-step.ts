@@ -1,5 +1,5 @@
-import type { Clock } from '../../../src/support/clock.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import type { Compute } from '../../../trainer/compute/compute.ts';
 import type { Dataset } from '../../../trainer/data/dataset.ts';
 import { Minibatches } from '../../../trainer/data/sampling/minibatches.ts';

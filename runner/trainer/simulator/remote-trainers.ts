@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os';
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import { hasDeviceMemory, isGpu } from '../../../trainer/compute/compute.ts';
 import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';

@@ -1,4 +1,4 @@
-import type { Scores } from '../../../src/metrics.ts';
+import type { Scores } from '../../../src/config/metrics.ts';
 import { sameBits } from '../../../src/support/bytes.ts';
 import type { Compute } from '../../../trainer/compute/compute.ts';
 import type { Minibatch } from '../../../trainer/data/dataset.ts';

@@ -1,4 +1,4 @@
-import { enableCodeCache } from '../../../peer/machine/code-cache.ts';
+import { enableCodeCache } from '../../../src/system/code-cache.ts';
 
 enableCodeCache('simulator-thread');
 const { serveTrainers } = await import('./trainers-thread.ts');

@@ -1,4 +1,4 @@
-import { roundTo } from '../../compute/simd/elementwise.ts';
+import { roundTo } from '../../kernels/elementwise.ts';
 import type { SlicedTask } from '../../support/sliced-task.ts';
 import { BLOCK, keepTwoOfFour } from '../pruners/two-of-four.ts';
 import { measureGroups, roundToGrid, toScales } from '../quantizers/group-wise.ts';

@@ -1,4 +1,4 @@
-import { roundTo } from '../../compute/simd/elementwise.ts';
+import { roundTo } from '../../kernels/elementwise.ts';
 import { forEachRun, type Groups } from '../named/geometry.ts';
 
 /** Adding this and rounding to float32 leaves the nearest integer, faster than `Math.round`. */

@@ -1,5 +1,5 @@
+import type { Layout } from '../../config/variable-layout.ts';
 import { toHalf } from '../../entropy-coding/half.ts';
-import type { Layout } from '../../variable-layout.ts';
 
 /** Chooses a codebook: the small set of values that a tensor's weights are rounded to. */
 export interface Quantizer {

@@ -1,4 +1,4 @@
-import type { Layout, TensorSlot } from '../../variable-layout.ts';
+import type { Layout, TensorSlot } from '../../config/variable-layout.ts';
 import { linearKMeans } from './k-means.ts';
 import type { Quantizer } from './quantizer.ts';
 

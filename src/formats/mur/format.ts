@@ -1,5 +1,5 @@
+import type { TensorSlot } from '../../config/variable-layout.ts';
 import { MurmurError } from '../../support/errors.ts';
-import type { TensorSlot } from '../../variable-layout.ts';
 
 /** The file signature: "mur" in ASCII. */
 export const MAGIC: Uint8Array = Uint8Array.of(0x6d, 0x75, 0x72);

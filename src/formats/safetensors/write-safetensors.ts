@@ -1,4 +1,4 @@
-import type { Layout } from '../../variable-layout.ts';
+import type { Layout } from '../../config/variable-layout.ts';
 import { asBytes } from '../mur/named/floats.ts';
 import { byteLengthOf, type NamedTensor } from '../mur/named/header.ts';
 

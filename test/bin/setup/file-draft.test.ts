@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FileDraft } from '../../../bin/setup/file-draft.ts';
-import { fetchFile } from '../../../src/support/download.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { fetchFile } from '../../../src/system/download.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { failureOf } from '../../support/failures.ts';
 import { httpServers } from '../../support/http-server.ts';
 

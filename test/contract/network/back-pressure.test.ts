@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Channel } from '../../../protocols/network.ts';
-import { sleep } from '../../../src/support/clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { collect, describeNetworks, OPTIONS, PROTOCOL } from './contract.ts';
 
 describeNetworks('back-pressure', ({ channel, start, until, world }) => {

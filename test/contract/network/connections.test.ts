@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../../src/support/clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { codeOf, collect, describeNetworks } from './contract.ts';
 
 describeNetworks('connections', ({ channel, start, started, until, world }) => {

@@ -2,11 +2,11 @@ import { afterEach, describe, expect } from 'vitest';
 import type { Channel, ChannelOptions, Network } from '../../../protocols/network.ts';
 import { createLibp2pNetwork } from '../../../protocols/transports/libp2p/network.ts';
 import { SimulatedHub } from '../../../protocols/transports/simulated/hub.ts';
-import { type Clock, sleep } from '../../../src/support/clock.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { type Clock, sleep } from '../../../src/system/clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 /** One kind of network, and the time that it lives in. */
 interface World {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { MAX_GOSSIP_BYTES, type Network } from '../../../protocols/network.ts';
-import { sleep } from '../../../src/support/clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { codeOf, describeNetworks } from './contract.ts';
 
 describeNetworks('gossip', ({ start, until, world }) => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { unpackTuple } from '../../../protocols/flat-tuple.ts';
 import { decodeHello, differingSections, encodeHello } from '../../../protocols/hello/messages.ts';
-import { manifestDigests, manifestSections } from '../../../src/run-identity.ts';
+import { manifestDigests, manifestSections } from '../../../src/config/run-identity.ts';
 import { testManifest } from '../../support/manifest.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { hostileTuple } from '../mutations.ts';

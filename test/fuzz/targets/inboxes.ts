@@ -10,7 +10,7 @@ import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { UpdateLog } from '../../../src/sum/update-log.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { Random } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { frameOf, frameLayout as layout, frameUnit as unit } from '../../support/frames.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { edge, hostileTuple, pick } from '../mutations.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { parseManifest } from '../../../runner/trainer/manifest-file.ts';
-import { manifestDigest } from '../../../src/run-identity.ts';
+import { manifestDigest } from '../../../src/config/run-identity.ts';
 import type { Random } from '../../../src/support/random.ts';
 import { MAX_PARAMETERS, modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { testManifest } from '../../support/manifest.ts';

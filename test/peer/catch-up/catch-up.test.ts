@@ -7,7 +7,7 @@ import type { ReplicaHost } from '../../../peer/replica/replica-host.ts';
 import { SNAPSHOT_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
 import type { UpdateFeed } from '../../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../../src/sum/origin.ts';
-import type { Clock } from '../../../src/support/clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import { frameLayout, frameOf } from '../../support/frames.ts';
 import { serveReplica, snapshotBytes, snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';

@@ -5,8 +5,8 @@ import { Members } from '../../../peer/membership/members.ts';
 import { SHARE_SNAPSHOT_MS } from '../../../protocols/snapshot/constants.ts';
 import { MAX_FEED_ORIGINS } from '../../../protocols/updates/constants.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 
 const origin = 'a/0000000000000001';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { StateFolder } from '../../../peer/checkpoint/state-folder.ts';
 import { identityKey } from '../../../protocols/transports/libp2p/identity-key.ts';
-import { type Disk, nodeDisk } from '../../../src/support/disk.ts';
+import { type Disk, nodeDisk } from '../../../src/system/disk.ts';
 import { failureOf } from '../../support/failures.ts';
 import { onSmallDisk } from '../../support/small-disk.ts';
 

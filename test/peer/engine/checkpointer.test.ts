@@ -8,8 +8,8 @@ import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
 import type { ReplicaHost, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { checkpointHead, checkpointOf } from '../../support/checkpoints.ts';
 
 const SAVE_MS = 500;

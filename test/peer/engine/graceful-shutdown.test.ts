@@ -4,7 +4,7 @@ import { DirectFeeds } from '../../../peer/feeds/direct-feeds.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
 import { StatusBoard } from '../../../protocols/status/status-board.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { PeriodicTasks } from '../../../src/support/periodic-tasks.ts';
+import { PeriodicTasks } from '../../../src/system/periodic-tasks.ts';
 import { frameLayout, frameOf } from '../../support/frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import { statusOf } from '../../support/status.ts';

@@ -7,7 +7,7 @@ import { FrameReader } from '../../../protocols/updates/update-reader.ts';
 import { Identity } from '../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { UpdateLog } from '../../../src/sum/update-log.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { failureOf } from '../../support/failures.ts';
 import { frameLayout, frameOf, frameUnit } from '../../support/frames.ts';
 

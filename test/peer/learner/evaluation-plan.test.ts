@@ -6,7 +6,7 @@ import { Members } from '../../../peer/membership/members.ts';
 import { strategyOf } from '../../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../../peer/strategies/strategy.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import { testManifest } from '../../support/manifest.ts';
 import { statusOf } from '../../support/status.ts';

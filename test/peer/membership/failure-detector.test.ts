@@ -6,8 +6,8 @@ import {
   STATUS_INTERVAL_MS_PER_PEER,
   STATUS_MAX_INTERVAL_MS,
 } from '../../../protocols/status/constants.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 
 let clock: VirtualClock;

@@ -8,9 +8,9 @@ import {
 } from '../../../peer/membership/finger-table.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { ringDistance, ringPosition } from '../../../protocols/updates/scope.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
-import { MAX_FEEDS } from '../../../src/swarm-config.ts';
+import { MAX_FEEDS } from '../../../src/config/swarm-config.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 
 test('buckets cover all peers, do not exceed the requested count, and start with the nearest peer alone', () => {

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { SILENT_AFTER_MS } from '../../../peer/membership/failure-detector.ts';
 import { MAX_MEMBERS, Members } from '../../../peer/membership/members.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
-import { MAX_PEERS } from '../../../src/swarm-config.ts';
+import { MAX_PEERS } from '../../../src/config/swarm-config.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 
 let clock: VirtualClock;

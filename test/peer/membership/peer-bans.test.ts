@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { BAN_MS, PeerBans } from '../../../peer/membership/peer-bans.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 function pass(clock: VirtualClock, ms: number): Promise<void> {
   return clock.run(new Promise((resolve) => clock.after(ms, resolve)));

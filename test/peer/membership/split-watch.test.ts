@@ -3,8 +3,8 @@ import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { SplitWatch } from '../../../peer/membership/split-watch.ts';
 import type { LoopStatus, Status } from '../../../protocols/status/messages.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 
 const lost: Partial<Status> = { shard: 1, state: 'training' };

@@ -3,7 +3,7 @@ import { LinkEstimate } from '../../../peer/planner/link-estimate.ts';
 import { LINK_SHARE } from '../../../peer/planner/round-plan.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 const HEADER_BYTES = 40;
 

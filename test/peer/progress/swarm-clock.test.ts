@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Members } from '../../../peer/membership/members.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
 import { AssumedSwarmClock } from '../../../peer/strategies/baselines/isolation.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 
 test('the swarm count is the sum over all peers, including those that have left', () => {

@@ -5,11 +5,11 @@ import { sidecarConfigOf } from '../../../peer/sidecar/sidecar-config.ts';
 import { UpdateEncoder } from '../../../peer/sync/update-encoder.ts';
 import { UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { decodeUpdate } from '../../../protocols/updates/frame.ts';
-import { inlinePool } from '../../../src/compute/job-pool.ts';
+import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { addInUnits, partitionRange } from '../../../src/sum/delta.ts';
 import { LinearHash } from '../../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 const UNIT = 2 ** -24;
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { packTuple } from '../../../protocols/flat-tuple.ts';
 import { statusTopic } from '../../../protocols/status/constants.ts';
-import { manifestDigest } from '../../../src/run-identity.ts';
+import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';

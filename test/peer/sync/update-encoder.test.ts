@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
 import { UpdateEncoder } from '../../../peer/sync/update-encoder.ts';
-import { inlinePool } from '../../../src/compute/job-pool.ts';
+import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 
 const PARAMETERS = 30_000;
 const TENSOR_SIZE = 10_000;

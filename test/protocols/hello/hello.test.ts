@@ -11,7 +11,7 @@ import {
 import { Hello } from '../../../protocols/hello/hello.ts';
 import { decodeHello, differingSections, encodeHello, OWN_VERSION } from '../../../protocols/hello/messages.ts';
 import type { Channel, Network } from '../../../protocols/network.ts';
-import { manifestDigests, manifestSections } from '../../../src/run-identity.ts';
+import { manifestDigests, manifestSections } from '../../../src/config/run-identity.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { failureOf } from '../../support/failures.ts';
 import { testManifest } from '../../support/manifest.ts';

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Channel, Network } from '../../../protocols/network.ts';
 import { PIECE_BYTES } from '../../../protocols/snapshot/constants.ts';
 import { createLibp2pNetwork } from '../../../protocols/transports/libp2p/network.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { cutAfter, largeSnapshot, largeSnapshotHash } from '../../support/replica-meeting.ts';
 import { fetchFrom, serveReplica, watched } from '../../support/replica-transfers.ts';
 

@@ -8,8 +8,8 @@ import {
 } from '../../../protocols/status/constants.ts';
 import { decodeStatus, encodeStatus, peerStates, type Status } from '../../../protocols/status/messages.ts';
 import { MAX_COUNT } from '../../../protocols/tuples.ts';
+import { MAX_PEERS } from '../../../src/config/swarm-config.ts';
 import { peerOf } from '../../../src/sum/origin.ts';
-import { MAX_PEERS } from '../../../src/swarm-config.ts';
 import { originKeys } from '../../support/arbitrary-origins.ts';
 import { failureOf } from '../../support/failures.ts';
 import { statusOf } from '../../support/status.ts';

@@ -6,8 +6,8 @@ import {
   MAX_BATCH_INTERVAL_MS,
 } from '../../../protocols/updates/constants.ts';
 import { UpdateLog } from '../../../src/sum/update-log.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 function gatheringOf(origins: number) {
   const clock = new VirtualClock();

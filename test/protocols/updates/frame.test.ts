@@ -11,11 +11,11 @@ import {
 import { decodeFrame, decodeUpdate, encodeFrame, type Frame } from '../../../protocols/updates/frame.ts';
 import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { updateCodecById, updateCodecs } from '../../../src/codecs/update-codecs.ts';
+import { MAX_PARTITIONS } from '../../../src/config/swarm-config.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { MAX_PARTITIONS } from '../../../src/swarm-config.ts';
 import { layoutOf } from '../../support/layouts.ts';
 
 const unit = 2 ** -24;

@@ -28,8 +28,8 @@ import {
 } from '../../../protocols/updates/messages.ts';
 import { RING_SIZE } from '../../../protocols/updates/scope.ts';
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
+import { MAX_PARTITIONS } from '../../../src/config/swarm-config.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
-import { MAX_PARTITIONS } from '../../../src/swarm-config.ts';
 import { counts, originKeys, peerNames, shortVectors } from '../../support/arbitrary-origins.ts';
 import { failureOf } from '../../support/failures.ts';
 import { layoutOf } from '../../support/layouts.ts';

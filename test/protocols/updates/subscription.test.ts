@@ -13,9 +13,9 @@ import { decodeSourceMessage, encodeReceiverMessage } from '../../../protocols/u
 import type { Scope } from '../../../protocols/updates/scope.ts';
 import { Subscription, type SubscriptionComponents } from '../../../protocols/updates/subscription.ts';
 import { UpdateLog } from '../../../src/sum/update-log.ts';
-import { sleep } from '../../../src/support/clock.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 const origin = 'p/0000000000000001';
 const settle = () => new Promise((resolve) => setImmediate(resolve));

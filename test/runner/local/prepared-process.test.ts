@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startPeerProcess } from '../../../runner/local/peer-process.ts';
 import { ARGUMENTS_TO_COME, preparePeerProcess } from '../../../runner/local/prepared-process.ts';
+import { startPeerProcess } from '../../../runner/local/supervised-peer.ts';
 import { builtModule } from '../../end-to-end/built-murmur.ts';
 
 let folder: string;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { estimateLoop } from '../../../runner/sidecar/estimate-loop.ts';
 import { LoopLog } from '../../../runner/sidecar/loop-log.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 test('progress lines give the rates of their own interval, and say if the peer is alone or counts no step', async () => {
   const clock = new VirtualClock(0);

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { BroadcastChannel } from 'node:worker_threads';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
-import { startThreadPool } from '../../../peer/machine/thread-pool.ts';
-import { usableCores } from '../../../peer/machine/usable-cores.ts';
 import { digestJob } from '../../../peer/replica/region.ts';
 import { addJob } from '../../../peer/replica/update-adder.ts';
 import { poolThreadsFor, startSidecarPool } from '../../../runner/sidecar/sidecar-pool.ts';
-import { inlinePool } from '../../../src/compute/job-pool.ts';
+import { inlinePool } from '../../../src/kernels/job-pool.ts';
+import { startThreadPool } from '../../../src/system/thread-pool.ts';
+import { usableCores } from '../../../src/system/usable-cores.ts';
 
 const WORKER = new URL('../../../dist/runner/sidecar/pool-worker.js', import.meta.url);
 

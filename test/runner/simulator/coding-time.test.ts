@@ -4,9 +4,9 @@ import type { Sidecar } from '../../../peer/sidecar/sidecar.ts';
 import { CodingTime, syncWorkMs } from '../../../runner/simulator/coding-time.ts';
 import { VirtualLoops } from '../../../runner/simulator/virtual-loops.ts';
 import type { Coding } from '../../../scenarios/simulation.ts';
-import { sleep } from '../../../src/support/clock.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 /** Returns the virtual time of 24 steps of 1 ms, for two loops with 65,536 parameters. */
 async function trainingMs(coding: Coding): Promise<number> {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readManifest } from '../../../runner/trainer/manifest-file.ts';
-import { manifest } from '../logs/swarm-logs.ts';
+import { manifest } from '../results/logs/swarm-logs.ts';
 
 let folder: string;
 beforeAll(async () => {

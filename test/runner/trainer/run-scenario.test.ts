@@ -6,14 +6,14 @@ import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { runScenario } from '../../../runner/trainer/run-scenario.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import type { Clock } from '../../../src/support/clock.ts';
-import { systemClock } from '../../../src/support/system-clock.ts';
+import type { Clock } from '../../../src/system/clock.ts';
+import { systemClock } from '../../../src/system/system-clock.ts';
 import { bundledModule } from '../../support/bundled-module.ts';
 import { writeDamagedMnist } from '../../support/damaged-mnist.ts';
 
 /** Mirrors that never answer: no test here may reach the network. */
 const mirrors = vi.hoisted(() => ({ onAsked: () => {} }));
-vi.mock('../../../peer/machine/proxied-fetch.ts', () => ({
+vi.mock('../../../src/system/proxied-fetch.ts', () => ({
   proxiedFetch: (_url: string, { signal }: RequestInit) => {
     queueMicrotask(mirrors.onAsked);
     return new Promise((_resolve, reject) => signal!.addEventListener('abort', () => reject(signal!.reason)));

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { HELLO_PROTOCOL } from '../../../protocols/hello/constants.ts';
 import type { Channel } from '../../../protocols/network.ts';
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
-import { sleep } from '../../../src/support/clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { named, rogueFrame, update } from './messages.ts';
 import { expectUnharmed, layout, PEERS, peersWarning, ROUNDS, SWARMS } from './swarm.ts';

@@ -1,7 +1,7 @@
 import type { TrainerSwarmInit } from '../../../runner/trainer/simulator/trainer-swarm.ts';
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
-import { sleep } from '../../../src/support/clock.ts';
-import type { SwarmConfig } from '../../../src/swarm-config.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { Rogue, type RogueInit } from '../../support/rogue.ts';
 
 const ROGUE_STARTS_MS = 300;

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../../protocols/network.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';
 import type { SourceMessage } from '../../../protocols/updates/messages.ts';
-import { sleep } from '../../../src/support/clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { rogueFrame, rogueOrigin, serving, update } from './messages.ts';
 import { expectUnharmed, PEERS, peersWarning, ROUNDS } from './swarm.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { readGaps, writeGaps } from '../../../src/compute/simd/dead-zone.ts';
-import { withBuild } from '../../../src/compute/simd/workspace.ts';
 import { BitWriter } from '../../../src/entropy-coding/bits.ts';
 import { AdaptiveRice, writeRice } from '../../../src/entropy-coding/rice.ts';
+import { readGaps, writeGaps } from '../../../src/kernels/dead-zone.ts';
+import { withBuild } from '../../../src/kernels/workspace.ts';
 
 /** Clusters with long gaps between them, which take every branch of the code. */
 const gapLists = fc

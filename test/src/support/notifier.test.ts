@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { sleep } from '../../../src/support/clock.ts';
 import { firstNotified, Notifier, Timeout } from '../../../src/support/notifier.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 
 /** Returns how many of the promises have settled after the microtask queue drains. */
 async function over(...waits: Promise<void>[]): Promise<number> {

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { type Disk, nodeDisk } from '../../../src/support/disk.ts';
+import { type Disk, nodeDisk } from '../../../src/system/disk.ts';
 import { RECORD_BYTES } from '../../../trainer/data/builtin/cifar10.ts';
 import { loadTestSet } from '../../../trainer/data/load.ts';
 import { failureOf } from '../../support/failures.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { datasetPath } from '../../../benchmarks/local-datasets.ts';
-import { nodeDisk } from '../../../src/support/disk.ts';
+import { nodeDisk } from '../../../src/system/disk.ts';
 import { DIGITS_TEST, DIGITS_TRAIN } from '../../../trainer/data/builtin/digits.ts';
 import { fetchDataset, loadDataset } from '../../../trainer/data/load.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { nodeDisk } from '../../../src/support/disk.ts';
+import { nodeDisk } from '../../../src/system/disk.ts';
 import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import { type Dataset, readTargets, sampleSize } from '../../../trainer/data/dataset.ts';
 import { loadDataset } from '../../../trainer/data/load.ts';

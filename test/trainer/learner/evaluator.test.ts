@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type MetricName, reaches } from '../../../src/metrics.ts';
+import { type MetricName, reaches } from '../../../src/config/metrics.ts';
 import type { Minibatch } from '../../../trainer/data/dataset.ts';
 import { Evaluator } from '../../../trainer/learner/evaluator.ts';
 

@@ -7,7 +7,7 @@ import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import type { VirtualMachine } from '../../../runner/simulator/virtual-machine.ts';
 import { inlineTrainers, onVirtualTime } from '../../../runner/simulator/virtual-trainers.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { VirtualClock } from '../../../src/support/virtual-clock.ts';
+import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
+import { isTrainable, trainableLayout } from '../../../src/config/variable-layout.ts';
 import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { isTrainable, trainableLayout } from '../../../src/variable-layout.ts';
 import type { Compute } from '../../../trainer/compute/compute.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { reaches } from '../../../src/metrics.ts';
+import { reaches } from '../../../src/config/metrics.ts';
 import { taskOf } from '../../../trainer/tasks/tasks.ts';
 
 test('the multi-label loss treats labels independently and stays finite', () => {

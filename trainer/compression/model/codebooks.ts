@@ -7,7 +7,7 @@ import {
 } from '../../../src/compression/quantizers/quantizer.ts';
 import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
 import { hasWindows, SharedWindows } from '../../../src/compression/quantizers/shared-windows.ts';
-import type { Layout, TensorSlot } from '../../../src/variable-layout.ts';
+import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
 import { nativeLoop } from '../../compute/native-loop.ts';
 
 /**

@@ -14,8 +14,8 @@ import {
   RESTORE_ABOVE,
   regrows,
 } from '../../../src/compression/schedule.ts';
-import type { UnprunedIndices } from '../../../src/compute/vectors.ts';
-import type { Layout, TensorSlot } from '../../../src/variable-layout.ts';
+import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
+import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
 import { nativeLoop } from '../../compute/native-loop.ts';
 import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';

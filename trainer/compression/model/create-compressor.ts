@@ -1,4 +1,4 @@
-import type { Layout } from '../../../src/variable-layout.ts';
+import type { Layout } from '../../../src/config/variable-layout.ts';
 import { penalize, regularizerOf } from '../regularizers.ts';
 import { compresses } from './budget.ts';
 import { CompressedModel } from './compressed-model.ts';

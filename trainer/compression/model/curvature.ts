@@ -1,4 +1,4 @@
-import type { TensorSlot } from '../../../src/variable-layout.ts';
+import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import type { Compute } from '../../compute/compute.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';

@@ -1,7 +1,7 @@
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import { PRUNE_FROM } from '../../../src/compression/schedule.ts';
-import { squares } from '../../../src/compute/vectors.ts';
-import type { TensorSlot } from '../../../src/variable-layout.ts';
+import type { TensorSlot } from '../../../src/config/variable-layout.ts';
+import { squares } from '../../../src/kernels/float-vectors.ts';
 import type { Compute, LayerInputs } from '../../compute/compute.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import { AdamW } from '../../optimizers/adamw.ts';

@@ -1,7 +1,7 @@
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import { codersNamed, shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
+import type { Layout } from '../../../src/config/variable-layout.ts';
 import { sparseSignBits } from '../../../src/entropy-coding/entropy.ts';
-import type { Layout } from '../../../src/variable-layout.ts';
 
 /** Approximate bits per parameter in tensors that are never pruned, such as biases. */
 const FINE_BITS = 4;

@@ -1,6 +1,6 @@
 import type { ReplicaPhase, ReplicaSize } from '../../../peer/sync/replica-schedule.ts';
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
-import type { UnprunedIndices } from '../../../src/compute/vectors.ts';
+import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';
 
 /** The settings that control how a peer compresses its own model. */

@@ -1,5 +1,5 @@
 import { evenPruner, globalPruner } from '../../../src/compression/pruners/magnitude.ts';
-import type { Layout, TensorSlot } from '../../../src/variable-layout.ts';
+import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
 import type { ImportanceScorer, Pruner } from './pruner.ts';
 
 /** Prunes the filters with the smallest L1 norm (Li et al., Pruning Filters for Efficient ConvNets, ICLR 2017). */

@@ -1,5 +1,5 @@
 import type { MagnitudePruner } from '../../../src/compression/pruners/magnitude.ts';
-import type { Layout, TensorSlot } from '../../../src/variable-layout.ts';
+import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
 import type { LayerInputs } from '../../compute/compute.ts';
 
 /**

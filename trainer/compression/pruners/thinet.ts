@@ -1,6 +1,6 @@
 import { evenPruner } from '../../../src/compression/pruners/magnitude.ts';
+import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import { mixedBits } from '../../../src/support/random.ts';
-import type { TensorSlot } from '../../../src/variable-layout.ts';
 import type { LayerInputs } from '../../compute/compute.ts';
 import { filterScorer, kernelsOf } from './filters.ts';
 import type { Pruner } from './pruner.ts';

@@ -1,4 +1,4 @@
-// Native versions of the vector operations that src/compute/vectors.ts documents. The compiler auto-vectorizes them.
+// Native versions of the vector operations that src/kernels/float-vectors.ts documents. The compiler auto-vectorizes them.
 
 #define VECTOR_KERNEL(name) static void name
 

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import yauzl from 'yauzl';
-import type { Disk, LargeFile } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { fileChunks, openExisting } from '../read-file.ts';
 import { readNpy, readNpyHeader } from './npy.ts';
 import { corrupt, elementBytes, isText, type NpyArray, type NpyHeader } from './npy-array.ts';

@@ -1,5 +1,5 @@
-import type { Disk } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 import type { StoredArray } from './array-file.ts';
 import { type ArrayRole, arrayRole } from './array-names.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { type SampleCounts, usedSamples } from '../data-source.ts';
 import { classificationFields, type Dataset, type Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';

@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import type { PublishedFile } from '../../../src/support/download.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { PublishedFile } from '../../../src/system/download.ts';
 import { type DownloadComponents, type DownloadOptions, fetchFromAny, isPresent, matches } from './download.ts';
 import { readTar } from './tar.ts';
 

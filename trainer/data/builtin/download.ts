@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
+import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import {
   type DownloadTarget,
   type FetchComponents,
   fetchFile,
   type PublishedFile,
   rootMessage,
-} from '../../../src/support/download.ts';
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+} from '../../../src/system/download.ts';
 
 const LOCAL_COPY_HINT = 'set data.path (or --data) to a folder that holds the files';
 const CORRUPT_HINT = `try again later, or ${LOCAL_COPY_HINT}`;

@@ -1,4 +1,4 @@
-import type { PublishedFile } from '../../../src/support/download.ts';
+import type { PublishedFile } from '../../../src/system/download.ts';
 
 /** The mirrors of MNIST, in the order in which they are tried. */
 export const mnistMirrors: readonly string[] = [

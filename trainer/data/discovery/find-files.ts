@@ -1,6 +1,6 @@
 import { basename, dirname, extname, join } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { arrayFiles } from '../arrays/array-names.ts';
 import type { DataSource, FileConvention } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { isSystemName } from './system-files.ts';
 
 /** How many levels of subfolders are searched. torchvision puts MNIST two levels deep, and Kaggle archives three. */

@@ -1,6 +1,6 @@
 import { extname, join } from 'node:path';
-import type { Disk, FolderEntry } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk, FolderEntry } from '../../../src/system/disk.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
 import { isSystemName } from '../discovery/system-files.ts';
 import {

@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { openExisting } from '../read-file.ts';
 import { openRecords } from '../records/open-records.ts';
 import type { RecordColumn, RecordFile } from '../records/records.ts';

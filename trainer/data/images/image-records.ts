@@ -1,6 +1,6 @@
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { isObject, type RecordColumn, type RecordFile } from '../records/records.ts';
 import { missingShardsNote } from '../records/shards.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import type { DecodeImage } from './decode.ts';
 import type { ImageFile } from './image-order.ts';
 import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './raster.ts';

@@ -1,4 +1,4 @@
-import type { LargeFile } from '../../../src/support/disk.ts';
+import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { fileText, NotUnicode } from '../tables/file-text.ts';
 import { MAX_COLUMNS, tooWide } from '../tables/table-rows.ts';

@@ -1,4 +1,4 @@
-import type { Disk, LargeFile } from '../../../src/support/disk.ts';
+import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { openExisting, unreadable } from '../read-file.ts';
 import type { RecordFile } from './records.ts';
 

@@ -1,6 +1,6 @@
 import { type Compressors, type FileMetaData, parquetScan, parquetSchema, type SchemaTree } from 'hyparquet';
 import { compressors } from 'hyparquet-compressors';
-import type { LargeFile } from '../../../src/support/disk.ts';
+import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import {
   classNamesOf,

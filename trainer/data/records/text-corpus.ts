@@ -1,5 +1,5 @@
-import type { Disk, LargeFile } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { openRecordsAt } from './open-records.ts';
 import type { RecordFile } from './records.ts';

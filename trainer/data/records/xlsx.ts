@@ -1,6 +1,6 @@
 import readWorkbook, { type Sheet } from 'read-excel-file/universal';
 import yauzl from 'yauzl';
-import type { LargeFile } from '../../../src/support/disk.ts';
+import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { isBlank } from '../tables/parse-rows.ts';
 import { findHeader, headerNotes } from '../tables/table-layout.ts';

@@ -1,4 +1,4 @@
-import type { LargeFile } from '../../../src/support/disk.ts';
+import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { fileText, NotUnicode } from './file-text.ts';
 import { fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';

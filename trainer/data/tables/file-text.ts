@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { detectEncoding } from '../../../src/support/decode-text.ts';
-import type { LargeFile } from '../../../src/support/disk.ts';
+import type { LargeFile } from '../../../src/system/disk.ts';
 import { fileChunks, unreadable } from '../read-file.ts';
 
 /** The usual legacy encoding in Western Europe and the Americas. It is a superset of Latin-1. */

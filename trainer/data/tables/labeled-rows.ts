@@ -1,5 +1,5 @@
-import type { Disk } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { type DataFields, type SourceContext, usedSamples } from '../data-source.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import { holdoutSelector, SAMPLES_PER_TEST } from '../sampling/holdout.ts';

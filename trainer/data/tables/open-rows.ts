@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import type { Disk, LargeFile } from '../../../src/support/disk.ts';
+import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { openExisting, unreadable } from '../read-file.ts';
 import { JSON_NAME, openRecords } from '../records/open-records.ts';
 import { recordRows } from '../records/record-rows.ts';

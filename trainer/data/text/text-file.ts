@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { detectEncoding, ENCODING_HEAD_BYTES, type TextEncoding } from '../../../src/support/decode-text.ts';
-import type { LargeFile } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { LargeFile } from '../../../src/system/disk.ts';
 
 const NEWLINE = 0x0a;
 /** The number of bytes on each side of an invalid byte that an error message shows. */

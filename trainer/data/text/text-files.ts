@@ -1,6 +1,6 @@
 import { basename, dirname, join, relative } from 'node:path';
-import type { Disk } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { findRecordSplits, type RecordSplits } from '../discovery/find-files.ts';
 import { type FoundFile, folderTree } from '../discovery/folder-tree.ts';
 import { unsupportedFormatHint } from '../discovery/unsupported-formats.ts';

@@ -1,8 +1,8 @@
 import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../../src/support/decode-text.ts';
-import type { Disk } from '../../../src/support/disk.ts';
-import type { PublishedFile } from '../../../src/support/download.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
+import type { PublishedFile } from '../../../src/system/download.ts';
 import { downloadFiles } from '../builtin/download.ts';
 import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';

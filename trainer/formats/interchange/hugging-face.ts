@@ -1,7 +1,7 @@
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
-import type { Disk } from '../../../src/support/disk.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_PARAMETERS } from '../../models/model-spec.ts';
 
 /** A config or a safetensors header beyond this size is not inspected. Those of published models are under 1 MB. */

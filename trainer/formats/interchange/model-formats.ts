@@ -1,5 +1,5 @@
+import type { Layout } from '../../../src/config/variable-layout.ts';
 import { MAGIC } from '../../../src/formats/mur/format.ts';
-import type { Layout } from '../../../src/variable-layout.ts';
 import { namesOf } from './read-safetensors.ts';
 
 /** The number of leading bytes that `modelFormatOf` needs. */

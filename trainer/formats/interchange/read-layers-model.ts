@@ -1,8 +1,8 @@
 import { dirname, isAbsolute, join, normalize } from 'node:path';
 import * as z from 'zod';
 import { decodeText } from '../../../src/support/decode-text.ts';
-import type { Disk } from '../../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_PARAMETERS, type ModelSpec, specifyGraph, type Topology } from '../../models/model-spec.ts';
 import type { Container } from '../mur/container.ts';
 import { type KerasTopology, readKerasTopology } from './read-keras-topology.ts';

@@ -1,8 +1,8 @@
 import * as z from 'zod';
+import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import { halfValue } from '../../../src/entropy-coding/half.ts';
-import type { Disk } from '../../../src/support/disk.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
-import type { TensorSlot } from '../../../src/variable-layout.ts';
+import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_PARAMETERS, type ModelSpec, modelSpecOf } from '../../models/model-spec.ts';
 import type { Container } from '../mur/container.ts';
 import type { ImportedModel } from './read-layers-model.ts';

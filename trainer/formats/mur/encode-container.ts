@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib';
 import type { CodedTensor } from '../../../src/compression/coded-tensor.ts';
 import type { TensorCoder } from '../../../src/compression/tensor-coders/tensor-coder.ts';
 import { codersNamed, shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
+import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import { halfBits, toHalf } from '../../../src/entropy-coding/half.ts';
 import {
   CHECKSUM_BYTES,
@@ -13,7 +14,6 @@ import {
 } from '../../../src/formats/mur/format.ts';
 import { bytesOfEntries, leb128 } from '../../../src/support/bytes.ts';
 import { joinPieces } from '../../../src/support/spool.ts';
-import type { TensorSlot } from '../../../src/variable-layout.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { Container } from './container.ts';
 import { packTopology } from './packed-topology.ts';

@@ -1,4 +1,5 @@
 import { tensorCoder } from '../../../src/compression/tensor-coders/tensor-coders.ts';
+import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import { halfValue, MAX_HALF } from '../../../src/entropy-coding/half.ts';
 import { ByteStream } from '../../../src/formats/mur/byte-stream.ts';
 import {
@@ -18,7 +19,6 @@ import {
 } from '../../../src/formats/mur/format.ts';
 import { areFinite } from '../../../src/sum/fixed-point.ts';
 import { isFailure } from '../../../src/support/errors.ts';
-import type { TensorSlot } from '../../../src/variable-layout.ts';
 import type { ModelSpec } from '../../models/model-spec.ts';
 import type { Container } from './container.ts';
 import { MAX_TOPOLOGY_BYTES, unpackTopology } from './packed-topology.ts';

@@ -1,8 +1,8 @@
 import { SHARE_ENV, Worker } from 'node:worker_threads';
 import type { HostedLearnerComponents } from '../../../peer/learner/hosted-learner.ts';
 import { transferablesOf } from '../../../peer/learner/learner-calls.ts';
-import { ThreadCalls } from '../../../peer/machine/thread-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
+import { ThreadCalls } from '../../../src/system/thread-calls.ts';
 import { type BackendName, computesInThreads } from '../../compute/compute.ts';
 import type { AddressedCall, LearnerThreadInit } from './learner-worker.ts';
 

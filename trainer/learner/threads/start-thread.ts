@@ -1,4 +1,4 @@
-import { enableCodeCache } from '../../../peer/machine/code-cache.ts';
+import { enableCodeCache } from '../../../src/system/code-cache.ts';
 
 enableCodeCache('learner-thread');
 await import('./learner-worker.ts');

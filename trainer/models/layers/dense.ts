@@ -1,6 +1,6 @@
 import type { Tensor, Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import { zeros } from '../../../src/variable-layout.ts';
+import { zeros } from '../../../src/config/variable-layout.ts';
 import { activate } from './activation.ts';
 import { fused, hasFused } from './fused.ts';
 import { dimensionSchema, elementCount, type Layer, type LayerCall } from './layer.ts';

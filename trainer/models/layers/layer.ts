@@ -1,6 +1,6 @@
 import type * as core from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import type { VariableSpec } from '../../../src/variable-layout.ts';
+import type { VariableSpec } from '../../../src/config/variable-layout.ts';
 
 type Shape = readonly number[];
 

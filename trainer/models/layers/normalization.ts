@@ -1,6 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import type { VariableSpec } from '../../../src/variable-layout.ts';
+import type { VariableSpec } from '../../../src/config/variable-layout.ts';
 import { fused } from './fused.ts';
 import { dimensionSchema, elementCount, invalidSetting, type Layer, type LayerCall, type LayerSpec } from './layer.ts';
 import { frozenIf, learningSettings } from './weights.ts';

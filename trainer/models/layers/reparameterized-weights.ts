@@ -1,7 +1,7 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
+import type { VariableSpec } from '../../../src/config/variable-layout.ts';
 import { mixedBits } from '../../../src/support/random.ts';
-import type { VariableSpec } from '../../../src/variable-layout.ts';
 import { dimensionSchema, elementCount, invalidSetting, type LayerCall, type LayerSpec } from './layer.ts';
 
 type Config = LayerSpec['config'];

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { type VariableSpec, zeros } from '../../../src/variable-layout.ts';
+import { type VariableSpec, zeros } from '../../../src/config/variable-layout.ts';
 import { activationSchema } from './activation.ts';
 import { elementCount } from './layer.ts';
 

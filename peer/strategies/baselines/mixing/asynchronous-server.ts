@@ -1,5 +1,5 @@
 import type { ModelPart } from '../../../../protocols/models/messages.ts';
-import { addTo, subtractFrom } from '../../../../src/compute/simd/elementwise.ts';
+import { addTo, subtractFrom } from '../../../../src/kernels/elementwise.ts';
 import type { PeerName } from '../../../../src/sum/origin.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 

@@ -1,9 +1,9 @@
 import type { ModelPart } from '../../../../protocols/models/messages.ts';
-import { addTo } from '../../../../src/compute/simd/elementwise.ts';
+import { addTo } from '../../../../src/kernels/elementwise.ts';
 import { isWithin, MAX_MAGNITUDE } from '../../../../src/sum/fixed-point.ts';
 import type { Identity } from '../../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../../src/sum/origin.ts';
-import type { Clock } from '../../../../src/support/clock.ts';
+import type { Clock } from '../../../../src/system/clock.ts';
 import type { Inbox } from '../../../feeds/inbox.ts';
 import type { ReplicaHost } from '../../../replica/replica-host.ts';
 import { denseFrame } from '../local-frames.ts';

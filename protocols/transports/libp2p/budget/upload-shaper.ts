@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../src/support/clock.ts';
+import type { Clock } from '../../../../src/system/clock.ts';
 import { AVERAGING_MS, BURST_PIECES, MIN_PACED_BYTES_PER_SECOND, MIN_PIECE_BYTES, PIECE_MS } from './constants.ts';
 
 /**

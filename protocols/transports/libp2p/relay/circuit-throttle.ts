@@ -1,5 +1,5 @@
 import type { Stream } from '@libp2p/interface';
-import type { Clock } from '../../../../src/support/clock.ts';
+import type { Clock } from '../../../../src/system/clock.ts';
 import { MAX_QUEUED_BYTES } from './constants.ts';
 
 /** After a pause in the traffic, this many milliseconds' worth of bytes may pass at once. */

@@ -5,7 +5,7 @@ import {
   circuitRelayServer,
 } from '@libp2p/circuit-relay-v2';
 import type { Libp2p, PeerId, Stream } from '@libp2p/interface';
-import { systemClock } from '../../../../src/support/system-clock.ts';
+import { systemClock } from '../../../../src/system/system-clock.ts';
 import { hostAndPortOf, isTcp, parseListenAddress } from '../addresses.ts';
 import { pace } from '../budget/paced-stream.ts';
 import type { UploadShaper } from '../budget/upload-shaper.ts';

@@ -1,5 +1,5 @@
 import { WebSocket } from 'ws';
-import { rootMessage } from '../../../../src/support/download.ts';
+import { rootMessage } from '../../../../src/system/download.ts';
 import { type OpenWebSocket, WEBSOCKET_OPTIONS } from './connection.ts';
 import { proxyFor, tunnelTo } from './proxy-tunnel.ts';
 

@@ -4,7 +4,7 @@ import { request as httpsRequest } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { getProxyForUrl } from 'proxy-from-env';
-import { proxyIn, proxyRefusal } from '../../../../src/support/proxy.ts';
+import { proxyIn, proxyRefusal } from '../../../../src/system/proxy.ts';
 
 /** Returns the proxy in `HTTPS_PROXY`, or in `HTTP_PROXY` for a URL without TLS, unless `NO_PROXY` names the host. */
 export function proxyFor(url: URL): URL | null {

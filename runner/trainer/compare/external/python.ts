@@ -1,7 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { MurmurError } from '../../../../src/support/errors.ts';
-import { KEPT_STDERR_BYTES } from '../../../local/peer-process.ts';
+import { KEPT_STDERR_BYTES } from '../../../local/supervised-peer.ts';
 import type { PeerPlace } from '../../local-swarm.ts';
 
 /** The Python interpreter: `MURMUR_PYTHON` if it is set, otherwise `python3`. */

@@ -3,8 +3,8 @@ import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
 import { DampedSum, type SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sync/rule/dominant-part.ts';
 import { factorsOf as factorsOfBlock } from '../../../../peer/sync/rule/factors.ts';
-import { matrixOf, rowEnergies } from '../../../../src/compute/simd/matrices.ts';
-import { withWorkspace } from '../../../../src/compute/simd/workspace.ts';
+import { matrixOf, rowEnergies } from '../../../../src/kernels/matrices.ts';
+import { withWorkspace } from '../../../../src/kernels/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { LoopWorld } from '../../../support/loop-world.ts';
 

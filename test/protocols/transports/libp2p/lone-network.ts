@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline';
-import '../../../../src/support/polyfill.ts';
+import '../../../../src/system/polyfill.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
 
 /** A child process that listens on the addresses in its arguments, prints its addresses, and dials its input. */

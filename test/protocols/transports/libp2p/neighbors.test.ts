@@ -8,8 +8,8 @@ import { createLibp2p } from 'libp2p';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Network } from '../../../../protocols/network.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
-import { sleep } from '../../../../src/support/clock.ts';
-import { systemClock } from '../../../../src/support/system-clock.ts';
+import { sleep } from '../../../../src/system/clock.ts';
+import { systemClock } from '../../../../src/system/system-clock.ts';
 import { SeverableWire } from '../../../end-to-end/severable-wire.ts';
 
 const TOPIC = 't';

@@ -11,9 +11,9 @@ import {
   MAX_STREAMS,
 } from '../../../../protocols/transports/libp2p/constants.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
-import { sleep } from '../../../../src/support/clock.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
-import { systemClock } from '../../../../src/support/system-clock.ts';
+import { sleep } from '../../../../src/system/clock.ts';
+import { systemClock } from '../../../../src/system/system-clock.ts';
 import { failureOf } from '../../../support/failures.ts';
 
 const LISTEN = ['/ip4/127.0.0.1/tcp/0'];

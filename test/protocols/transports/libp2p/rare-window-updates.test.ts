@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { Network } from '../../../../protocols/network.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
-import { sleep } from '../../../../src/support/clock.ts';
-import { systemClock } from '../../../../src/support/system-clock.ts';
+import { sleep } from '../../../../src/system/clock.ts';
+import { systemClock } from '../../../../src/system/system-clock.ts';
 
 const OPTIONS = { maxMessageBytes: 1000 };
 const MESSAGES = 400;

@@ -4,8 +4,8 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Network } from '../../../../protocols/network.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
 import { formatSharedKey, KEY_BYTES, parseSharedKey } from '../../../../protocols/transports/libp2p/shared-key.ts';
-import { sleep } from '../../../../src/support/clock.ts';
-import { systemClock } from '../../../../src/support/system-clock.ts';
+import { sleep } from '../../../../src/system/clock.ts';
+import { systemClock } from '../../../../src/system/system-clock.ts';
 import { failureOf } from '../../../support/failures.ts';
 
 const key = Uint8Array.from({ length: KEY_BYTES }, (_, i) => 7 * i);

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import type { Channel, Network } from '../../../../protocols/network.ts';
 import { SimulatedHub } from '../../../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings } from '../../../../protocols/transports/simulated/link-settings.ts';
-import { sleep } from '../../../../src/support/clock.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
-import { VirtualClock } from '../../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../../src/system/clock.ts';
+import { VirtualClock } from '../../../../src/system/virtual-clock.ts';
 
 const PROTOCOL = '/test/1';
 const OPTIONS = { maxMessageBytes: 2 ** 20 };

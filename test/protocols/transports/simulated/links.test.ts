@@ -3,9 +3,9 @@ import type { Channel } from '../../../../protocols/network.ts';
 import { SimulatedHub } from '../../../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../../../protocols/transports/simulated/link-settings.ts';
 import { traceLine } from '../../../../protocols/transports/simulated/trace.ts';
-import { sleep } from '../../../../src/support/clock.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
-import { VirtualClock } from '../../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../../src/system/clock.ts';
+import { VirtualClock } from '../../../../src/system/virtual-clock.ts';
 import { nextOf, OPTIONS, PROTOCOL, simulatedPair } from '../../../support/simulated-pair.ts';
 
 function world(settings: LinkSettings | Links, seed = 1) {

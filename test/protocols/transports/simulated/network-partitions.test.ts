@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { DIAL_TIMEOUT_MS } from '../../../../protocols/transports/simulated/dial.ts';
 import { SILENT_CONNECTION_MS, SimulatedHub } from '../../../../protocols/transports/simulated/hub.ts';
-import { sleep } from '../../../../src/support/clock.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
-import { VirtualClock } from '../../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../../src/system/clock.ts';
+import { VirtualClock } from '../../../../src/system/virtual-clock.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { nextOf, simulatedPair } from '../../../support/simulated-pair.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { cifar10Archive, cifarMirrors } from '../../../../trainer/data/builtin/cifar-files.ts';
 import { downloadArchive, type PublishedArchive } from '../../../../trainer/data/builtin/download-archive.ts';
 import { tarBytes } from '../tar-bytes.ts';

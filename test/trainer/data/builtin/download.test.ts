@@ -5,9 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Clock } from '../../../../src/support/clock.ts';
-import { nodeDisk } from '../../../../src/support/disk.ts';
-import type { PublishedFile } from '../../../../src/support/download.ts';
+import type { Clock } from '../../../../src/system/clock.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
+import type { PublishedFile } from '../../../../src/system/download.ts';
 import { downloadFiles } from '../../../../trainer/data/builtin/download.ts';
 import { mnistFiles, mnistMirrors } from '../../../../trainer/data/builtin/mnist-files.ts';
 

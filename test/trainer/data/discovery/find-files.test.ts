@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { RECORD_BYTES } from '../../../../trainer/data/builtin/cifar10.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { openData } from '../../../support/open-data.ts';

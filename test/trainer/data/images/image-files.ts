@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { type Dataset, sampleSize } from '../../../../trainer/data/dataset.ts';
 import { loadDataset } from '../../../../trainer/data/load.ts';
 import { pngBytes } from './png-bytes.ts';

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import { describe, expect, test } from 'vitest';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { kindsAt } from '../../../../trainer/data/load.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { folderWith, gray, openImages, samplesOf } from './image-files.ts';

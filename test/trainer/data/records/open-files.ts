@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { Disk } from '../../../../src/support/disk.ts';
+import type { Disk } from '../../../../src/system/disk.ts';
 import type { DataSpec } from '../../../../trainer/data/data-source.ts';
 import type { Dataset } from '../../../../trainer/data/dataset.ts';
 import { kindsAt, loadDataset } from '../../../../trainer/data/load.ts';

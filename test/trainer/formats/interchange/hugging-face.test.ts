@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { refuseHuggingFaceModel } from '../../../../trainer/formats/interchange/hugging-face.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'murmur-hub-'));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { io } from '@tensorflow/tfjs-core';
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { readLayersModel, readTopology } from '../../../../trainer/formats/interchange/read-layers-model.ts';
 import { useCpuBackend } from '../../../support/cpu-backend.ts';
 import { failureOf } from '../../../support/failures.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { halfBits } from '../../../../src/entropy-coding/half.ts';
 import { encodeSafetensors } from '../../../../src/formats/safetensors/write-safetensors.ts';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { readSafetensors } from '../../../../trainer/formats/interchange/read-safetensors.ts';
 import { modelSpecOf } from '../../../../trainer/models/model-spec.ts';
 import { failureOf } from '../../../support/failures.ts';

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import webpModule from '@jsquash/webp/codec/dec/webp_dec.js';
-import { nodeDisk } from '../../../../src/support/disk.ts';
+import { nodeDisk } from '../../../../src/system/disk.ts';
 import { requirePixels } from '../image.ts';
 import { type Raster, type RenderedImage, type Rendering, render } from '../raster.ts';
 import { orientationOf, upright } from './orientation.ts';

@@ -12,9 +12,9 @@ import { FrameReader } from '../../../../../protocols/updates/update-reader.ts';
 import { UpdateSource } from '../../../../../protocols/updates/update-source.ts';
 import { Identity } from '../../../../../src/sum/identity.ts';
 import { UpdateLog } from '../../../../../src/sum/update-log.ts';
-import { sleep } from '../../../../../src/support/clock.ts';
-import { systemClock } from '../../../../../src/support/system-clock.ts';
-import { VirtualClock } from '../../../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../../../src/system/clock.ts';
+import { systemClock } from '../../../../../src/system/system-clock.ts';
+import { VirtualClock } from '../../../../../src/system/virtual-clock.ts';
 import { frameLayout, frameOf, frameUnit } from '../../../../support/frames.ts';
 
 const BUDGET = 100_000;

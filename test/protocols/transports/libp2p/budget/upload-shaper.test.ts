@@ -4,8 +4,8 @@ import {
   MIN_PACED_BYTES_PER_SECOND,
 } from '../../../../../protocols/transports/libp2p/budget/constants.ts';
 import { type TrafficClass, UploadShaper } from '../../../../../protocols/transports/libp2p/budget/upload-shaper.ts';
-import { sleep } from '../../../../../src/support/clock.ts';
-import { VirtualClock } from '../../../../../src/support/virtual-clock.ts';
+import { sleep } from '../../../../../src/system/clock.ts';
+import { VirtualClock } from '../../../../../src/system/virtual-clock.ts';
 
 const BUDGET = 20_000;
 const SECONDS = 100;

@@ -1,0 +1,66 @@
+import type { PeerEvent } from '../../../peer/events/events.ts';
+import type { PeerName } from '../../../src/sum/origin.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import type { RunMetrics } from '../sinks/run-metrics.ts';
+import { clockLeads, setClocks } from './clocks.ts';
+import type { PeerProcessLog } from './peer-process-log.ts';
+import { rowsOf } from './peer-rows.ts';
+import { type Log, type RunnerLine, readLog } from './read-log.ts';
+
+/** The maximum delay between two peers' log entries for the same meeting, by direct handshake and by gossip. */
+const HANDSHAKE_MS = 5_000;
+const GOSSIP_DELAY_MS = 60_000;
+
+/** The events of one run's peers, in time order and on one clock. */
+export interface MergedLogs {
+  /** `index` is the peer's row in the report. */
+  readonly events: readonly ({ readonly index: number } & PeerEvent)[];
+  /** The number of rows, which is at least the planned number of peers. */
+  readonly rows: number;
+  /** How far each peer's clock was ahead. */
+  readonly leads: ReadonlyMap<PeerName, number>;
+}
+
+/** Reads each file once. Throws CONFIG_INVALID. */
+export async function readLogs(files: readonly string[]): Promise<Log[]> {
+  const logs: Log[] = [];
+  for (const file of new Set(files)) {
+    try {
+      logs.push(await readLog(file));
+    } catch (error) {
+      throw unusableLog(file, `cannot be read (${(error as NodeJS.ErrnoException).code})`);
+    }
+  }
+  return logs;
+}
+
+/** @param mayGossip whether peers may have learned of each other by gossip, which takes longer than a handshake */
+export function mergeLogs(logs: readonly PeerProcessLog[], plannedPeers: number, mayGossip: boolean): MergedLogs {
+  // Events from a run's folder already share one clock and need no correction.
+  const byOwnClocks = logs.filter(({ index }) => index === null);
+  const leads = clockLeads(byOwnClocks, mayGossip ? GOSSIP_DELAY_MS : HANDSHAKE_MS);
+  const processes = setClocks(logs, leads).sort((one, other) => one.events[0]!.atMs - other.events[0]!.atMs);
+  const rows = rowsOf(processes, plannedPeers);
+  const events = processes
+    .flatMap(({ events }, which) => events.map((event) => ({ index: rows[which]!, ...event })))
+    .sort((one, other) => one.atMs - other.atMs);
+  return { events, rows: Math.max(plannedPeers, ...rows.map((row) => row + 1)), leads };
+}
+
+/** Records the peers' exits. Once any peer has finished, peers without a final report count as exited. */
+export function noteExits(metrics: RunMetrics, runnerLines: readonly RunnerLine[]): void {
+  for (const line of runnerLines) {
+    if (line.type === 'peer-exited' && line.index < metrics.peers.length) metrics.exited(line.index, line);
+  }
+  const isOver = metrics.peers.some(({ report }) => report !== null);
+  for (const { index, name, report, exit } of metrics.peers) {
+    if (isOver && name !== null && report === null && exit === null)
+      metrics.exited(index, { code: null, signal: null });
+  }
+}
+
+export function unusableLog(file: string, problem: string): MurmurError {
+  const hint =
+    "pass the output of murmur peer --json with the same run's manifest, or the event logs of your own training loop without --run";
+  return new MurmurError({ code: 'CONFIG_INVALID', field: file, problem, hint });
+}

@@ -1,0 +1,114 @@
+import * as z from 'zod';
+import type { PeerEvent } from '../../../peer/events/events.ts';
+import { MAX_PEERS } from '../../../src/config/swarm-config.ts';
+import { parseEvent } from '../../local/event-schema.ts';
+import { LineSplitter } from '../../local/line-splitter.ts';
+import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
+import { textChunks } from './text-chunks.ts';
+
+/** The prefix of every event that a peer prints. */
+const EVENT_HEAD = '{"atMs":';
+const EVENT_BEGINS = /(?=\{"atMs":)/;
+
+const index = z.int().min(0).max(MAX_PEERS);
+const runnerLineSchema = z.discriminatedUnion('type', [
+  z.object({ peer: z.literal('runner'), type: z.literal('run-started'), atMs: z.number(), manifest: z.string() }),
+  z.object({ peer: z.literal('runner'), type: z.literal('run-ended'), atMs: z.number() }),
+  z.object({
+    peer: z.literal('runner'),
+    type: z.literal('run-warning'),
+    atMs: z.number(),
+    code: z.string().max(100),
+    message: z.string(),
+  }),
+  z.object({
+    peer: z.literal('runner'),
+    type: z.literal('peer-exited'),
+    atMs: z.number(),
+    index,
+    code: z.number().nullable(),
+    signal: z.string().max(100).nullable(),
+  }),
+]);
+const otherRunnerLineSchema = z.object({ peer: z.literal('runner'), type: z.string() });
+const indexedSchema = z.object({ index });
+
+/** An event that the runner wrote to a run's `events.jsonl`. */
+export type RunnerLine = z.infer<typeof runnerLineSchema>;
+
+/** Parses a runner event, or returns null for any other line. */
+export function runnerLineIn(line: string): RunnerLine | null {
+  return runnerLineSchema.safeParse(jsonIn(line)).data ?? null;
+}
+
+export interface LoggedEvent {
+  readonly event: PeerEvent;
+  /** The peer's position in the run. Only a run's `events.jsonl` records it. */
+  readonly index: number | null;
+}
+
+export interface Log {
+  readonly file: string;
+  readonly events: readonly LoggedEvent[];
+  readonly runnerLines: readonly RunnerLine[];
+  /** The number of lines that are not events. */
+  readonly foreignLines: number;
+  /** Whether the log has a truncated event, as happens if the writer is killed or the disk fills up. */
+  readonly isCut: boolean;
+}
+
+/** Reads the output of `murmur peer --json`, or a run's `events.jsonl`. File system and gzip errors propagate. */
+export async function readLog(file: string): Promise<Log> {
+  const events: LoggedEvent[] = [];
+  const runnerLines: RunnerLine[] = [];
+  let foreignLines = 0;
+  let isOver = false;
+  let isCut = false;
+  const onLine = (line: string) => {
+    if (line.trim() === '') return;
+    const event = parseEvent(line);
+    if (event !== null) {
+      events.push({ event, index: line.startsWith(EVENT_HEAD) ? null : indexIn(line) });
+      return;
+    }
+    const value = jsonIn(line);
+    const parsedLine = runnerLineSchema.safeParse(value).data;
+    if (parsedLine !== undefined) runnerLines.push(parsedLine);
+    else if (otherRunnerLineSchema.safeParse(value).success) return;
+    else if (value !== null || !takeParts(line)) foreignLines++;
+  };
+  /**
+   * Recovers events from a line that has a logger's prefix, or that holds several events because a killed peer never
+   * finished its last line.
+   */
+  const takeParts = (line: string) => {
+    const parts = line.slice(Math.max(0, line.indexOf(EVENT_HEAD))).split(EVENT_BEGINS);
+    const parsed = parts.map(parseEvent);
+    const found = parsed.filter((event) => event !== null);
+    const isOpen = isOver && line.includes(EVENT_HEAD);
+    if (found.length < parts.length && (found.length > 0 || isOpen)) isCut = true;
+    events.push(...found.map((event) => ({ event, index: null })));
+    return found.length > 0 || isOpen;
+  };
+  const lines = new LineSplitter(MAX_LINE_BYTES, onLine, () => {
+    foreignLines++;
+  });
+  for await (const chunk of textChunks(file)) lines.push(chunk);
+  isOver = true;
+  lines.end();
+  return { file, events, runnerLines, foreignLines, isCut };
+}
+
+/** Returns the peer index in a line of `events.jsonl`, or null if it has none. */
+export function indexIn(line: string): number | null {
+  return indexedSchema.safeParse(jsonIn(line)).data?.index ?? null;
+}
+
+/** Parses a line of JSON, or returns null if it is invalid. */
+export function jsonIn(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return null;
+  }
+}

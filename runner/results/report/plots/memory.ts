@@ -1,0 +1,50 @@
+import type { Footprint } from '../../../../peer/events/events.ts';
+import type { PeerMetrics } from '../../sinks/run-metrics.ts';
+import { curvesFigure, type Point } from '../curves.ts';
+import type { Figure } from '../figure.ts';
+import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke } from '../finished-run.ts';
+import { bytes, runTime } from '../quantity.ts';
+
+/** Selects one value of a footprint. Returns undefined if the peer did not report it. */
+type FootprintValue = (footprint: Footprint) => number | undefined;
+
+/** The time series of one footprint value for one peer, in seconds since the start of the run. */
+function footprintSeries(run: PlottedRun, { history }: PeerMetrics, value: FootprintValue): Point[] {
+  return history.points.flatMap(({ atMs, footprint }) => {
+    const y = footprint === null ? undefined : value(footprint);
+    return y === undefined ? [] : [{ x: secondsInto(run, atMs), y }];
+  });
+}
+
+/** Plots each process's resident memory, and the part used by the network thread and the update log. */
+export function memoryFigures(run: PlottedRun): Figure[] {
+  const course = (value: FootprintValue) => (peer: PeerMetrics) => footprintSeries(run, peer, value);
+  const heap = course(({ memory }) => memory?.heapUsedBytes);
+  const buffers = course(({ memory }) => memory?.externalBytes);
+  const log = course(({ logBytes }) => logBytes);
+  const common = { x: runTime, y: bytes('memory'), yFrom: 0 };
+  return [
+    curvesFigure({
+      ...common,
+      title: 'Resident memory over time',
+      description: 'Resident set size of each process, including all threads, as reported by its first peer',
+      legend: peerLegend(run),
+      curves: peerCurves(
+        run,
+        'solid',
+        course(({ memory }) => memory?.rssBytes),
+      ),
+    }),
+    curvesFigure({
+      ...common,
+      title: 'Network thread memory over time',
+      description: 'Used heap and off-heap buffers of each process, and the update log of each peer',
+      legend: peerLegend(run, stroke('solid', 'heap'), stroke('dashed', 'buffers'), stroke('dotted', 'update log')),
+      curves: [
+        ...peerCurves(run, 'solid', heap, () => null),
+        ...peerCurves(run, 'dashed', buffers, () => null),
+        ...peerCurves(run, 'dotted', log, () => null),
+      ],
+    }),
+  ];
+}

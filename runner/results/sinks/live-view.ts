@@ -1,0 +1,154 @@
+import { stripVTControlCharacters } from 'node:util';
+import pc from 'picocolors';
+import { formatCount, formatScore, formatSeconds } from '../../../src/support/format.ts';
+import { printable, writeStyled } from '../../../src/support/printable.ts';
+import type { Clock } from '../../../src/system/clock.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
+import { spread } from '../summary/summary.ts';
+import type { EventSink, RunEvent } from './event-sink.ts';
+import { progressTable } from './progress-table.ts';
+import type { RunMetrics } from './run-metrics.ts';
+
+/** The stream that shows progress. On a terminal, the table is redrawn in place. */
+export interface ProgressOutput {
+  readonly isTTY?: boolean;
+  readonly columns?: number;
+  write(text: string): unknown;
+}
+
+/** The refresh interval on a terminal. */
+const REDRAW_EVERY_MS = 250;
+/** The interval for a pipe or a file, long enough to keep the log readable. */
+const PRINT_EVERY_MS = 5_000;
+const DEFAULT_COLUMNS = 100;
+/** The space between columns. */
+const GAP = '  ';
+
+export interface ShownRun {
+  readonly manifest: Manifest;
+  readonly metrics: RunMetrics;
+  readonly startedAtMs: number;
+  /** The run's clock. In a simulation it is virtual, and differs from the clock that schedules redraws. */
+  readonly time: Clock;
+}
+
+/** Displays the progress of a run: one line per peer and one for the swarm. */
+export class LiveView implements EventSink {
+  readonly #output: ProgressOutput;
+  readonly #clock: Clock;
+  readonly #run: ShownRun;
+  #drawnLines = 0;
+  #cancel = () => {};
+
+  constructor(output: ProgressOutput, clock: Clock, run: ShownRun) {
+    this.#output = output;
+    this.#clock = clock;
+    this.#run = run;
+  }
+
+  event({ type }: RunEvent): void {
+    if (type === 'run-started') this.start();
+  }
+
+  start(): void {
+    const { manifest, metrics, startedAtMs, time } = this.#run;
+    const { name, peers, exchange, seed } = manifest;
+    const size = `${peers} ${peers === 1 ? 'peer' : 'peers'}`;
+    const settings = `${size}, ${exchange.strategy}, ${manifest.model.name}, seed ${seed}`;
+    writeStyled(this.#output, `${this.#output.isTTY ? pc.bold(name) : name}: ${printable(settings)}\n`);
+    this.#drawnLines = 0;
+    const draw = () => this.#draw(manifest, metrics, time.nowMs() - startedAtMs);
+    const everyMs = this.#output.isTTY ? REDRAW_EVERY_MS : PRINT_EVERY_MS;
+    const tick = () => {
+      draw();
+      this.#cancel = this.#clock.after(everyMs, tick);
+    };
+    this.#cancel = this.#clock.after(everyMs, tick);
+    this.#end = () => {
+      this.#cancel();
+      draw();
+    };
+  }
+
+  /** Prints a permanent line in place of the table, which is then drawn again below it. */
+  print(line: string): void {
+    writeStyled(this.#output, `${this.#toTop()}${this.#output.isTTY ? '\x1b[J' : ''}${printable(line)}\n`);
+    this.#drawnLines = 0;
+  }
+
+  /** Draws the final state and stops refreshing. */
+  end(): void {
+    this.#end();
+    this.#end = () => {};
+  }
+
+  #end = () => {};
+
+  #draw(manifest: Manifest, metrics: RunMetrics, elapsedMs: number): void {
+    if (!this.#output.isTTY) {
+      const lines = progressLines(manifest, metrics, elapsedMs / 1000);
+      this.#output.write(`${lines.map(stripVTControlCharacters).join('\n')}\n`);
+      return;
+    }
+    // Some terminals report a width of 0.
+    const columns = this.#output.columns || DEFAULT_COLUMNS;
+    const lines = progressLines(manifest, metrics, elapsedMs / 1000, columns);
+    const fitted = lines.map((line) => (stripVTControlCharacters(line).length < columns ? line : cut(line, columns)));
+    // Clear to the end of the screen, because the previous table may have been taller.
+    writeStyled(this.#output, `${this.#toTop()}${fitted.map((line) => `\x1b[2K${line}`).join('\n')}\n\x1b[J`);
+    this.#drawnLines = lines.length;
+  }
+
+  #toTop(): string {
+    return this.#drawnLines > 0 ? `\x1b[${this.#drawnLines}A` : '';
+  }
+}
+
+function cut(line: string, columns: number): string {
+  return stripVTControlCharacters(line).slice(0, columns - 1);
+}
+
+/** Formats the progress table, followed by a status line for the swarm that wraps at `columns`. */
+export function progressLines(
+  manifest: Manifest,
+  metrics: RunMetrics,
+  elapsedSeconds: number,
+  columns = Number.POSITIVE_INFINITY,
+): string[] {
+  const { metric, value } = manifest.target;
+  const score = spread(metrics.peers.flatMap((peer) => peer[metric] ?? []))?.median ?? null;
+  const reported = metrics.peers.reduce((sum, { report, progress }) => sum + ((report ?? progress)?.samples ?? 0), 0);
+  // An evaluation may be more recent than the peers' progress.
+  const samples = Math.max(reported, ...metrics.peers.map((peer) => peer.evaluations.points.at(-1)?.swarmSamples ?? 0));
+  const swarm = [
+    `${formatSeconds(elapsedSeconds)}`,
+    `${formatCount(samples)} of ${formatCount(manifest.limits.samples)} samples`,
+    ...(value === null
+      ? [`median ${formatScore(score, metric)}`]
+      : [
+          `median ${formatScore(score, metric)}, target ${formatScore(value, metric)}`,
+          metrics.converged ? pc.green('reached') : 'not yet',
+        ]),
+  ];
+  const [heading, ...rows] = aligned(progressTable(manifest, metrics, columns));
+  return [pc.dim(heading!), ...rows, ...wrapped('swarm', swarm, columns)];
+}
+
+/** Pads each column to its widest cell. All columns but the last are right-aligned. */
+function aligned(rows: readonly (readonly string[])[]): string[] {
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((cells) => cells[column]!.length)));
+  return rows.map((cells) =>
+    cells.map((cell, column) => (column < cells.length - 1 ? cell.padStart(widths[column]!) : cell)).join(GAP),
+  );
+}
+
+/** Joins a label and its parts, wrapping between parts. */
+function wrapped(label: string, parts: readonly string[], columns: number): string[] {
+  const lines = [[pc.bold(label)]];
+  for (const part of parts) {
+    const line = [...lines.at(-1)!, part];
+    if (stripVTControlCharacters(line.join(GAP)).length < columns) lines[lines.length - 1] = line;
+    else lines.push([' '.repeat(label.length), part]);
+  }
+  return lines.map((line) => line.join(GAP));
+}

@@ -1,0 +1,30 @@
+import type { OwnLoopRun } from '../../../peer/events/events.ts';
+import { AppendedLog } from './appended-log.ts';
+import { combineSinks, type EventSink } from './event-sink.ts';
+
+export interface OwnLoopSinksInit {
+  readonly run: OwnLoopRun;
+  /** The digest that all peers of the run share. */
+  readonly digest: string;
+  /** The JSON Lines file that events are appended to, or null for none. */
+  readonly eventsFile: string | null;
+  /** The port of the HTTP endpoint, or null to disable it. */
+  readonly metricsPort: number | null;
+}
+
+/**
+ * Creates the event sinks of a peer that serves a user's own training loop. They never write to standard output. Throws
+ * CONFIG_INVALID if the file is not writable or the port is unavailable.
+ */
+export async function ownLoopSinks({ run, digest, eventsFile, metricsPort }: OwnLoopSinksInit): Promise<EventSink> {
+  const sinks: EventSink[] = eventsFile === null ? [] : [new AppendedLog(eventsFile)];
+  if (metricsPort === null) return combineSinks(sinks);
+  try {
+    // Imported on demand, because the Prometheus client is slow to load.
+    const { HttpEndpoint } = await import('./http-endpoint.ts');
+    return combineSinks([...sinks, await HttpEndpoint.start({ run, digest }, metricsPort, 'metrics')]);
+  } catch (error) {
+    await combineSinks(sinks).end();
+    throw error;
+  }
+}

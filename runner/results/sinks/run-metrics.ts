@@ -1,0 +1,390 @@
+import {
+  type Footprint,
+  MAX_LOGGED_NAMES,
+  type PeerEvent,
+  type PeerReport,
+  type Progress,
+  type Quantiles,
+  type ReportedScores,
+} from '../../../peer/events/events.ts';
+import type { ExchangeSetting } from '../../../peer/planner/round-planner.ts';
+import type { MetricName } from '../../../src/config/metrics.ts';
+import type { PeerName } from '../../../src/sum/origin.ts';
+import { type Totals, withEarlierTotals } from './earlier-processes.ts';
+import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
+import { RunWarnings } from './run-warnings.ts';
+
+/** `appliedShareWhileRunning` ignores this first fraction of `limits.samples`, while peers are still connecting. */
+const WATCHED_FROM = 0.05;
+
+/** What the metrics need to know about a run. A user's own training loop has no limit and no built-in evaluation. */
+export interface RunOutline {
+  readonly peers: number;
+  readonly limits?: { readonly samples: number };
+  readonly target?: { readonly metric: MetricName };
+}
+
+export interface EvaluationPoint {
+  readonly atMs: number;
+  /** The score in the target's metric, or a logged value. */
+  readonly score: number;
+  /** Totals for the whole swarm. Each peer's byte count can be up to a second old. */
+  readonly swarmSamples: number;
+  readonly swarmBytesSent: number;
+}
+
+/** The values that a peer logged under one name. */
+export interface LoggedCurve {
+  readonly series: Series<EvaluationPoint>;
+  /** The latest point, which the series may have skipped. */
+  last: EvaluationPoint;
+}
+
+/** One point of a peer's progress. Peers report about once per second, and once more when they finish. */
+export interface ProgressPoint {
+  readonly atMs: number;
+  readonly samples: number;
+  readonly bytesSent: number;
+  readonly updateAgeSeconds: Quantiles | null;
+  readonly footprint: Footprint | null;
+}
+
+/** The moment when a peer or the swarm reached the target. */
+export interface Convergence {
+  readonly atMs: number;
+  readonly swarmSamples: number;
+  readonly bytesSent: number;
+}
+
+/** The exit code of a process, or the signal that killed it. Both are null if the exit was not observed. */
+export interface ProcessEnd {
+  readonly code: number | null;
+  readonly signal: string | null;
+}
+
+/** The state of one peer, accumulated from its events. */
+export interface PeerMetrics {
+  readonly index: number;
+  /** The name used by the peer's latest process. */
+  name: PeerName | null;
+  /** Null until the peer reports its shard. */
+  shard: number | null;
+  /** How many times the peer has started, counted from its events. */
+  starts: number;
+  /** The counters of earlier processes, or null if the peer has never restarted. */
+  earlier: Totals | null;
+  backend: string | null;
+  parameters: number | null;
+  /** See the `ready` event. */
+  shardSamples: number | null;
+  classCounts: Readonly<Record<string, number>> | undefined;
+  progress: Progress | null;
+  /** Scores of the latest evaluation. Null before the first one, or if the task lacks the metric. */
+  accuracy: number | null;
+  loss: number | null;
+  error: number | null;
+  bytesSent: number;
+  converged: Convergence | null;
+  report: PeerReport | null;
+  /** Null while the process runs, or if its exit was not reported. */
+  exit: ProcessEnd | null;
+  /** Whether this peer left while another peer was still training. */
+  outlived: boolean;
+  /** When this peer started and stopped training, in milliseconds since the epoch. */
+  trainingFromMs: number | null;
+  trainingToMs: number | null;
+  readonly evaluations: Series<EvaluationPoint>;
+  /** What a user's own training loop logged, by name. */
+  readonly logged: Map<string, LoggedCurve>;
+  /** What it has reported about its final model. See the `result` event. */
+  readonly finalScores: Map<string, number>;
+  fileBytes: number | null;
+  readonly history: Series<ProgressPoint>;
+  /** The settings chosen by the planner. Empty unless `exchange.control` is `auto`. */
+  readonly settings: Series<ExchangeSetting & { readonly atMs: number }>;
+}
+
+/** Accumulates the events of all peers for the live view, the summary and the report. */
+export class RunMetrics implements EventSink {
+  readonly #peers: PeerMetrics[] = [];
+  /** The moment when more than half of the peers had seen the swarm's median score reach the target. */
+  converged: Convergence | null = null;
+  /** When a peer first saw the dense weights of a compressed run reach the target. */
+  denseConverged: Omit<Convergence, 'bytesSent'> | null = null;
+  /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
+  trainingFromMs: number | null = null;
+  trainingToMs: number | null = null;
+  /** When the last of the first peers had loaded, and when the last peer had its final model. */
+  loadedAtMs: number | null = null;
+  finishedAtMs: number | null = null;
+  readonly warnings = new RunWarnings();
+  #finishing = false;
+  /** The lowest fraction of other peers' updates that any peer had applied during the run. */
+  appliedShareWhileRunning: number | null = null;
+  readonly #watchedFromSamples: number;
+  readonly #metric: MetricName | undefined;
+
+  /** @param peers the maximum number of peers, including any that join a simulated run late */
+  constructor(run: RunOutline, peers = run.peers) {
+    this.#watchedFromSamples = (run.limits?.samples ?? 0) * WATCHED_FROM;
+    this.#metric = run.target?.metric;
+    this.growTo(peers);
+  }
+
+  get peers(): readonly PeerMetrics[] {
+    return this.#peers;
+  }
+
+  /** Makes room for at least `count` peers. */
+  growTo(count: number): void {
+    while (this.#peers.length < count) this.#peers.push(newPeer(this.#peers.length));
+  }
+
+  event(event: RunEvent): void {
+    if (event.type === 'peer-exited') this.exited(event.index, event);
+    else if (event.type === 'run-warning') this.warnings.add(event);
+    else if (!isRunnerEvent(event) && event.index !== undefined) this.add(event.index, event);
+  }
+
+  end(): void {}
+
+  add(index: number, reported: PeerEvent): void {
+    const peer = this.peers[index]!;
+    if (reported.type === 'listening') noteStart(peer, reported.shard);
+    const event = peer.earlier === null ? reported : withEarlierTotals(reported, peer.earlier);
+    peer.name = event.peer;
+    switch (event.type) {
+      case 'restored':
+        // The checkpoint restores these two counters, so they must not be added again.
+        if (peer.earlier !== null) peer.earlier = { ...peer.earlier, rounds: 0, samples: 0 };
+        break;
+      case 'member':
+        if (event.state === 'left' && peer.trainingToMs === null) this.#outlived(event.member);
+        break;
+      case 'ready':
+        if (this.trainingFromMs === null) this.loadedAtMs = event.atMs;
+        peer.shard ??= event.shard;
+        peer.backend = event.backend;
+        peer.parameters = event.parameters;
+        peer.shardSamples = event.shardSamples;
+        peer.classCounts = event.classCounts;
+        break;
+      case 'started':
+        this.trainingFromMs ??= event.atMs;
+        peer.trainingFromMs ??= event.atMs;
+        break;
+      case 'progress':
+        this.#addProgress(peer, event.atMs, event.progress);
+        break;
+      case 'evaluation':
+        peer.bytesSent = event.bytesSent;
+        this.#addScores(peer, event);
+        break;
+      case 'logged':
+        peer.bytesSent = event.bytesSent;
+        this.#addLogged(peer, event);
+        break;
+      case 'result':
+        peer.fileBytes = event.fileBytes ?? peer.fileBytes;
+        for (const [name, score] of Object.entries(event.values))
+          if (peer.finalScores.size < MAX_LOGGED_NAMES) peer.finalScores.set(name, score);
+        break;
+      case 'tuned': {
+        const { atMs, localSteps, partitions, density } = event;
+        peer.settings.add({ atMs, localSteps, partitions, density });
+        break;
+      }
+      case 'compressing':
+        if (this.denseConverged === null || event.atMs < this.denseConverged.atMs) this.denseConverged = event;
+        break;
+      case 'converged':
+        this.#addConvergence(peer, event);
+        break;
+      case 'finishing':
+        this.#finishing = true;
+        this.trainingToMs = event.atMs;
+        peer.trainingToMs = event.atMs;
+        break;
+      case 'warning':
+        this.warnings.add(event, index);
+        // The peer has stopped permanently. A simulated peer has no process exit that would show this.
+        if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
+        if (event.code === 'TARGET_LOST') this.#resume(peer);
+        break;
+      case 'finished':
+        this.finishedAtMs = event.atMs;
+        peer.report = event.report;
+        setScores(peer, event.report);
+        addPoint(peer, event.atMs, event.report);
+        break;
+    }
+  }
+
+  /** Records that a peer's process exited. The peer counts as lost unless it sent a final report. */
+  exited(index: number, { code, signal }: ProcessEnd): void {
+    this.peers[index]!.exit = { code, signal };
+    this.#settleConvergence();
+  }
+
+  #resume(peer: PeerMetrics): void {
+    this.#finishing = false;
+    peer.trainingToMs = null;
+  }
+
+  #outlived(name: PeerName): void {
+    const peer = this.peers.find((each) => each.name === name);
+    if (peer !== undefined) peer.outlived = true;
+  }
+
+  #addProgress(peer: PeerMetrics, atMs: number, progress: Progress): void {
+    peer.progress = progress;
+    if (!this.#finishing) this.trainingToMs = atMs;
+    addPoint(peer, atMs, progress);
+    if (progress.applied === null || progress.swarmSamples < this.#watchedFromSamples) return;
+    const published = this.peers.map((each) => ({ name: each.name, published: each.progress?.published ?? 0 }));
+    const share = appliedShare(peer.name, progress.applied, published);
+    if (share !== null) this.appliedShareWhileRunning = Math.min(share, this.appliedShareWhileRunning ?? 1);
+  }
+
+  #addScores(peer: PeerMetrics, event: Extract<PeerEvent, { type: 'evaluation' }>): void {
+    setScores(peer, event);
+    const score = this.#metric === undefined ? null : peer[this.#metric];
+    if (score === null) return;
+    const { atMs, swarmSamples } = event;
+    peer.evaluations.add({ atMs, score, swarmSamples, swarmBytesSent: this.#swarmBytesSent() });
+  }
+
+  #addLogged({ logged }: PeerMetrics, { atMs, swarmSamples, values }: Extract<PeerEvent, { type: 'logged' }>): void {
+    const swarmBytesSent = this.#swarmBytesSent();
+    for (const [name, score] of Object.entries(values)) {
+      if (!logged.has(name) && logged.size >= MAX_LOGGED_NAMES) continue;
+      const last = { atMs, score, swarmSamples, swarmBytesSent };
+      const series = logged.get(name)?.series ?? new Series<EvaluationPoint>();
+      series.add(last);
+      logged.set(name, { series, last });
+    }
+  }
+
+  #swarmBytesSent(): number {
+    return this.peers.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
+  }
+
+  #addConvergence(peer: PeerMetrics, { atMs, swarmSamples, bytesSent }: Convergence): void {
+    peer.converged ??= { atMs, swarmSamples, bytesSent };
+    this.#settleConvergence();
+  }
+
+  /** Finds when a majority of the peers, excluding lost ones, reached the target. Events may arrive in any order. */
+  #settleConvergence(): void {
+    const present = this.peers.filter(({ exit, report }) => exit === null || report !== null);
+    const reached = present.flatMap(({ converged }) => converged ?? []).sort((one, other) => one.atMs - other.atMs);
+    this.converged = reached[Math.floor(present.length / 2)] ?? null;
+  }
+}
+
+function newPeer(index: number): PeerMetrics {
+  return {
+    index,
+    name: null,
+    shard: null,
+    starts: 0,
+    earlier: null,
+    backend: null,
+    parameters: null,
+    shardSamples: null,
+    classCounts: undefined,
+    progress: null,
+    accuracy: null,
+    loss: null,
+    error: null,
+    bytesSent: 0,
+    converged: null,
+    report: null,
+    exit: null,
+    outlived: false,
+    trainingFromMs: null,
+    trainingToMs: null,
+    evaluations: new Series<EvaluationPoint>(),
+    logged: new Map(),
+    finalScores: new Map(),
+    fileBytes: null,
+    history: new Series<ProgressPoint>(),
+    settings: new Series<ExchangeSetting & { readonly atMs: number }>(),
+  };
+}
+
+/** The mean loss over the minibatches of the peer's latest reported round; null before it has trained. */
+export function trainingLoss({ report, progress }: PeerMetrics): number | null {
+  return report?.trainingLoss ?? (progress !== null && progress.round > 0 ? progress.loss : null);
+}
+
+/** Records the start of a peer's process. After a restart, the previous process's counters are carried over. */
+function noteStart(peer: PeerMetrics, shard: number | null): void {
+  const last = peer.report ?? peer.progress;
+  if (peer.starts > 0) {
+    peer.earlier = {
+      rounds: peer.report?.rounds ?? peer.progress?.round ?? 0,
+      samples: last?.samples ?? 0,
+      bytesSent: peer.bytesSent,
+      bytesReceived: last?.bytesReceived ?? 0,
+      footprint: last?.footprint ?? null,
+    };
+  }
+  peer.starts++;
+  peer.shard = shard;
+  peer.report = null;
+  peer.exit = null;
+  peer.outlived = false;
+  peer.trainingToMs = null;
+}
+
+function setScores(peer: PeerMetrics, { accuracy, loss, error }: ReportedScores): void {
+  peer.accuracy = accuracy;
+  peer.loss = loss ?? null;
+  peer.error = error ?? null;
+}
+
+function addPoint(peer: PeerMetrics, atMs: number, reported: Progress | PeerReport): void {
+  const { samples, bytesSent, updateAgeSeconds, footprint } = reported;
+  peer.bytesSent = bytesSent;
+  peer.history.add({ atMs, samples, bytesSent, updateAgeSeconds, footprint });
+}
+
+/**
+ * The fraction of all other peers' published updates that `name` has applied, or null if none were published. Each
+ * origin's applied count is capped at its published count, which can be a second out of date.
+ */
+export function appliedShare(
+  name: PeerName | null,
+  applied: Readonly<Record<PeerName, number>>,
+  published: readonly { readonly name: PeerName | null; readonly published: number }[],
+): number | null {
+  let all = 0;
+  let taken = 0;
+  for (const other of published) {
+    if (other.name === null || other.name === name) continue;
+    all += other.published;
+    taken += Math.min(other.published, applied[other.name] ?? 0);
+  }
+  return all === 0 ? null : taken / all;
+}
+
+/** The most points kept per series. This is more than a chart can show, and bounds memory in a month-long run. */
+export const MAX_POINTS = 4096;
+
+/** A time series in bounded memory. Whenever it fills up, it drops every other point and halves its sampling rate. */
+export class Series<T> {
+  readonly points: T[] = [];
+  #stride = 1;
+  #seen = 0;
+
+  add(point: T): void {
+    if (this.#seen++ % this.#stride !== 0) return;
+    if (this.points.length === MAX_POINTS) {
+      for (let kept = 1; 2 * kept < MAX_POINTS; kept++) this.points[kept] = this.points[2 * kept]!;
+      this.points.length = MAX_POINTS / 2;
+      this.#stride *= 2;
+    }
+    this.points.push(point);
+  }
+}

@@ -1,0 +1,32 @@
+import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { EvaluationPoint, PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
+import { endingOf } from './endings.ts';
+
+/** The names that a user's own training loop has logged, in the order in which each peer first used them. */
+export function loggedNames({ peers }: RunMetrics): string[] {
+  return [...new Set(peers.flatMap(({ logged }) => [...logged.keys()]))];
+}
+
+/** The curve that a peer logged under `name`, up to its latest point. */
+export function loggedPoints({ logged }: PeerMetrics, name: string): readonly EvaluationPoint[] {
+  const curve = logged.get(name);
+  if (curve === undefined) return [];
+  const { points } = curve.series;
+  return points.at(-1) === curve.last ? points : [...points, curve.last];
+}
+
+/** The peers whose values of `name` count: those that logged it and finished the run, or else all that logged it. */
+export function peersLogging({ peers }: RunMetrics, name: string): PeerMetrics[] {
+  const logging = peers.filter(({ logged }) => logged.has(name));
+  const finished = logging.filter((peer) => endingOf(peer) === 'finished');
+  return finished.length > 0 ? finished : logging;
+}
+
+/** Formats a logged value, whose unit is unknown, with up to four significant digits. */
+export function formatLogged(value: number | null): string {
+  return value === null ? '–' : String(Number(value.toPrecision(4)));
+}
+
+export function goalText({ metric, better, value }: LoggedTarget): string {
+  return `${metric} ${better === 'lower' ? '<=' : '>='} ${value}`;
+}

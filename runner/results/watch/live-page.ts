@@ -1,0 +1,123 @@
+import { formatCount, formatPercent } from '../../../src/support/format.ts';
+import type { Figure } from '../report/figure.ts';
+import { MAX_SHOWN_PEERS, peerLabel } from '../report/finished-run.ts';
+import { ownLoopDescription, ownLoopFigures } from '../report/own-loop-report.ts';
+import { escapeHtml, figureSection, page, table } from '../report/page.ts';
+import { runDescription, runFigures } from '../report/report.ts';
+import { workSection } from '../report/work-section.ts';
+import { ownLoopProgressTable, progressTable } from '../sinks/progress-table.ts';
+import type { PeerMetrics } from '../sinks/run-metrics.ts';
+import { summarizeOwnLoop } from '../summary/own-loop-summary.ts';
+import { type PeerSummary, spread, summarize } from '../summary/summary.ts';
+import type { FollowedRun } from './followed-run.ts';
+import { pathsSection } from './paths-section.ts';
+
+/** The path that the page polls for its content. */
+export const CONTENT_PATH = '/content';
+const POLL_INTERVAL_MS = 2_000;
+
+/** The outer page. It polls for the content, and shows a notice if the server stops responding. */
+export function livePage({ name }: FollowedRun): string {
+  const script = `
+const content = document.querySelector('main'), lost = document.querySelector('#lost');
+async function poll() {
+  try {
+    const answer = await fetch('${CONTENT_PATH}');
+    content.innerHTML = await answer.text();
+    lost.hidden = true;
+  } catch { lost.hidden = false; }
+  setTimeout(poll, ${POLL_INTERVAL_MS});
+}
+poll();`;
+  const lost = '<p id="lost" class="bad" hidden>murmur watch has stopped. This is the last known state.</p>';
+  return page(`${name}: live`, `${lost}<main></main><script>${script}</script>`);
+}
+
+/** The parts of the page that depend on the kind of run. */
+interface View {
+  readonly description: string;
+  readonly progress: readonly string[][];
+  readonly peers: readonly PeerSummary[];
+  readonly figures: () => Figure[];
+}
+
+/** Returns null until enough is known about the run. */
+function viewOf({ manifest, ownLoop, metrics, startedAtMs }: FollowedRun): View | null {
+  if (startedAtMs === null) return null;
+  if (manifest !== null) {
+    const summary = summarize(manifest, metrics, startedAtMs);
+    return {
+      description: runDescription(manifest, summary),
+      progress: progressTable(manifest, metrics),
+      peers: summary.peers,
+      figures: () => runFigures({ manifest, metrics, summary, control: null, startedAtMs }),
+    };
+  }
+  if (ownLoop === null) return null;
+  const summary = summarizeOwnLoop({ run: ownLoop, digest: null, metrics, target: null, reached: null });
+  return {
+    description: ownLoopDescription(summary),
+    progress: ownLoopProgressTable(metrics),
+    peers: summary.peers,
+    figures: () => ownLoopFigures({ metrics, summary, startedAtMs: metrics.trainingFromMs ?? startedAtMs }),
+  };
+}
+
+/** Renders the current plots as HTML. This takes about half a second. */
+export function liveFigures(run: FollowedRun): string {
+  return viewOf(run)?.figures().map(figureSection).join('\n') ?? '';
+}
+
+/** Renders the page's content around the already rendered `figures`. */
+export function liveContent(run: FollowedRun, figures: string): string {
+  const title = escapeHtml(run.name);
+  const view = viewOf(run);
+  if (view === null) return `<h1>${title}</h1><p>Waiting for the first event.</p>`;
+  const [heading, ...rows] = view.progress;
+  return `<h1>${title} ${stateOf(run)}</h1>
+<p>${escapeHtml(view.description)}</p>
+${table(heading!, rows)}
+${workSection(view.peers)}
+${figures}
+<h2>Update delivery</h2>
+${deliveryTable(run.metrics.peers)}
+${pathsSection(run.metrics.peers)}`;
+}
+
+function stateOf({ manifest, metrics: { converged, peers }, isOver }: FollowedRun): string {
+  if (manifest === null || manifest.target.value === null) {
+    const seen = peers.filter(({ name }) => name !== null);
+    return isOver || (seen.length > 0 && seen.every(({ report }) => report !== null)) ? 'has ended' : 'is running';
+  }
+  if (converged !== null) return '<span class="good">has reached its target</span>';
+  const hasEnded = isOver || peers.every(({ report, exit }) => report !== null || exit !== null);
+  return hasEnded ? '<span class="bad">stopped before reaching its target</span>' : 'is running';
+}
+
+/** The fraction of each peer's updates that every other peer has applied. A large swarm gets a summary instead. */
+function deliveryTable(peers: readonly PeerMetrics[]): string {
+  const counts = peers.map(({ name, report, progress }) => {
+    const { applied = null, published = 0 } = report ?? progress ?? {};
+    return { name, applied, published };
+  });
+  const isKnown = peers.length <= MAX_SHOWN_PEERS && counts.some(({ applied }) => applied);
+  if (!isKnown) return `<p>${escapeHtml(neighborSummary(peers))}</p>`;
+  const labels = peers.map(({ index }) => peerLabel(index));
+  const rows = counts.map(({ applied }, row) => [
+    labels[row]!,
+    ...counts.map(({ name, published }, column) => {
+      if (column === row || name === null || published === 0) return '';
+      return formatPercent(Math.min(1, (applied?.[name] ?? 0) / published));
+    }),
+  ]);
+  return `<p>Each cell shows how many of the column peer's updates the row peer has applied.</p>
+${table(['', ...labels], rows)}`;
+}
+
+function neighborSummary(peers: readonly PeerMetrics[]): string {
+  const feeds = spread(peers.flatMap(({ progress }) => progress?.footprint?.feeds ?? []));
+  const links = spread(peers.flatMap(({ progress }) => progress?.footprint?.connections ?? []));
+  if (feeds === null || links === null) return 'Not known yet.';
+  const sources = `${formatCount(feeds.median)} peers (range: ${formatCount(feeds.min)} to ${formatCount(feeds.max)})`;
+  return `The median peer receives updates from ${sources} over ${formatCount(links.median)} connections.`;
+}

@@ -1,0 +1,42 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { MurmurError } from '../../../src/support/errors.ts';
+import type { Clock } from '../../../src/system/clock.ts';
+import type { FollowedRun } from './followed-run.ts';
+import { CONTENT_PATH, liveContent, liveFigures, livePage } from './live-page.ts';
+
+/** Loopback only, because the page has no authentication. */
+const HOST = '127.0.0.1';
+
+/** How long rendered plots are cached, so that watching takes little CPU time from training. */
+const FIGURE_CACHE_MS = 10_000;
+
+/** Serves the live page of a run and returns its URL. Throws CONFIG_INVALID if the port is unavailable. */
+export async function servePage(run: FollowedRun, clock: Clock, port: number): Promise<string> {
+  let figures = '';
+  let drawnAtMs = Number.NEGATIVE_INFINITY;
+  const content = () => {
+    if (clock.nowMs() - drawnAtMs >= FIGURE_CACHE_MS) {
+      figures = liveFigures(run);
+      drawnAtMs = clock.nowMs();
+    }
+    return liveContent(run, figures);
+  };
+  const server = createServer(({ url }, response) => {
+    const path = url?.split('?')[0];
+    if (path !== '/' && path !== CONTENT_PATH) {
+      response.writeHead(404).end();
+      return;
+    }
+    response.setHeader('content-type', 'text/html; charset=utf-8');
+    response.end(path === '/' ? livePage(run) : content());
+  });
+  try {
+    await once(server.listen(port, HOST), 'listening');
+  } catch (error) {
+    const problem = `cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code})`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--port', problem, hint: 'choose another port' });
+  }
+  return `http://${HOST}:${(server.address() as AddressInfo).port}`;
+}
