@@ -1,6 +1,5 @@
 import { join } from 'node:path';
-import type { Benchmark } from './benchmark.ts';
-import { DETAILS_PAGE } from './benchmark.ts';
+import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, onAllCores, readCachedOutput } from './commands.ts';
 import { WORKLOAD_TITLES } from './speed-up/results.ts';

@@ -15,8 +15,7 @@ import { partitionRange } from '../src/sum/delta.ts';
 import { Identity } from '../src/sum/identity.ts';
 import { batchesOf } from '../src/support/batches.ts';
 import { seededRandom } from '../src/support/random.ts';
-import type { SlicedTask } from '../src/support/sliced-task.ts';
-import { runInSlices } from '../src/support/sliced-task.ts';
+import { runInSlices, type SlicedTask } from '../src/support/sliced-task.ts';
 import { FileSpool } from '../src/system/file-spool.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 

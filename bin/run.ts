@@ -7,8 +7,7 @@ import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { DATA_ONLY_SCENARIO } from '../scenarios/data-defaults.ts';
 import type { ScenarioDefinition } from '../scenarios/define-scenario.ts';
-import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
-import { besideScenario } from '../scenarios/script-scenario.ts';
+import { besideScenario, type ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import { formatQuantity } from '../src/support/format.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';

@@ -1,5 +1,4 @@
-import type { Checkpoint } from '../peer/checkpoint/checkpoint.ts';
-import { invalidCheckpoint, maxCheckpointBytes } from '../peer/checkpoint/checkpoint.ts';
+import { type Checkpoint, invalidCheckpoint, maxCheckpointBytes } from '../peer/checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { parseSavedManifest } from '../peer/checkpoint/saved-manifest.ts';
 import { isTrainable, trainableLayout } from '../src/config/variable-layout.ts';

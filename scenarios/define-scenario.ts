@@ -6,8 +6,7 @@ import type { TaskName } from '../trainer/tasks/task.ts';
 import { check } from './check.ts';
 import { withExchangeDefaults } from './exchange-defaults.ts';
 import { type ModelSource, scenarioSchema } from './schema.ts';
-import type { ScriptScenarioDefinition } from './script-scenario.ts';
-import { hasCommand, resolveScriptScenario } from './script-scenario.ts';
+import { hasCommand, resolveScriptScenario, type ScriptScenarioDefinition } from './script-scenario.ts';
 import type { simulationSchema } from './simulation.ts';
 import { withDefaultModel, withTrainingDefaults } from './training-defaults.ts';
 

@@ -4,8 +4,7 @@ import { MurmurError } from '../src/support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
 import { expandShorthands, type ScenarioDefinition } from './define-scenario.ts';
 import { scenarioSchema } from './schema.ts';
-import type { ScriptScenarioDefinition } from './script-scenario.ts';
-import { scriptScenarioSchema } from './script-scenario.ts';
+import { type ScriptScenarioDefinition, scriptScenarioSchema } from './script-scenario.ts';
 
 /** Fields that exclude each other: overriding one removes the other. */
 const REPLACES: Readonly<Record<string, readonly string[]>> = {

@@ -1,22 +1,25 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
 import { isCheckpoint } from '../peer/checkpoint/checkpoint-format.ts';
 import { formatFingerprint, zeroFingerprint } from '../src/sum/fingerprint.ts';
+import { seededRandom } from '../src/support/random.ts';
 import { nodeDisk } from '../src/system/disk.ts';
 import { modelFormatOf } from '../trainer/formats/interchange/model-formats.ts';
 import type { ImportedModel } from '../trainer/formats/interchange/read-layers-model.ts';
 import { readSafetensors } from '../trainer/formats/interchange/read-safetensors.ts';
 import type { Container } from '../trainer/formats/mur/container.ts';
+import { parametersOf } from '../trainer/formats/mur/container.ts';
 import { encodeContainer } from '../trainer/formats/mur/encode-container.ts';
 import { usageOfData } from '../trainer/learner/model-file.ts';
 import { type InitialWeights, startParameters } from '../trainer/learner/start-values.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import type { Manifest } from '../trainer/manifest.ts';
+import { headOf, withOutputs } from '../trainer/models/head.ts';
+import { initialParameters } from '../trainer/models/initial-parameters.ts';
 import { graphOf, modelSpecOf, specifyGraph } from '../trainer/models/model-spec.ts';
 import { readCheckpointAsStart } from './checkpoint-start.ts';
 import { openScenarioData, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { buildModel, modelFile, resolveModel, withLogits } from './model.ts';
-import { withNewHead } from './new-head.ts';
 import { type SavedModel, savedModelOf } from './saved-model.ts';
 import { findStartFile, unusableStart } from './start-file.ts';
 
@@ -141,4 +144,28 @@ function weightsByName(built: LayersModel): Pick<ImportedModel, 'topology' | 'te
     });
   });
   return { topology, tensors };
+}
+
+/**
+ * Gives a saved model output layers with random weights and this many outputs. A language model instead keeps its weights
+ * for the tokens that it has, because new ones are appended to its vocabulary.
+ */
+function withNewHead(saved: Container, outputs: number, seed: number): Container {
+  const before = modelSpecOf(saved.model.topology);
+  const spec = modelSpecOf(withOutputs(saved.model.topology, outputs));
+  const head = spec.outputShape.length === 2 ? [] : [...headOf(spec)].flatMap((at) => spec.nodes[at]!.variables);
+  const kept = parametersOf(saved);
+  const parameters = initialParameters(spec.layout, seededRandom(seed).fork('start'));
+  const tensors = spec.layout.tensors.map(({ offset, size, shape }, index) => {
+    const tensor = parameters.subarray(offset, offset + size);
+    if (head.includes(index)) return tensor;
+    const old = before.layout.tensors[index]!;
+    const [columns, oldColumns] = [shape.at(-1)!, old.shape.at(-1)!];
+    for (let row = 0; row < Math.min(size / columns, old.size / oldColumns); row++) {
+      const from = old.offset + row * oldColumns;
+      tensor.set(kept.subarray(from, from + Math.min(columns, oldColumns)), row * columns);
+    }
+    return tensor;
+  });
+  return { ...saved, model: { ...saved.model, topology: spec.topology }, tensors };
 }

@@ -16,8 +16,7 @@ import {
   targetSchema,
 } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { concatenate } from '../../src/sum/tensor-layout.ts';
+import { concatenate, type TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** A run of a custom learner. Every peer must be given the same definition. */

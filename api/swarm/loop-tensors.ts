@@ -1,7 +1,12 @@
 import type { ModelTensor } from '../../peer/sidecar/model-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import type { TensorLike, TensorValues, Values, VariableLike } from './variable-values.ts';
-import { variableValues } from './variable-values.ts';
+import {
+  type TensorLike,
+  type TensorValues,
+  type Values,
+  type VariableLike,
+  variableValues,
+} from './variable-values.ts';
 
 /** A `tf.LayersModel`. */
 export interface LayersModelLike {

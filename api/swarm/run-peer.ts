@@ -1,8 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
-import type { SendCall } from '../../peer/learner/learner-calls.ts';
-import { answerCall } from '../../peer/learner/learner-calls.ts';
+import { answerCall, type SendCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';

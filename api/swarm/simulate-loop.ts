@@ -1,6 +1,5 @@
 import type * as z from 'zod';
-import type { Links } from '../../protocols/transports/simulated/link-settings.ts';
-import { linksOf } from '../../protocols/transports/simulated/link-settings.ts';
+import { type Links, linksOf } from '../../protocols/transports/simulated/link-settings.ts';
 import { BUFFER_SLOTS } from '../../runner/sidecar/messages.ts';
 import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
 import { faultsOf } from '../../runner/simulator/faults.ts';
@@ -11,10 +10,8 @@ import { machinesOf, simulationSchema } from '../../scenarios/simulation.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { BYTES_PER_MBIT } from '../../src/support/units.ts';
-import type { JoinOptions, SidecarHost } from './join-swarm.ts';
-import { joinThrough } from './join-swarm.ts';
-import type { SimulateOptions } from './simulate.ts';
-import { resolveSimulation } from './simulate.ts';
+import { type JoinOptions, joinThrough, type SidecarHost } from './join-swarm.ts';
+import { resolveSimulation, type SimulateOptions } from './simulate.ts';
 import type { Swarm } from './swarm-handle.ts';
 
 const RELAY = 'relay';

@@ -1,6 +1,5 @@
 import type { Request, Responses } from '../../runner/sidecar/messages.ts';
-import type { ChunkSlots } from '../../runner/sidecar/transfer-buffer.ts';
-import { slotOf } from '../../runner/sidecar/transfer-buffer.ts';
+import { type ChunkSlots, slotOf } from '../../runner/sidecar/transfer-buffer.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { type LoopTensor, sizeOf } from './loop-tensors.ts';
 import type { SidecarLink } from './sidecar-client.ts';

@@ -7,8 +7,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { isFailure } from '../../src/support/errors.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
-import type { Row } from './report.ts';
-import { median } from './report.ts';
+import { median, type Row } from './report.ts';
 import { zooStep } from './steps.ts';
 
 /** The minimum untimed warm-up, which lets the JIT compiler finish. */

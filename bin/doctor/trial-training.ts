@@ -1,10 +1,8 @@
 import type { LearnerSetup } from '../../peer/learner/learner.ts';
-import type { StepsResult } from '../../peer/learner/learner-runner.ts';
-import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
+import { LearnerRunner, type StepsResult } from '../../peer/learner/learner-runner.ts';
 import type { WeightChanges } from '../../peer/learner/weight-store.ts';
-import type { Factors } from '../../protocols/variates/messages.ts';
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { resolveScenario } from '../../scenarios/define-scenario.ts';
+import type { LowRankFactors } from '../../protocols/variates/messages.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { writeFloats } from '../../src/kernels/elementwise.ts';
 import { addScaled } from '../../src/kernels/float-vectors.ts';
@@ -18,8 +16,7 @@ import type { Dataset, Split } from '../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
-import type { ModelSpec } from '../../trainer/models/model-spec.ts';
-import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { type ModelSpec, modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { taskOf } from '../../trainer/tasks/tasks.ts';
 
 const SAMPLES = 64;
@@ -78,7 +75,7 @@ export class TrialTraining {
     this.#changes = { replaced: { offset: 0, values: this.start.slice() }, added: [] };
   }
 
-  async step(correction: Factors | null = null): Promise<StepsResult> {
+  async step(correction: LowRankFactors | null = null): Promise<StepsResult> {
     const partitionOf = (step: number) => partitionRange(step % PARTITIONS, PARTITIONS, this.start.length);
     const synced = partitionOf(this.#steps++);
     const round = {

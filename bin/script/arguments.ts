@@ -2,8 +2,7 @@ import { constants, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { builtInNames, loadScenario } from '../../scenarios/load.ts';
 import { applyScriptOverrides } from '../../scenarios/overrides.ts';
-import type { ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
-import { hasCommand } from '../../scenarios/script-scenario.ts';
+import { hasCommand, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** Returns a script's scenario, or null if the arguments are meant for the built-in trainer. Throws CONFIG_INVALID. */

@@ -1,8 +1,11 @@
 import { requireLogged } from '../../runner/results/summary/logged-target.ts';
 import { type ReportedScript, reportScript, runScript } from '../../runner/script/run-script.ts';
 import type { ScriptComponents } from '../../runner/script/script-run.ts';
-import type { ScriptScenario, ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
-import { resolveScriptScenario } from '../../scenarios/script-scenario.ts';
+import {
+  resolveScriptScenario,
+  type ScriptScenario,
+  type ScriptScenarioDefinition,
+} from '../../scenarios/script-scenario.ts';
 import { exitStatus, printOwnLoopSummary } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';

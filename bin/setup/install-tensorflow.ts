@@ -1,5 +1,8 @@
-import { rm, rmdir } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { createWriteStream } from 'node:fs';
+import { mkdir, rm, rmdir } from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import yauzl from 'yauzl';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { type FetchComponents, fetchFile, rootMessage } from '../../src/system/download.ts';
 import { type NativeBackend, nativeBuilds } from '../../trainer/compute/native-builds.ts';
@@ -8,8 +11,15 @@ import { FileDraft } from './file-draft.ts';
 import { install, installPackages } from './installation.ts';
 import { locate } from './package-index.ts';
 import { runTool } from './tool.ts';
-import { unpack } from './unpack.ts';
 import { type Wheel, wheelsOf } from './wheels.ts';
+
+/** The files needed from the wheels: TensorFlow's C library, its headers and dependencies, and the CUDA libraries. */
+const wanted = [
+  /^tensorflow\/libtensorflow_(cc|framework)\.so\.2$/,
+  /^tensorflow\/include\/(tensorflow\/|xla\/)?(c|tsl|core\/platform)\/.*\.h$/,
+  /^tensorflow\.libs\/.*\.so/,
+  /^nvidia\/[^/]+\/(lib|bin|nvvm)\/.*[^/]$/,
+];
 
 /** The latest release. The patch in binding.ts depends on its source code. */
 const PACKAGE_VERSION = '4.22.0';
@@ -91,4 +101,25 @@ async function download(components: InstallComponents, wheel: Wheel, path: strin
   } finally {
     await draft.close();
   }
+}
+
+/** Extracts the needed files from a wheel whose checksum has been verified, and returns their paths. */
+export async function unpack(file: string, folder: string): Promise<string[]> {
+  const unpacked: string[] = [];
+  // yauzl rejects entry names that would escape the folder.
+  const zip = await yauzl.openPromise(file, { autoClose: false });
+  try {
+    for await (const entry of zip.eachEntry()) {
+      if (!wanted.some((pattern) => pattern.test(entry.fileName))) continue;
+      const path = join(folder, entry.fileName);
+      await mkdir(dirname(path), { recursive: true });
+      // In archives created on Unix, the upper 16 bits hold the file mode.
+      const mode = (entry.externalFileAttributes >>> 16) & 0o777;
+      await pipeline(await zip.openReadStreamPromise(entry), createWriteStream(path, { mode: mode || 0o644 }));
+      unpacked.push(entry.fileName);
+    }
+  } finally {
+    zip.close();
+  }
+  return unpacked;
 }

@@ -2,10 +2,8 @@ import * as z from 'zod';
 import { BlockSnapshotReader } from '../../protocols/snapshot/block-snapshot.ts';
 import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
 import { countField, decodeTuple, peerNameField, vectorField } from '../../protocols/tuples.ts';
-import type { ReadableBytes } from '../../src/support/spool.ts';
-import { sectionOf } from '../../src/support/spool.ts';
-import type { Checkpoint } from './checkpoint.ts';
-import { invalidCheckpoint, MAX_CHECKPOINT_HEAD_BYTES, MAX_FORMER } from './checkpoint.ts';
+import { type ReadableBytes, sectionOf } from '../../src/support/spool.ts';
+import { type Checkpoint, invalidCheckpoint, MAX_CHECKPOINT_HEAD_BYTES, MAX_FORMER } from './checkpoint.ts';
 
 // The building blocks that several versions of the checkpoint format share.
 

@@ -5,10 +5,8 @@ import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
 import { decodeDescription, encodeDescription } from '../../protocols/tensors/messages.ts';
 import { countField, hexField } from '../../protocols/tuples.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import type { ReadableBytes } from '../../src/support/spool.ts';
-import { PIECE_BYTES, piecesOf, sectionOf } from '../../src/support/spool.ts';
-import type { Checkpoint, CheckpointHead, SavedRun } from './checkpoint.ts';
-import { invalidCheckpoint, MAX_FORMER } from './checkpoint.ts';
+import { PIECE_BYTES, piecesOf, type ReadableBytes, sectionOf } from '../../src/support/spool.ts';
+import { type Checkpoint, type CheckpointHead, invalidCheckpoint, MAX_FORMER, type SavedRun } from './checkpoint.ts';
 import {
   bytesField,
   formerOriginsField,

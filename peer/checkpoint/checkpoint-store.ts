@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
-import type { ReadableBytes } from '../../src/support/spool.ts';
-import { contentOfFile } from '../../src/support/spool.ts';
+import { contentOfFile, type ReadableBytes } from '../../src/support/spool.ts';
 import type { Disk } from '../../src/system/disk.ts';
 
 /** An encoded checkpoint. That of a large model is produced piece by piece while it is written. */

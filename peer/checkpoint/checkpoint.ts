@@ -1,13 +1,11 @@
 import type { BlockSnapshotReader, SnapshotContext } from '../../protocols/snapshot/block-snapshot.ts';
 import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
-import type { Description } from '../../protocols/tensors/messages.ts';
-import { MAX_DESCRIPTION_BYTES } from '../../protocols/tensors/messages.ts';
+import { type Description, MAX_DESCRIPTION_BYTES } from '../../protocols/tensors/messages.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import type { ReadableBytes } from '../../src/support/spool.ts';
-import { PIECE_BYTES } from '../../src/support/spool.ts';
+import { PIECE_BYTES, type ReadableBytes } from '../../src/support/spool.ts';
 
 /** The most floats of optimizer state per parameter. It bounds the size of a checkpoint. */
 export const MAX_STATE_PER_PARAMETER = 4;

@@ -5,8 +5,7 @@ import { decodeDescription } from '../../protocols/tensors/messages.ts';
 import { countField, decodeTuple, hexField } from '../../protocols/tuples.ts';
 import { concatenate } from '../../src/sum/tensor-layout.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
-import type { Checkpoint } from './checkpoint.ts';
-import { invalidCheckpoint, maxCheckpointBytes, NO_PROGRESS } from './checkpoint.ts';
+import { type Checkpoint, invalidCheckpoint, maxCheckpointBytes, NO_PROGRESS } from './checkpoint.ts';
 import {
   bytesField,
   formerOriginsField,

@@ -7,8 +7,7 @@ import {
   manifestSections,
   type RunDescription,
 } from '../../src/config/run-identity.ts';
-import type { SavedRun } from './checkpoint.ts';
-import { invalidCheckpoint } from './checkpoint.ts';
+import { invalidCheckpoint, type SavedRun } from './checkpoint.ts';
 import { stateError } from './checkpoint-store.ts';
 
 /** These sections determine only when a run evaluates and stops, so they may change on resume. */

@@ -5,8 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { type Disk, DRAFT_PREFIX } from '../../src/system/disk.ts';
 import { explainWriteError } from '../../src/system/write-errors.ts';
-import type { CheckpointStore } from './checkpoint-store.ts';
-import { checkpointFile, stateError, withStateErrors } from './checkpoint-store.ts';
+import { type CheckpointStore, checkpointFile, stateError, withStateErrors } from './checkpoint-store.ts';
 
 /** A generous limit. A private key takes about 70 bytes. */
 const MAX_KEY_BYTES = 4096;

@@ -1,15 +1,12 @@
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
-import type { PeerName } from '../../src/sum/origin.ts';
-import { peerOf } from '../../src/sum/origin.ts';
+import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import type { CheckpointHead, SavedRun } from '../checkpoint/checkpoint.ts';
-import { invalidCheckpoint, maxCheckpointBytes } from '../checkpoint/checkpoint.ts';
+import { type CheckpointHead, invalidCheckpoint, maxCheckpointBytes, type SavedRun } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../checkpoint/checkpoint-format.ts';
-import type { CheckpointStore, EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
-import { stateError } from '../checkpoint/checkpoint-store.ts';
+import { type CheckpointStore, type EncodedCheckpoint, stateError } from '../checkpoint/checkpoint-store.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { Counters } from '../progress/counters.ts';

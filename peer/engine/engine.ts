@@ -6,20 +6,15 @@ import type { OwnLoopRun } from '../events/events.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
 import { ForwarderChoice } from '../forwarding/forwarder-choice.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import type { RoundPlannerInit } from '../planner/round-planner.ts';
-import { RoundPlanner } from '../planner/round-planner.ts';
+import { RoundPlanner, type RoundPlannerInit } from '../planner/round-planner.ts';
 import { SendAllowance } from '../planner/send-allowance.ts';
 import type { ReplicaHost } from '../replica/replica-host.ts';
 import type { SumCheck } from '../replica/replica-snapshots.ts';
-import type { RunIdentity } from './checkpointer.ts';
-import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS } from './checkpointer.ts';
-import type { FinishOptions, FinishReason } from './completion.ts';
-import { Completion } from './completion.ts';
+import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS, type RunIdentity } from './checkpointer.ts';
+import { Completion, type FinishOptions, type FinishReason } from './completion.ts';
 import { RoundDriver } from './round-driver.ts';
-import type { StartupHooks } from './startup.ts';
-import { startUp } from './startup.ts';
-import type { SwarmNodeComponents, SwarmNodeInit } from './swarm-node.ts';
-import { SwarmNode } from './swarm-node.ts';
+import { type StartupHooks, startUp } from './startup.ts';
+import { SwarmNode, type SwarmNodeComponents, type SwarmNodeInit } from './swarm-node.ts';
 import { Uplink } from './uplink.ts';
 
 export interface EngineComponents extends SwarmNodeComponents {

@@ -10,8 +10,7 @@ import type { ReplicaHost } from '../replica/replica-host.ts';
 import { SKEWED_LABELS } from '../replica/shard-conflict.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { SwarmNode } from './swarm-node.ts';
-import type { Uplink } from './uplink.ts';
-import { maxBacklogOf, RECHECK_MS } from './uplink.ts';
+import { maxBacklogOf, RECHECK_MS, type Uplink } from './uplink.ts';
 
 /** A synchronous round waits only for peers that are at most this many rounds behind. */
 const AWAITED_ROUNDS = 2;

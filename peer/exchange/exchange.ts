@@ -6,8 +6,7 @@ import { GuardedReader, signedFrame } from '../../protocols/updates/guarded-read
 import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
-import type { SwarmConfig } from '../../src/config/swarm-config.ts';
-import { isGossip } from '../../src/config/swarm-config.ts';
+import { isGossip, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';

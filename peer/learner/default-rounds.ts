@@ -1,5 +1,4 @@
-import type { SwarmConfig } from '../../src/config/swarm-config.ts';
-import { peerRandom } from '../../src/config/swarm-config.ts';
+import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { inlinePool } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';

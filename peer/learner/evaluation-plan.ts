@@ -3,9 +3,13 @@ import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import { CompressionSchedule } from './compression-schedule.ts';
-import { evaluationInterval } from './evaluation-interval.ts';
 import type { EvaluationScope } from './learner.ts';
 import type { ReplicaScores } from './learner-runner.ts';
+
+/** An evaluation is assumed to cost about half this many steps. */
+const FIRST_INTERVAL_STEPS = 16;
+/** The interval is at least this fraction of the samples so far, so that a long run has few evaluations. */
+const MIN_GROWTH = 0.08;
 
 /** If another peer confirms the target, this peer evaluates early, once this fraction of the interval has passed. */
 const EAGER_SHARE = 0.25;
@@ -217,4 +221,14 @@ function deviationOfOne({ metric, value }: Goal): number {
 function some(members: Iterable<Member>, test: (member: Member) => boolean): boolean {
   for (const member of members) if (test(member)) return true;
   return false;
+}
+
+/**
+ * Returns the swarm's samples between two evaluations. By default, that does not depend on the run's limit, and so neither
+ * does the time to target. A square root balances the cost of evaluating against that of noticing the target late.
+ */
+function evaluationInterval({ evaluation, peers, batchSize }: SwarmConfig, swarmSamples: number): number {
+  if (!evaluation.grows) return evaluation.everySamples;
+  const first = FIRST_INTERVAL_STEPS * peers * batchSize;
+  return Math.max(first, Math.sqrt(first * swarmSamples), MIN_GROWTH * swarmSamples);
 }

@@ -1,10 +1,9 @@
-import type { Factors } from '../../protocols/variates/messages.ts';
+import type { LowRankFactors } from '../../protocols/variates/messages.ts';
 import type { Scores } from '../../src/config/metrics.ts';
 import { peerRandom } from '../../src/config/swarm-config.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { readFloats } from '../checkpoint/checkpoint.ts';
@@ -18,8 +17,7 @@ import type { SyncedTensor } from '../sync/synced-tensor.ts';
 import { GradientCorrector } from '../sync/variates/gradient-corrector.ts';
 import { HostWeightStore } from './host-weight-store.ts';
 import type { EvaluationScope, Learner, LearnerSetup, LocalRound } from './learner.ts';
-import type { SharedCopy } from './local-weights.ts';
-import { LocalWeights } from './local-weights.ts';
+import { LocalWeights, type SharedCopy } from './local-weights.ts';
 import { matrixLayoutOf } from './matrix-layout.ts';
 import type { RowSample, WeightChanges, WeightStore } from './weight-store.ts';
 
@@ -47,7 +45,7 @@ export interface StepsRequest
   /** A copy of the shared sum, if the learner needs a fresh one. */
   readonly shared: SharedCopy | null;
   /** The correction of the gradients, if it has changed. */
-  readonly correction: Factors | null;
+  readonly correction: LowRankFactors | null;
   /** The range to read after the steps, if they end a round. */
   readonly synced: Range | null;
 }
@@ -166,7 +164,7 @@ export class LearnerRunner {
   }
 
   /** See `GradientCorrector.factorize`. */
-  async factorize(ranks: readonly number[]): Promise<Factors> {
+  async factorize(ranks: readonly number[]): Promise<LowRankFactors> {
     return this.#variates.factorize(ranks, await this.#store.readMeanGradient?.());
   }
 

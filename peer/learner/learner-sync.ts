@@ -1,4 +1,4 @@
-import type { Factors } from '../../protocols/variates/messages.ts';
+import type { LowRankFactors } from '../../protocols/variates/messages.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
 import type { Clock } from '../../src/system/clock.ts';
@@ -31,7 +31,7 @@ export class LearnerSync {
   readonly #components: LearnerSyncComponents;
   readonly #config: SwarmConfig;
   /** The correction of the gradients that the learner has yet to get. */
-  #correction: Factors | null = null;
+  #correction: LowRankFactors | null = null;
   #copyMs = 0;
   #hasWarned = false;
 

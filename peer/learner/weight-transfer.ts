@@ -1,8 +1,7 @@
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import type { Collected } from '../sync/collect-entries.ts';
-import type { LoopWeights } from '../sync/loop-weights.ts';
-import { createChunk, entriesIn } from '../sync/loop-weights.ts';
+import { createChunk, entriesIn, type LoopWeights } from '../sync/loop-weights.ts';
 import type { PartitionSync } from '../sync/partition-sync.ts';
 import type { EntrySums } from '../sync/update-queue.ts';
 import type { Upload } from './learner-runner.ts';

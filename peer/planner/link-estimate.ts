@@ -24,7 +24,7 @@ const PROBE_AFTER_MS = 3_000;
 const FORGET_AFTER_MS = 120_000;
 
 /** What a peer knows about the path to its subscribers. */
-export interface Link {
+export interface MeasuredLink {
   /** The round-trip time of a small update. */
   readonly latencyMs: number;
   /** The rate at which published bytes reach all subscribers. Each of them gets its own copy. */
@@ -57,7 +57,7 @@ interface SentRound {
  * arrives after `latency + size / bandwidth + noise`. As in BBR, any delivery can raise the estimate, but only a
  * saturated link lowers it, so small updates or a paused receiver do not. See "Measuring the link" in README.md.
  */
-export class LinkEstimate implements Link {
+export class LinkEstimate implements MeasuredLink {
   /** The estimate in bytes per millisecond, ignoring any current queue. Infinite before the first delivery. */
   bandwidth = Number.POSITIVE_INFINITY;
   readonly #components: LinkEstimateComponents;

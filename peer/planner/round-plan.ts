@@ -1,5 +1,5 @@
 import { MAX_RATE, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
-import type { Link } from './link-estimate.ts';
+import type { MeasuredLink } from './link-estimate.ts';
 
 /** Updates may use this fraction of the link. The rest lets queues drain, and leaves room for other traffic. */
 export const LINK_SHARE = 0.75;
@@ -35,7 +35,7 @@ export interface PlanningConditions {
   readonly receivers: number;
   /** How many copies of each update this peer uploads. Defaults to `receivers`, and is lower with a forwarder. */
   readonly copies?: number;
-  readonly link: Link;
+  readonly link: MeasuredLink;
   /** The limit on the average upload rate in bytes per second, or null for none. */
   readonly budget: number | null;
   /** The memory limit of the update log, which must hold a round of every peer. */

@@ -11,7 +11,7 @@ import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import { type ExchangeEstimate, estimateOf } from './estimate.ts';
 import { GossipWindow } from './gossip-window.ts';
-import { type Link, LinkEstimate } from './link-estimate.ts';
+import { LinkEstimate, type MeasuredLink } from './link-estimate.ts';
 import {
   BUDGET_SHARE,
   isLinkBound,
@@ -216,13 +216,13 @@ export class RoundPlanner {
     return { ...plan, localSteps: steps, partitions, density: densityAtRate(plan.rate * plan.passRounds) };
   }
 
-  #allowedOn({ bytesPerMs }: Link): number {
+  #allowedOn({ bytesPerMs }: MeasuredLink): number {
     const budget = (this.#components.budget() ?? Number.POSITIVE_INFINITY) / Math.max(1, this.copies);
     return Math.min(LINK_SHARE * 1000 * bytesPerMs, BUDGET_SHARE * budget);
   }
 
   /** Returns the link at `bytesPerMs`, capped by the forwarder's offered rate and the gossip rate limit. */
-  #pathAt(bytesPerMs: number): Link {
+  #pathAt(bytesPerMs: number): MeasuredLink {
     const { latencyMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
     const gossiped = (this.#window?.limit ?? Number.POSITIVE_INFINITY) / 1000 / Math.max(1, this.copies);

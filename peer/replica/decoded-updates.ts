@@ -1,12 +1,10 @@
 import { decodeFrame } from '../../protocols/updates/frame.ts';
 import type { DecodedUpdate, FrameReader, UpdateReader } from '../../protocols/updates/update-reader.ts';
-import type { SliceContext } from '../../src/codecs/slices.ts';
-import { narrowed, sliceContextOf } from '../../src/codecs/slices.ts';
+import { narrowed, type SliceContext, sliceContextOf } from '../../src/codecs/slices.ts';
 import type { EncodedDelta } from '../../src/codecs/update-codec.ts';
 import { decodeInSlice, updateCodecById } from '../../src/codecs/update-codecs.ts';
 import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
-import type { Delta } from '../../src/sum/delta.ts';
-import { partitionRange } from '../../src/sum/delta.ts';
+import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure } from '../../src/support/errors.ts';

@@ -1,5 +1,4 @@
-import type { JobPool } from '../../src/kernels/job-pool.ts';
-import { widthOf } from '../../src/kernels/job-pool.ts';
+import { type JobPool, widthOf } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 
 /** A smaller delta costs the garbage collector less than it would to track. */

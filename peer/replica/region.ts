@@ -2,8 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { chunksOf } from '../../src/sum/delta.ts';
-import type { Spool } from '../../src/support/spool.ts';
-import { MAX_MAPPED_VIEW, piecesOf } from '../../src/support/spool.ts';
+import { MAX_MAPPED_VIEW, piecesOf, type Spool } from '../../src/support/spool.ts';
 
 /** Tensors that the peer stores on disk, concatenated as 32-bit words. */
 export interface Region {

@@ -8,26 +8,28 @@ import type { OriginKey } from '../../src/sum/origin.ts';
 import { batchesOf } from '../../src/support/batches.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import { runAtOnce, runInSlices, type SlicedTask, timed } from '../../src/support/sliced-task.ts';
-import type { ByteStore, CreateSpool, ReadableBytes } from '../../src/support/spool.ts';
-import { joinPieces } from '../../src/support/spool.ts';
+import { type ByteStore, type CreateSpool, joinPieces, type ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import type { CheckpointHead } from '../checkpoint/checkpoint.ts';
-import { NO_PROGRESS } from '../checkpoint/checkpoint.ts';
+import { type CheckpointHead, NO_PROGRESS } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
-import type { LeasedUpdate } from './decoded-updates.ts';
-import { DecodedUpdates } from './decoded-updates.ts';
+import { DecodedUpdates, type LeasedUpdate } from './decoded-updates.ts';
 import { DeltaMemory } from './delta-memory.ts';
 import type { PoisoningDetector } from './guards/poisoning-detector.ts';
 import { RegionWriter } from './region.ts';
 import { Replica, type ReplicaInit } from './replica.ts';
 import type { LearnerInfo, ReplicaClient } from './replica-client.ts';
-import type { ClientState, SumCheck } from './replica-snapshots.ts';
-import { ReplicaSnapshots } from './replica-snapshots.ts';
+import { type ClientState, ReplicaSnapshots, type SumCheck } from './replica-snapshots.ts';
 import type { RowGrid } from './row-magnitudes.ts';
 import { UpdateAdder } from './update-adder.ts';
-import type { ArrivedFrame, Drift, EncodedUpdate, PublishedFrame } from './update-frames.ts';
-import { applyFrame, frameOf } from './update-frames.ts';
+import {
+  type ArrivedFrame,
+  applyFrame,
+  type Drift,
+  type EncodedUpdate,
+  frameOf,
+  type PublishedFrame,
+} from './update-frames.ts';
 
 /** An update covers at most this many parameters, so that none takes long to encode. */
 export const PARTITION_PARAMETERS = 2 ** 20;

@@ -18,10 +18,8 @@ import type { OriginKey } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
-import type { Checkpoint, CheckpointHead } from '../checkpoint/checkpoint.ts';
-import { readFloats } from '../checkpoint/checkpoint.ts';
-import type { CheckpointContent } from '../checkpoint/checkpoint-format.ts';
-import { encodeCheckpoint } from '../checkpoint/checkpoint-format.ts';
+import { type Checkpoint, type CheckpointHead, readFloats } from '../checkpoint/checkpoint.ts';
+import { type CheckpointContent, encodeCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { Replica } from './replica.ts';
 
 /** The number of entries that are hashed in one slice. */

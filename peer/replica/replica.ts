@@ -1,12 +1,10 @@
 import { writeFloats } from '../../src/kernels/elementwise.ts';
 import { addScaled } from '../../src/kernels/float-vectors.ts';
-import type { JobPool } from '../../src/kernels/job-pool.ts';
-import { allocateFloats, inlinePool } from '../../src/kernels/job-pool.ts';
+import { allocateFloats, inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
 import { adviseHugePages } from '../../src/kernels/workspace.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import type { AddedDelta } from '../../src/sum/replicated-sum.ts';
-import { ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
+import { type AddedDelta, ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
 import type { UpdateOrder } from '../../src/sum/version-vector.ts';
 import { ReturnedUpdates } from './returned-updates.ts';
 

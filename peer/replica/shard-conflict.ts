@@ -1,6 +1,5 @@
 import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
-import type { Delta } from '../../src/sum/delta.ts';
-import { addInUnits } from '../../src/sum/delta.ts';
+import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 

@@ -1,8 +1,7 @@
 import { CARRY, MAX_CARRIES } from '../../src/sum/carries.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { isWithin, MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import type { Replica } from './replica.ts';

@@ -4,8 +4,7 @@ import type { Description, Launch, RegionName } from '../../protocols/tensors/me
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
-import type { JobPool } from '../../src/kernels/job-pool.ts';
-import { inlinePool } from '../../src/kernels/job-pool.ts';
+import { inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';

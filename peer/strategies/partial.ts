@@ -1,7 +1,6 @@
 import { adaptiveSignsCodec } from '../../src/codecs/adaptive-signs.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
-import type { SwarmConfig } from '../../src/config/swarm-config.ts';
-import { isGossip } from '../../src/config/swarm-config.ts';
+import { isGossip, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { CodedDelta } from '../replica/update-frames.ts';
 import type { PlannedPart, Strategy } from './strategy.ts';
 

@@ -1,6 +1,5 @@
 import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
-import { adaptive } from './adaptive.ts';
 import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';
 import { dgc, sparseLoCo } from './baselines/sparse.ts';
@@ -8,6 +7,9 @@ import { allReduce, diLoCo, localSgd, parameterServer } from './baselines/synchr
 import { partial } from './partial.ts';
 import type { Strategy } from './strategy.ts';
 import { trellis } from './trellis.ts';
+
+/** The default strategy. `control: 'auto'` selects the exchange of peer/sync. The other fields only keep manifest digests stable. */
+const adaptive: Strategy = { ...partial, fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 8 } };
 
 const entries = [
   ['adaptive', adaptive],

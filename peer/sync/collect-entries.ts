@@ -3,12 +3,10 @@ import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
 import { scaleAndAddEntries } from '../../src/kernels/scatter.ts';
 import { allocate, withWorkspace } from '../../src/kernels/workspace.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
-import type { EntrySums, SparseUpdate, UpdateQueue } from './update-queue.ts';
-import { partOf, releaseAll, sumEntries } from './update-queue.ts';
+import { type EntrySums, partOf, releaseAll, type SparseUpdate, sumEntries, type UpdateQueue } from './update-queue.ts';
 
 /** A job takes at least this many entries, unless its tensor has fewer. */
 const JOB_ENTRIES = 2 ** 16;

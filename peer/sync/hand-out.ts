@@ -2,8 +2,7 @@ import { roundTo, toCorrection } from '../../src/kernels/elementwise.ts';
 import { addScaled } from '../../src/kernels/float-vectors.ts';
 import type { Job } from '../../src/kernels/job-pool.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
-import type { WeightParts } from '../../src/kernels/vectors.ts';
-import { nextWeights } from '../../src/kernels/vectors.ts';
+import { nextWeights, type WeightParts } from '../../src/kernels/vectors.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 
 /** The client's memory for the next weights. */

@@ -1,7 +1,6 @@
 import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
-import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { sliceSizeOf } from '../../src/sum/tensor-layout.ts';
+import { sliceSizeOf, type TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { RoundPlannerInit } from '../planner/round-planner.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
 import { PARTITION_PARAMETERS } from '../replica/replica-host.ts';

@@ -8,20 +8,17 @@ import {
   MAX_SPARSE_RATE,
   MIN_DENSE_RATE,
 } from '../../src/codecs/rate-encoder.ts';
-import type { SliceContext } from '../../src/codecs/slices.ts';
-import { inModel, narrowed, sliceContextOf } from '../../src/codecs/slices.ts';
+import { inModel, narrowed, type SliceContext, sliceContextOf } from '../../src/codecs/slices.ts';
 import type { CodecContext } from '../../src/codecs/update-codec.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
-import type { Delta } from '../../src/sum/delta.ts';
-import { partitionRange, type Range } from '../../src/sum/delta.ts';
+import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { ReplicaHost } from '../replica/replica-host.ts';
 import type { ResidualAge } from '../replica/residual-age.ts';
 import { ResidualSelector } from '../replica/residual-selector.ts';
-import type { CodedDelta, EncodedUpdate, UpdatePart } from '../replica/update-frames.ts';
-import { clipUpdate } from '../replica/update-frames.ts';
+import { type CodedDelta, clipUpdate, type EncodedUpdate, type UpdatePart } from '../replica/update-frames.ts';
 import { isClipped, requireRoom } from '../replica/weight-range.ts';
 
 export const encodeJob: Job<{ residual: Float32Array; rate: number; context: CodecContext }, CodedUpdate> = {

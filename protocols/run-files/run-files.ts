@@ -1,10 +1,8 @@
 import * as z from 'zod';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { DownloadComponents } from '../download.ts';
-import { responsesTo, violation, withStallTimeout } from '../download.ts';
+import { type DownloadComponents, responsesTo, violation, withStallTimeout } from '../download.ts';
 import { packTuple } from '../flat-tuple.ts';
-import type { Channel } from '../network.ts';
-import { streamClosed } from '../network.ts';
+import { type Channel, streamClosed } from '../network.ts';
 import { MAX_TRANSFERS, PIECE_BYTES } from '../snapshot/constants.ts';
 import { decodeTuple } from '../tuples.ts';
 

@@ -1,7 +1,12 @@
 import * as z from 'zod';
 import { MAX_CARRIES } from '../../src/sum/carries.ts';
-import type { Fingerprint } from '../../src/sum/fingerprint.ts';
-import { addFingerprints, LinearHash, sameFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
+import {
+  addFingerprints,
+  type Fingerprint,
+  LinearHash,
+  sameFingerprint,
+  zeroFingerprint,
+} from '../../src/sum/fingerprint.ts';
 import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';

@@ -1,8 +1,7 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import type { DownloadComponents } from '../download.ts';
-import { Download, violation, withRetries, withStallTimeout } from '../download.ts';
+import { Download, type DownloadComponents, violation, withRetries, withStallTimeout } from '../download.ts';
 import { type Channel, type Network, streamClosed } from '../network.ts';
 import { MAX_HEAD_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeSourceMessage, encodeReceiverMessage, type ReceiverMessage, type SnapshotHeader } from './messages.ts';

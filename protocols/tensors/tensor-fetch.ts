@@ -1,7 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
-import type { DownloadComponents } from '../download.ts';
-import { Download, responsesTo, violation, withRetries } from '../download.ts';
+import { Download, type DownloadComponents, responsesTo, violation, withRetries } from '../download.ts';
 import { streamClosed } from '../network.ts';
 import { PIECE_BYTES } from '../snapshot/constants.ts';
 import {

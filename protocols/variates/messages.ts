@@ -24,14 +24,14 @@ export interface Sides {
 }
 
 /** Low-rank approximations of all trainable tensors. */
-export interface Factors {
+export interface LowRankFactors {
   /** The number of outer products for each tensor, which may be 0. */
   readonly ranks: readonly number[];
   /** For each product, its left vector and then its right one. */
   readonly values: Float32Array;
 }
 
-export interface Announcement extends Factors {
+export interface Announcement extends LowRankFactors {
   /** How much of the correction its author wants to apply, from 0 to 1. */
   readonly strength: number;
   /** Set in gossip, where receivers relay the announcement. The time is by the author's clock. */
@@ -117,7 +117,7 @@ function payloadBytes(ranks: readonly number[], sides: readonly Sides[]): number
 }
 
 /** Yields each vector with its position in the payload. */
-function* vectorsOf({ ranks, values }: Factors, sides: readonly Sides[]): Generator<[Float32Array, number]> {
+function* vectorsOf({ ranks, values }: LowRankFactors, sides: readonly Sides[]): Generator<[Float32Array, number]> {
   let [index, at] = [0, 0];
   for (const [tensor, { rows, columns }] of sides.entries()) {
     for (let vector = 0; vector < 2 * ranks[tensor]!; vector++) {

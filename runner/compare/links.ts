@@ -1,7 +1,7 @@
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** The speed of every peer's link, in both directions. */
-export interface Link {
+export interface ComparedLink {
   /** The speed as the user wrote it, such as `10mbit`. */
   readonly name: string;
   readonly mbits: number;
@@ -11,7 +11,7 @@ export interface Link {
 const units = { kbit: 1e-3, mbit: 1, gbit: 1e3 } as const;
 
 /** Parses `10mbit,1gbit`. Throws CONFIG_INVALID. */
-export function parseLinks(text: string): Link[] {
+export function parseLinks(text: string): ComparedLink[] {
   return text.split(',').map((part) => {
     const name = part.trim().toLowerCase();
     const [, rate, unit] = /^(\d{1,6}(?:\.\d{1,3})?)(kbit|mbit|gbit)$/.exec(name) ?? [];

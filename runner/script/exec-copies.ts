@@ -11,8 +11,15 @@ import { AppendedLog } from '../results/sinks/appended-log.ts';
 import type { RunnerEvent } from '../results/sinks/event-sink.ts';
 import { type Copy, startCopy } from './copy.ts';
 import { copyEnvironments } from './copy-environments.ts';
-import type { ScriptComponents, ScriptRun } from './script-run.ts';
-import { exitedEarly, interruptedEarly, JOIN_HINT, neverJoined, REMIND_AFTER_MS } from './script-run.ts';
+import {
+  exitedEarly,
+  interruptedEarly,
+  JOIN_HINT,
+  neverJoined,
+  REMIND_AFTER_MS,
+  type ScriptComponents,
+  type ScriptRun,
+} from './script-run.ts';
 
 const POLL_INTERVAL_MS = 200;
 /** How long a copy has to exit after it is asked to stop. */

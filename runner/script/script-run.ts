@@ -1,6 +1,5 @@
 import { readdir, rm } from 'node:fs/promises';
-import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
-import { runNameOf } from '../../scenarios/script-scenario.ts';
+import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { RunFolder, safeFolderName } from '../local/run-folder.ts';

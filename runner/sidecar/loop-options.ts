@@ -1,7 +1,6 @@
 import * as z from 'zod';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
-import type { Criterion } from '../../protocols/evaluation/messages.ts';
-import { MAX_SCORE_NAME_LENGTH } from '../../protocols/evaluation/messages.ts';
+import { type Criterion, MAX_SCORE_NAME_LENGTH } from '../../protocols/evaluation/messages.ts';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
 import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';

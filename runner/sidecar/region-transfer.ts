@@ -1,13 +1,11 @@
 import { bytesOf, regionOf } from '../../peer/replica/region.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import type { Collected } from '../../peer/sync/collect-entries.ts';
-import { entryCountOf } from '../../peer/sync/collect-entries.ts';
+import { type Collected, entryCountOf } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES, entriesIn, requireFiniteWeights } from '../../peer/sync/loop-weights.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { RequestOf } from './messages.ts';
-import type { ChunkSlots } from './transfer-buffer.ts';
-import { slotOf } from './transfer-buffer.ts';
+import { type ChunkSlots, slotOf } from './transfer-buffer.ts';
 
 /** Serves the requests that move chunks of regions through the slots. */
 export class RegionTransfer {

@@ -1,16 +1,20 @@
 /** Answers the requests on standard input with a peer on the real network. */
 import { createInterface } from 'node:readline';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
-import { isFailure } from '../../src/support/errors.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { Timeout } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { allowHeadroom, tuneGarbageCollection, useStartupFlags } from './garbage-collection.ts';
 import { LoopLog } from './loop-log.ts';
 import { departureSchema, HEARTBEAT, HEARTBEAT_MS, parseRequest } from './messages.ts';
 import { openSidecar } from './open-sidecar.ts';
 import { failureLine, logLine } from './output-lines.ts';
-import { rescueFrom } from './rescue.ts';
 import { Session, slotValuesFor } from './session.ts';
 import { TransferBuffer } from './transfer-buffer.ts';
+
+/** The failed task may still hold the replica's lock. This is long enough for a checkpoint of the largest model. */
+const RESCUE_TIMEOUT_MS = 120_000;
 
 /** Time for the other side of a failed handshake to ask for this peer's description, so that both can name the difference. */
 const LINGER_MS = 500;
@@ -104,3 +108,17 @@ process.on('uncaughtException', (error) => void crash(error));
 createInterface({ input: process.stdin })
   .on('line', receive)
   .on('close', () => void exit(0, 'the training script has exited or was killed'));
+
+/** Tries to write a checkpoint after an unexpected error. Returns an error that says what is saved, and how to go on. */
+async function rescueFrom(error: unknown, session: Session | null, clock: Clock): Promise<MurmurError> {
+  const timeout = new Timeout(clock, RESCUE_TIMEOUT_MS);
+  // A second error only means that nothing was saved, which the message says.
+  const folder = await Promise.race([session?.rescue().catch(() => null), timeout.wait()]);
+  timeout.cancel();
+  const recovery = folder
+    ? `a checkpoint is in ${folder}, so start the script again to resume`
+    : 'no checkpoint was written, so save the model of the script, or join again to continue with the other peers';
+  const cause = error instanceof RangeError ? 'the machine may be out of memory' : 'please report this as a bug';
+  const problem = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return new MurmurError({ code: 'PEER_FAILED', peer: 'process', problem, hint: `${recovery}; ${cause}` });
+}

@@ -1,7 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { JobPool } from '../../src/kernels/job-pool.ts';
-import { inlinePool } from '../../src/kernels/job-pool.ts';
+import { inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
 import { mapFile, releasePages } from '../../src/kernels/mapped-memory.ts';
 import { temporaryFileError } from '../../src/system/temporary-file-error.ts';
 

@@ -1,6 +1,5 @@
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
-import type { Collected } from '../../peer/sync/collect-entries.ts';
-import { entryCountOf } from '../../peer/sync/collect-entries.ts';
+import { type Collected, entryCountOf } from '../../peer/sync/collect-entries.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { sliceOf } from '../../src/kernels/workspace.ts';
 import type { RequestOf } from './messages.ts';

@@ -2,8 +2,7 @@ import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import type { Activity } from '../../peer/sidecar/sidecar.ts';
 import type { Coding } from '../../scenarios/simulation.ts';
-import type { Clock } from '../../src/system/clock.ts';
-import { sleep } from '../../src/system/clock.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import { referenceCosts } from '../sidecar/estimate-loop.ts';
 
 export type SyncActivity = Pick<Activity, 'estimate' | 'peersInReach'>;

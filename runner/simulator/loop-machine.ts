@@ -5,8 +5,7 @@ import type { Machine } from './run-under-faults.ts';
 import { virtualDisk } from './virtual-disk.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 import { bootstrapAddresses, peerName } from './virtual-peer.ts';
-import type { VirtualClient } from './virtual-sidecar.ts';
-import { VirtualSidecar } from './virtual-sidecar.ts';
+import { type VirtualClient, VirtualSidecar } from './virtual-sidecar.ts';
 
 export interface LoopMachineInit<T> {
   readonly index: number;

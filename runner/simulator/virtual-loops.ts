@@ -1,7 +1,6 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
-import type { Coding } from '../../scenarios/simulation.ts';
-import { START_MS } from '../../scenarios/simulation.ts';
+import { type Coding, START_MS } from '../../scenarios/simulation.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -10,10 +9,8 @@ import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import type { Fault } from './faults.ts';
 import { LoopMachine } from './loop-machine.ts';
 import { LoopSimulator } from './loop-simulator.ts';
-import type { FaultPlan } from './run-under-faults.ts';
-import { machineCount, runUnderFaults } from './run-under-faults.ts';
-import type { ComputeModel } from './virtual-machine.ts';
-import { VirtualMachine } from './virtual-machine.ts';
+import { type FaultPlan, machineCount, runUnderFaults } from './run-under-faults.ts';
+import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
 
 export interface VirtualLoopsInit extends FaultPlan {
   readonly seed: number;

@@ -22,8 +22,7 @@ import type { Clock } from '../../src/system/clock.ts';
 import { CodingTime } from './coding-time.ts';
 import { withCodingTime, withPinnedCodingTime } from './learner-coding.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
-import type { VirtualTrainers } from './virtual-trainers.ts';
-import { onVirtualTime } from './virtual-trainers.ts';
+import { onVirtualTime, type VirtualTrainers } from './virtual-trainers.ts';
 
 export interface VirtualPeerComponents {
   readonly trainers: VirtualTrainers;

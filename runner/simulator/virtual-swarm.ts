@@ -1,5 +1,6 @@
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
+import { decodeStatus, type Status } from '../../protocols/status/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
@@ -12,7 +13,6 @@ import { seededRandom } from '../../src/support/random.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { type FaultPlan, machineCount, runUnderFaults } from './run-under-faults.ts';
-import { sharedStatuses } from './shared-statuses.ts';
 import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
 import { type PeerWatch, VirtualPeer } from './virtual-peer.ts';
 import type { VirtualTrainers } from './virtual-trainers.ts';
@@ -105,4 +105,19 @@ export async function runVirtualPeers(trainers: VirtualTrainers, init: VirtualSw
 /** Formats an event for the trace, omitting the long payloads of progress and final reports. */
 function textOf({ atMs: _, peer: __, type, ...rest }: PeerEvent): string {
   return type === 'progress' || type === 'finished' ? type : `${type} ${JSON.stringify(rest)}`;
+}
+
+/**
+ * Returns a caching `decodeStatus` for all peers of a simulation, so that a broadcast status message is decoded once.
+ * Errors are not cached: every peer detects an invalid message itself.
+ */
+export function sharedStatuses(): typeof decodeStatus {
+  const read = new WeakMap<Uint8Array, { readonly author: PeerName; readonly status: Status }>();
+  return (bytes, author) => {
+    const known = read.get(bytes);
+    if (known?.author === author) return known.status;
+    const status = decodeStatus(bytes, author);
+    read.set(bytes, { author, status });
+    return status;
+  };
 }

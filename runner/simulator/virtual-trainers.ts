@@ -1,10 +1,7 @@
 import type { LearnerSetup } from '../../peer/learner/learner.ts';
-import type { LearnerCall, SendCall } from '../../peer/learner/learner-calls.ts';
-import { answerCall } from '../../peer/learner/learner-calls.ts';
-import type { StepsRequest } from '../../peer/learner/learner-runner.ts';
-import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
-import type { Clock } from '../../src/system/clock.ts';
-import { sleep } from '../../src/system/clock.ts';
+import { answerCall, type LearnerCall, type SendCall } from '../../peer/learner/learner-calls.ts';
+import { LearnerRunner, type StepsRequest } from '../../peer/learner/learner-runner.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 
 /**

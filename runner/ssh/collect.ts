@@ -1,14 +1,23 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { START_FILE } from '../../scenarios/manifest.ts';
 import { formatList, formatQuantity } from '../../src/support/format.ts';
-import { FILES } from './agent/protocol.ts';
+import { DRAFT_PREFIX } from '../../src/system/disk.ts';
+import type { Job } from './agent/protocol.ts';
+import { FILES, isRelativePath } from './agent/protocol.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { journalOf } from './launch-record.ts';
 import { HOSTS_FOLDER, type LaunchedRun } from './launched-run.ts';
 import { writeLogs } from './merged-logs.ts';
 import { reasonOf } from './remote-folder.ts';
-import { isModel, localPathOf, resultsAmong } from './saved-files.ts';
+
+/** Decides which files of a host's folder are results, and where they belong on the launcher. */
+
+const OWN_FILE = /^([\da-f]{12}\.journal|events-\d+\.jsonl)$/;
+/** What a program can create again. */
+const CACHE = /(^|\/)(__pycache__|node_modules)\//;
+const ENVIRONMENT = /^(.*\/)(pyvenv\.cfg|conda-meta\/history)$/;
 
 /** What a host had when its results were fetched. */
 interface Fetched {
@@ -142,4 +151,35 @@ async function release(run: LaunchedRun, host: FollowedHost, fetched: Fetched | 
   else if (fetched !== null)
     run.notify(`the ${fetched.hasCheckpoints ? 'checkpoints' : 'files'} of ${name} remain in ${folder.path}`);
   return true;
+}
+
+function isModel(path: string): boolean {
+  return new RegExp(`^${FILES.models}/\\d+\\.mur$`).test(path);
+}
+
+/** Returns all listed files but the launcher's own, caches and environments. Throws if a path leaves the folder. */
+function resultsAmong(listed: readonly string[], kind: Job['program']['kind']): string[] {
+  const own = new Set<string>([...Object.values(FILES), ...(kind === 'trainer' ? ['manifest.json', START_FILE] : [])]);
+  const environments = listed.flatMap((path) => ENVIRONMENT.exec(path)?.[1] ?? []);
+  const results = listed.filter(
+    (path) =>
+      !own.has(path) &&
+      !OWN_FILE.test(path) &&
+      !CACHE.test(path) &&
+      !path.startsWith(`${FILES.models}/${DRAFT_PREFIX}`) &&
+      !environments.some((folder) => path.startsWith(folder)),
+  );
+  const invalid = results.find((path) => !isRelativePath(path));
+  if (invalid !== undefined) throw new Error(`cannot fetch a file named ${JSON.stringify(invalid)}`);
+  return results;
+}
+
+/**
+ * Returns the local path of a result.
+ *
+ * @param saved The folder for the files of the working copy. Those that a script has saved above it go beside that.
+ */
+function localPathOf(path: string, runFolder: string, saved: string): string {
+  if (isModel(path)) return join(runFolder, path);
+  return path.startsWith(`${FILES.work}/`) ? join(saved, path.slice(FILES.work.length)) : join(`${saved}-parent`, path);
 }

@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { access, constants, mkdir } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
+import { HostedLearner, type SavedModel } from '../../peer/learner/hosted-learner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
@@ -21,8 +22,7 @@ import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
-import type { MemoryUse } from '../../src/system/process-memory.ts';
-import { memoryOfProcess } from '../../src/system/process-memory.ts';
+import { type MemoryUse, memoryOfProcess } from '../../src/system/process-memory.ts';
 import { arePeersStarting } from '../../src/system/supervision.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
@@ -33,7 +33,6 @@ import { requireHostMemory } from '../../trainer/machine/memory-needs.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { readRunFile } from './run-files.ts';
-import { storeModel } from './store-model.ts';
 
 export interface PeersOptions {
   readonly manifest: Manifest;
@@ -225,4 +224,17 @@ async function createNetwork(
     ...(state && { privateKey: await state.key(identityKey) }),
   });
   return network;
+}
+
+/** Writes `<shard>.mur`, unless the folder is null. A write error is returned, so that the run's results are not lost. */
+async function storeModel(folder: string | null, shard: number, bytes: Uint8Array): Promise<SavedModel> {
+  const replicaBytes = bytes.length;
+  const file = folder && resolve(folder, `${shard}.mur`);
+  try {
+    if (file !== null) await nodeDisk.replace(file, bytes);
+    return { file, replicaBytes };
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    return { file: null, replicaBytes, problem: `cannot write ${file}` };
+  }
 }

@@ -1,5 +1,4 @@
-import type { BitReader, BitWriter } from './bits.ts';
-import { invalidCode } from './bits.ts';
+import { type BitReader, type BitWriter, invalidCode } from './bits.ts';
 
 /**
  * The longest Huffman code, in bits. The limit keeps the length table small and lets each code be written in one call.

@@ -1,6 +1,5 @@
 import { forEachStrip } from './vectors.ts';
-import type { Vector } from './workspace.ts';
-import { run } from './workspace.ts';
+import { run, type Vector } from './workspace.ts';
 
 /** Computes `into += values` modulo 2^32. */
 export function addTo(into: Int32Array, values: Int32Array): void {

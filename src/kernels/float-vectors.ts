@@ -16,11 +16,11 @@ export type Indices = Uint32Array | null;
 /** For each tensor, the ascending flat indices of its unpruned entries. Null if nothing is pruned. */
 export type UnprunedIndices = readonly Uint32Array[] | null;
 
-let native: NativeVectors | null = null;
+export let nativeVectors: NativeVectors | null = null;
 
 /** Selects the native implementations, or the JavaScript ones if `kernels` is null. */
 export function useNativeVectors(kernels: NativeVectors | null): void {
-  native = kernels;
+  nativeVectors = kernels;
 }
 
 /** Computes the training weights: `into = sum * unit + factor * ahead`. */
@@ -29,13 +29,13 @@ export function lookAhead(
   { sum, unit }: { readonly sum: Int32Array; readonly unit: number },
   { ahead, factor }: { readonly ahead: Float32Array; readonly factor: number },
 ): void {
-  if (native) native.lookAhead(into, sum, ahead, unit, factor, into.length);
+  if (nativeVectors) nativeVectors.lookAhead(into, sum, ahead, unit, factor, into.length);
   else for (let i = 0; i < into.length; i++) into[i] = sum[i]! * unit + factor * ahead[i]!;
 }
 
 /** Computes `into += factor * from`. */
 export function addScaled(into: Float32Array, from: Float32Array, factor: number): void {
-  if (native) native.addScaled(into, from, factor, into.length);
+  if (nativeVectors) nativeVectors.addScaled(into, from, factor, into.length);
   else for (let i = 0; i < into.length; i++) into[i]! += factor * from[i]!;
 }
 
@@ -43,122 +43,10 @@ export function addScaled(into: Float32Array, from: Float32Array, factor: number
 export function squares(of: Float32Array, places: Indices): number {
   let sum = 0;
   if (places !== null) for (let k = 0; k < places.length; k++) sum += of[places[k]!]! ** 2;
-  else if (native) {
+  else if (nativeVectors) {
     const total = new Float64Array(1);
-    native.squares(of, total, of.length);
+    nativeVectors.squares(of, total, of.length);
     return total[0]!;
   } else for (let i = 0; i < of.length; i++) sum += of[i]! ** 2;
   return sum;
-}
-
-/** SGD with momentum: `velocity = momentum * velocity + rate * gradient`, then `into -= velocity`. */
-export function momentumStep(
-  into: Float32Array,
-  { velocity, gradient }: { readonly velocity: Float32Array; readonly gradient: Float32Array },
-  { momentum, rate }: { readonly momentum: number; readonly rate: number },
-  places: Indices,
-): void {
-  if (places !== null) {
-    for (let k = 0; k < places.length; k++) {
-      const i = places[k]!;
-      const v = momentum * velocity[i]! + rate * gradient[i]!;
-      velocity[i] = v;
-      into[i]! -= v;
-    }
-  } else if (native) native.momentumStep(into, velocity, gradient, momentum, rate, into.length);
-  else {
-    for (let i = 0; i < into.length; i++) {
-      const v = momentum * velocity[i]! + rate * gradient[i]!;
-      velocity[i] = v;
-      into[i]! -= v;
-    }
-  }
-}
-
-/** The vectors that AdamW uses. Muon uses the same ones, except for `square`. */
-export interface AdamVectors {
-  /** Receives the step that is subtracted from `into`. */
-  readonly latest: Float32Array;
-  readonly mean: Float32Array;
-  readonly square: Float32Array;
-  readonly gradient: Float32Array;
-  readonly weights: Float32Array;
-}
-
-export interface AdamNumbers {
-  readonly clip: number;
-  readonly beta1: number;
-  readonly beta2: number;
-  /** The learning rate with the first moment's bias correction: `learningRate / (1 - beta1^t)`. */
-  readonly rate: number;
-  /** The second moment's bias correction: `1 / sqrt(1 - beta2^t)`. */
-  readonly root: number;
-  readonly epsilon: number;
-  /** Weight decay multiplied by the learning rate. */
-  readonly decay: number;
-}
-
-/** One AdamW step: updates both moments, stores the step in `latest` and subtracts it from `into`. */
-export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: AdamNumbers, places: Indices): void {
-  const { latest, mean, square, gradient, weights } = vectors;
-  const { clip, beta1, beta2, rate, root, epsilon, decay } = numbers;
-  if (native && places === null) {
-    const scalars = [clip, beta1, beta2, rate, root, epsilon, decay];
-    native.adamStep(into, latest, mean, square, gradient, weights, ...scalars, into.length);
-    return;
-  }
-  const count = places === null ? into.length : places.length;
-  for (let k = 0; k < count; k++) {
-    const i = places === null ? k : places[k]!;
-    const g = clip * gradient[i]!;
-    const m = beta1 * mean[i]! + (1 - beta1) * g;
-    const v = beta2 * square[i]! + (1 - beta2) * g * g;
-    const step = (rate * m) / (Math.sqrt(v) * root + epsilon) + decay * weights[i]!;
-    mean[i] = m;
-    square[i] = v;
-    latest[i] = step;
-    into[i]! -= step;
-  }
-}
-
-/** Updates the momentum `mean` with the gradient, and writes the Nesterov momentum to `ahead`. */
-export function meanAhead(
-  ahead: Float32Array,
-  { mean, gradient }: Pick<AdamVectors, 'mean' | 'gradient'>,
-  { clip, beta1 }: Pick<AdamNumbers, 'clip' | 'beta1'>,
-  places: Indices,
-): void {
-  if (native && places === null) {
-    native.meanAhead(ahead, mean, gradient, clip, beta1, ahead.length);
-    return;
-  }
-  const count = places === null ? ahead.length : places.length;
-  for (let k = 0; k < count; k++) {
-    const i = places === null ? k : places[k]!;
-    const g = (1 - beta1) * clip * gradient[i]!;
-    const m = beta1 * mean[i]! + g;
-    mean[i] = m;
-    ahead[i] = beta1 * m + g;
-  }
-}
-
-/** Computes `latest = length * direction + decay * weights`, then `into -= latest`. */
-export function directedStep(
-  into: Float32Array,
-  vectors: Pick<AdamVectors, 'latest' | 'weights'> & { readonly direction: Float32Array },
-  { length, decay }: { readonly length: number; readonly decay: number },
-  places: Indices,
-): void {
-  const { latest, weights, direction } = vectors;
-  if (native && places === null) {
-    native.directedStep(into, latest, direction, weights, length, decay, into.length);
-    return;
-  }
-  const count = places === null ? into.length : places.length;
-  for (let k = 0; k < count; k++) {
-    const i = places === null ? k : places[k]!;
-    const step = length * direction[i]! + decay * weights[i]!;
-    latest[i] = step;
-    into[i]! -= step;
-  }
 }

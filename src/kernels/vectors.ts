@@ -1,6 +1,5 @@
 import { countBelow } from '../support/count-below.ts';
-import type { Vector } from './workspace.ts';
-import { allocate, run, sliceOf, stripEntries, withWorkspace } from './workspace.ts';
+import { allocate, run, sliceOf, stripEntries, type Vector, withWorkspace } from './workspace.ts';
 
 /** Entries of a vector at ascending positions. `values` may be longer than `positions`. */
 export interface Entries {

@@ -1,7 +1,18 @@
 /** Runs the kernels of kernels.c: natively where a prebuilt addon loads, and otherwise in WebAssembly. */
 
 import { createRequire } from 'node:module';
-import { instantiate, PAGE_BYTES } from './webassembly.ts';
+import { MODULE_BASE64 } from './module.ts';
+
+const PAGE_BYTES = 2 ** 16;
+
+type Kernels = Readonly<Record<string, (...given: number[]) => number>>;
+
+/** The parts of the `WebAssembly` global that are used here. Node's type declarations lack it. */
+interface Assembly {
+  readonly Memory: new (limits: { initial: number }) => { readonly buffer: ArrayBuffer };
+  readonly Module: new (code: Uint8Array) => object;
+  readonly Instance: new (module: object, imports: object) => { readonly exports: Kernels };
+}
 
 /** Only the pages that are used take memory. */
 const WORKSPACE_BYTES = 2 ** 26;
@@ -121,4 +132,12 @@ function loadAddon(build: Build): Addon | null {
 
 function floatsOf({ buffer, byteOffset, length }: Vector): Float32Array {
   return new Float32Array(buffer, byteOffset, length);
+}
+
+/** Creates an instance of kernels.c with this many bytes of memory after its first page, which holds the stack. */
+function instantiate(bytes: number): { readonly kernels: Kernels; readonly memory: ArrayBuffer } {
+  const { Memory, Module, Instance } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
+  const memory = new Memory({ initial: 1 + Math.ceil(bytes / PAGE_BYTES) });
+  const { exports } = new Instance(new Module(Buffer.from(MODULE_BASE64, 'base64')), { env: { memory } });
+  return { kernels: exports, memory: memory.buffer };
 }

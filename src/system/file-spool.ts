@@ -2,8 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { close, ftruncateSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { mapFile } from '../kernels/mapped-memory.ts';
-import type { Spool } from '../support/spool.ts';
-import { MAX_MAPPED_VIEW } from '../support/spool.ts';
+import { MAX_MAPPED_VIEW, type Spool } from '../support/spool.ts';
 import { temporaryFileError } from './temporary-file-error.ts';
 
 /**

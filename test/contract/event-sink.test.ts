@@ -6,12 +6,11 @@ import type { PeerEvent, PeerReport, Progress } from '../../peer/events/events.t
 import { RunFolder } from '../../runner/local/run-folder.ts';
 import { EventFeed } from '../../runner/results/sinks/event-feed.ts';
 import type { EventSink, RunEvent, RunnerEvent } from '../../runner/results/sinks/event-sink.ts';
-import { EventsFile } from '../../runner/results/sinks/events-file.ts';
 import { LiveView } from '../../runner/results/sinks/live-view.ts';
 import { JsonLines, PeerLines } from '../../runner/results/sinks/peer-lines.ts';
 import { PrometheusMetrics } from '../../runner/results/sinks/prometheus.ts';
 import { RunMetrics } from '../../runner/results/sinks/run-metrics.ts';
-import { runSinks } from '../../runner/results/sinks/sinks.ts';
+import { EventsFile, runSinks } from '../../runner/results/sinks/sinks.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { testManifest } from '../support/manifest.ts';
 

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
-import type { LearnerCall } from '../../peer/learner/learner-calls.ts';
-import { answerCall } from '../../peer/learner/learner-calls.ts';
+import { answerCall, type LearnerCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';

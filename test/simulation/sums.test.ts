@@ -1,8 +1,7 @@
 /** @module-tag slow */
 import { afterAll, expect, test, vi } from 'vitest';
 import { allReduce } from '../../peer/strategies/baselines/synchronous.ts';
-import type { AllReduceResult } from '../../protocols/reduce/all-reduce.ts';
-import { allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
+import { type AllReduceResult, allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import { expectOneModel, runAudited } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';

@@ -1,12 +1,9 @@
-import type { CheckpointHead } from '../../peer/checkpoint/checkpoint.ts';
-import { readFloats } from '../../peer/checkpoint/checkpoint.ts';
+import { type CheckpointHead, readFloats } from '../../peer/checkpoint/checkpoint.ts';
 import { encodeCheckpoint, openCheckpoint, verifyCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
-import type { SnapshotContext } from '../../protocols/snapshot/block-snapshot.ts';
-import { encodeBlockSnapshot } from '../../protocols/snapshot/block-snapshot.ts';
+import { encodeBlockSnapshot, type SnapshotContext } from '../../protocols/snapshot/block-snapshot.ts';
 import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
-import type { ReadableBytes } from '../../src/support/spool.ts';
-import { joinPieces } from '../../src/support/spool.ts';
+import { joinPieces, type ReadableBytes } from '../../src/support/spool.ts';
 
 export const checkpointHead: CheckpointHead = {
   run: { kind: 'manifest', digest: 'ab'.repeat(32), json: '{"name":"größe"}' },

@@ -17,8 +17,7 @@ import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts
 import type { Scores } from '../../protocols/evaluation/messages.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { syncWorkMs } from '../../runner/simulator/coding-time.ts';
-import type { CompressionOptions } from '../../src/compression/named/plan.ts';
-import { planCompression } from '../../src/compression/named/plan.ts';
+import { type CompressionOptions, planCompression } from '../../src/compression/named/plan.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { addScaled } from '../../src/kernels/float-vectors.ts';
 import type { Range } from '../../src/sum/delta.ts';

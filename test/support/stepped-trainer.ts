@@ -1,7 +1,6 @@
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import type { LearnerSetup } from '../../peer/learner/learner.ts';
-import type { SendCall } from '../../peer/learner/learner-calls.ts';
-import { answerCall } from '../../peer/learner/learner-calls.ts';
+import { answerCall, type SendCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
 import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';

@@ -2,7 +2,16 @@ import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { sumOf } from '../../src/kernels/matrices.ts';
 import { largestTensorOf, maxMicroBatchSize, requireDeviceMemory } from '../machine/memory-needs.ts';
-import { hasDeviceMemory, isGpu } from './compute.ts';
+import {
+  type BackendName,
+  backendNames,
+  type Compute,
+  computesInThreads,
+  type Differentiate,
+  hasDeviceMemory,
+  isGpu,
+  type LayerInputs,
+} from './compute.ts';
 import { DeviceGradient } from './device-gradient.ts';
 import { microBatches } from './micro-batches.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
@@ -17,14 +26,6 @@ import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
 import { type ProbeRequest, selectBackend, type Trial } from './backend-selection.ts';
 import { chooseBackend, OUT_OF_MEMORY, onBackend } from './backends.ts';
-import {
-  type BackendName,
-  backendNames,
-  type Compute,
-  computesInThreads,
-  type Differentiate,
-  type LayerInputs,
-} from './compute.ts';
 import { forwardPass, inputsOf, variablesOf } from './forward-pass.ts';
 import { HostGradient } from './host-gradient.ts';
 import { locateBuild } from './native-builds.ts';

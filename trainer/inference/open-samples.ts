@@ -1,9 +1,11 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
+import { arrays } from '../data/arrays/arrays.ts';
+import { type FileSource, findFiles, findTables } from '../data/discovery/find-files.ts';
 import { imageFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.ts';
+import { splitsOf } from '../data/tables/table-files.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { arraySamples } from './array-samples.ts';
-import { arrayFileIn, tableFilesIn } from './folder-files.ts';
 import { imageRows } from './image-rows.ts';
 import { imageFiles, imageSamples } from './image-samples.ts';
 import { pixelsInArray, pixelsInIdx, pixelsInTable } from './pixel-samples.ts';
@@ -102,4 +104,26 @@ async function contentOf(path: string, disk: Disk): Promise<Content> {
   const text = Array.from(head, (byte) => String.fromCharCode(byte)).join('');
   if (text.startsWith('\x93NUMPY') || (text.startsWith('PK') && /\.npz$/i.test(path))) return 'arrays';
   return (head[0] === 0 && head[1] === 0 && head.length > 3) || /idx\d[^/\\]*\.gz$/i.test(path) ? 'idx' : 'other';
+}
+
+/**
+ * Returns the files of the table in a folder: its test split, else its validation split, else all. Null if the folder
+ * has no table.
+ */
+async function tableFilesIn(folder: string, disk: Disk): Promise<readonly string[] | null> {
+  const set = await findTables(disk, folder, 'PATH', /./);
+  if (set === null) return null;
+  const { test, validation, train } = splitsOf(set);
+  return [test, validation].find((files) => files.length > 0) ?? train;
+}
+
+/** Returns the array file with a folder's test samples, or else its training samples. Null if there is none. */
+async function arrayFileIn(folder: string, disk: Disk): Promise<string | null> {
+  try {
+    const { files } = await findFiles(disk, folder, { sources: [arrays as FileSource], others: [], field: 'PATH' });
+    return files.get('test') ?? files.get('train')!;
+  } catch (error) {
+    if (isFailure(error, 'DATA_MISSING')) return null;
+    throw error;
+  }
 }

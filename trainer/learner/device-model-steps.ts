@@ -1,6 +1,5 @@
 import type { DeviceModel } from '../compute/device/device-model.ts';
-import type { LocalStepsComponents, LocalStepsInit } from './local-steps.ts';
-import { clipFactorFor, LocalSteps } from './local-steps.ts';
+import { clipFactorFor, LocalSteps, type LocalStepsComponents, type LocalStepsInit } from './local-steps.ts';
 
 /** Runs the steps of the default exchange on a device. Only the loss and the gradient's norm are read back. */
 export class DeviceModelSteps extends LocalSteps {

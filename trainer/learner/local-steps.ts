@@ -1,6 +1,5 @@
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
-import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
-import { squares } from '../../src/kernels/float-vectors.ts';
+import { squares, type UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { ModelCompressor } from '../compression/model/model-compressor.ts';
 import type { Compute } from '../compute/compute.ts';

@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { MurmurError } from '../../src/support/errors.ts';
-import type { BackendName } from '../compute/compute.ts';
-import { isGpu } from '../compute/compute.ts';
+import { type BackendName, isGpu } from '../compute/compute.ts';
 import { gpuForRank, parseGpuList, parseVisibleDevices } from '../compute/gpu-assignment.ts';
 import { nativeBuilds } from '../compute/native-builds.ts';
 

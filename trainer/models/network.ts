@@ -1,5 +1,4 @@
-import type { LayerName } from './layers/layers.ts';
-import { layers } from './layers/layers.ts';
+import { type LayerName, layers } from './layers/layers.ts';
 import type { Topology } from './model-spec.ts';
 
 /** The symbolic output of a layer, which can be passed to other layers. */

@@ -1,7 +1,7 @@
 import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
-import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
-import { adamStep, type Indices } from '../../src/kernels/float-vectors.ts';
+import type { Indices, UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
+import { adamStep } from './steps.ts';
 
 /** The default beta2. The usual 0.999 averages over too long a window for runs of a few thousand steps. */
 export const DEFAULT_BETA2 = 0.99;

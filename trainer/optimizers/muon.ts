@@ -1,9 +1,10 @@
 import { createRequire } from 'node:module';
 import type { Tensor2D } from '@tensorflow/tfjs-core';
 import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
-import { directedStep, type Indices, meanAhead } from '../../src/kernels/float-vectors.ts';
+import type { Indices } from '../../src/kernels/float-vectors.ts';
 import { AdamW, partOf } from './adamw.ts';
 import type { OptimizerSettings, StepInput } from './optimizer.ts';
+import { directedStep, meanAhead } from './steps.ts';
 
 const require = createRequire(import.meta.url);
 type Core = typeof import('@tensorflow/tfjs-core');

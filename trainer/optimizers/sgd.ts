@@ -1,8 +1,8 @@
 import type { Layout } from '../../src/config/variable-layout.ts';
-import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
-import { addScaled, momentumStep } from '../../src/kernels/float-vectors.ts';
+import { addScaled, type UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
+import { momentumStep } from './steps.ts';
 
 /**
  * SGD with momentum. Momentum is applied before top-k selection (momentum correction: Lin et al., ICLR 2018, section

@@ -1,5 +1,4 @@
-import type { Criterion, Scores, Site } from '../../../protocols/evaluation/messages.ts';
-import { MAX_SCORES } from '../../../protocols/evaluation/messages.ts';
+import { type Criterion, MAX_SCORES, type Scores, type Site } from '../../../protocols/evaluation/messages.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
 import type { Disk } from '../../../src/system/disk.ts';

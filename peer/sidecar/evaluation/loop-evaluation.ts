@@ -1,5 +1,4 @@
-import type { Site } from '../../../protocols/evaluation/messages.ts';
-import { evaluationTopic, type Result, type Scores } from '../../../protocols/evaluation/messages.ts';
+import { evaluationTopic, type Result, type Scores, type Site } from '../../../protocols/evaluation/messages.ts';
 import type { Network } from '../../../protocols/network.ts';
 import { fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
@@ -9,8 +8,7 @@ import { isFailure } from '../../../src/support/errors.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
-import type { CreateSpool, ReadableBytes, Spool } from '../../../src/support/spool.ts';
-import { sectionOf } from '../../../src/support/spool.ts';
+import { type CreateSpool, type ReadableBytes, type Spool, sectionOf } from '../../../src/support/spool.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Region } from '../../replica/region.ts';
@@ -21,10 +19,17 @@ import type { BestModelKeeper } from './best-model.ts';
 import type { KeptModel } from './best-model-file.ts';
 import { lossOf } from './pooling.ts';
 import { type Meeting, type Patience, Rendezvous } from './rendezvous.ts';
-import type { ScoredTensors, UntrainedTensors } from './scored-tensors.ts';
-import { restorationOf, scoredTensorsOf } from './scored-tensors.ts';
-import type { PackedTensors, StoredTensors } from './stored-tensors.ts';
-import { byteLengthOf, copyParts, lookupIn, packTensors, specsOf, unpackTensors } from './stored-tensors.ts';
+import { restorationOf, type ScoredTensors, scoredTensorsOf, type UntrainedTensors } from './scored-tensors.ts';
+import {
+  byteLengthOf,
+  copyParts,
+  lookupIn,
+  type PackedTensors,
+  packTensors,
+  type StoredTensors,
+  specsOf,
+  unpackTensors,
+} from './stored-tensors.ts';
 import { writeWeightsAt } from './weights-at.ts';
 
 /** By default, a peer waits for as long as it has trained since its last evaluation, and at least for this long. */

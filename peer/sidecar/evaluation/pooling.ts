@@ -1,5 +1,11 @@
-import type { Criterion, Scores } from '../../../protocols/evaluation/messages.ts';
-import { MAX_SCORES, type Report, type Result, type Site } from '../../../protocols/evaluation/messages.ts';
+import {
+  type Criterion,
+  MAX_SCORES,
+  type Report,
+  type Result,
+  type Scores,
+  type Site,
+} from '../../../protocols/evaluation/messages.ts';
 
 /** Returns the weighted mean of each score over the peers that have it. The order of the reports does not matter. */
 export function pool(reports: readonly Report[]): Pick<Result, 'progress' | 'sites' | 'scores'> {

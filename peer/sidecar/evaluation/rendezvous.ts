@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Criterion } from '../../../protocols/evaluation/messages.ts';
 import {
+  type Criterion,
   decodeEvaluationMessage,
   type EvaluationMessage,
   encodeEvaluationMessage,

@@ -1,9 +1,7 @@
 import type { ReadableBytes } from '../../../src/support/spool.ts';
 import type { Region } from '../../replica/region.ts';
-import type { ModelLayout, ModelTensor } from '../model-layout.ts';
-import { sortedByName } from '../model-layout.ts';
-import type { KeptModel } from './best-model-file.ts';
-import { untrainedOf } from './best-model-file.ts';
+import { type ModelLayout, type ModelTensor, sortedByName } from '../model-layout.ts';
+import { type KeptModel, untrainedOf } from './best-model-file.ts';
 import { byteLengthOf, lookupIn } from './stored-tensors.ts';
 
 /** A larger local buffer of integers is a quantized base model, which never changes. */

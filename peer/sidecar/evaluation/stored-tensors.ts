@@ -1,11 +1,9 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { MAX_TENSOR_RANK, MAX_TENSORS } from '../../../protocols/tensors/messages.ts';
-import type { TensorSpec } from '../../../src/sum/tensor-layout.ts';
-import { concatenate } from '../../../src/sum/tensor-layout.ts';
+import { concatenate, type TensorSpec } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
-import type { ByteStore, ReadableBytes } from '../../../src/support/spool.ts';
-import { PIECE_BYTES, piecesOf, sectionOf } from '../../../src/support/spool.ts';
+import { type ByteStore, PIECE_BYTES, piecesOf, type ReadableBytes, sectionOf } from '../../../src/support/spool.ts';
 
 const WORD_BYTES = 4;
 const MAX_HEADER_BYTES = 2 ** 24;

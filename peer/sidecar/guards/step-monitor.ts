@@ -3,10 +3,18 @@ import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import { MovingMedian } from '../../../src/support/moving-median.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import type { Member } from '../../membership/member.ts';
+import { sampleEntries } from '../../replica/guards/step-size.ts';
 import { UpdateGuard } from '../../replica/guards/update-guard.ts';
+import { bytesOf } from '../../replica/region.ts';
 import type { Replica } from '../../replica/replica.ts';
-import { changeOf } from '../syncing/chunk-change.ts';
 import type { RestartedLoop } from './restarted-loop.ts';
+
+/** How a chunk of the weights has changed: the largest change of an entry, and the root mean square before and after. */
+interface ChunkChange {
+  readonly largest: number;
+  readonly rmsBefore: number;
+  readonly rmsAfter: number;
+}
 
 /** Steps that are this many times as large as another peer's come from another learning rate, not from other data. */
 const MISMATCH_FACTOR = 40;
@@ -187,4 +195,23 @@ export class StepMonitor {
       this.#rejection = error;
     }
   }
+}
+
+/** Measures a sample of the entries. If most of that is unchanged, it may miss those that train, so all are measured. */
+function changeOf(before: Float32Array, after: Float32Array): ChunkChange {
+  const [from, to] = [Float32Array.from(sampleEntries(before)), Float32Array.from(sampleEntries(after))];
+  const changed = to.filter((value, k) => value !== from[k]).length;
+  const isRepresentative = 2 * changed >= to.length || Buffer.compare(bytesOf(before), bytesOf(after)) === 0;
+  return isRepresentative ? measure(from, to) : measure(before, after);
+}
+
+function measure(before: Float32Array, after: Float32Array): ChunkChange {
+  let [largest, squaresBefore, squaresAfter] = [0, 0, 0];
+  for (let i = 0; i < after.length; i++) {
+    largest = Math.max(largest, Math.abs(after[i]! - before[i]!));
+    squaresBefore += before[i]! ** 2;
+    squaresAfter += after[i]! ** 2;
+  }
+  const rmsOf = (squares: number) => Math.sqrt(squares / after.length);
+  return { largest, rmsBefore: rmsOf(squaresBefore), rmsAfter: rmsOf(squaresAfter) };
 }

@@ -1,14 +1,16 @@
 import { join } from 'node:path';
 import type { Description, RegionName } from '../../../protocols/tensors/messages.ts';
-import type { CreateSpool, ReadableBytes } from '../../../src/support/spool.ts';
-import { contentOfFile, piecesOf } from '../../../src/support/spool.ts';
+import { type CreateSpool, contentOfFile, piecesOf, type ReadableBytes } from '../../../src/support/spool.ts';
 import type { Disk } from '../../../src/system/disk.ts';
-import type { SavedRun } from '../../checkpoint/checkpoint.ts';
-import { invalidCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { CheckpointStore, EncodedCheckpoint } from '../../checkpoint/checkpoint-store.ts';
-import { checkpointFile, stateError, withStateErrors } from '../../checkpoint/checkpoint-store.ts';
-import type { Region } from '../../replica/region.ts';
-import { RegionWriter } from '../../replica/region.ts';
+import { invalidCheckpoint, type SavedRun } from '../../checkpoint/checkpoint.ts';
+import {
+  type CheckpointStore,
+  checkpointFile,
+  type EncodedCheckpoint,
+  stateError,
+  withStateErrors,
+} from '../../checkpoint/checkpoint-store.ts';
+import { type Region, RegionWriter } from '../../replica/region.ts';
 import type { SharedTensors } from '../joining/shared-tensors.ts';
 import { firstDifference } from '../model-layout.ts';
 import { describeRun, readRunRecord, writeRunRecord } from './run-record.ts';

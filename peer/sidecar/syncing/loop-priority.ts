@@ -1,6 +1,5 @@
 import { firstNotified, Notifier, Timeout } from '../../../src/support/notifier.ts';
-import type { SlicedTask } from '../../../src/support/sliced-task.ts';
-import { runInSlices } from '../../../src/support/sliced-task.ts';
+import { runInSlices, type SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 
 /** A loop that sends no chunk for this long, for example because a debugger has stopped it, loses its priority. */

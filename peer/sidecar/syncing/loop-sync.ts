@@ -1,11 +1,8 @@
 import { regrows } from '../../../src/compression/schedule.ts';
 import { Scratch } from '../../../src/kernels/job-pool.ts';
-import type { Range } from '../../../src/sum/delta.ts';
-import { chunksOf, intersects } from '../../../src/sum/delta.ts';
-import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import { tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
-import type { SlicedTask } from '../../../src/support/sliced-task.ts';
-import { timed } from '../../../src/support/sliced-task.ts';
+import { chunksOf, intersects, type Range } from '../../../src/sum/delta.ts';
+import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
+import { type SlicedTask, timed } from '../../../src/support/sliced-task.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { StepScaling } from '../../replica/step-scaling.ts';

@@ -1,7 +1,6 @@
 import { entriesBefore } from '../../../src/codecs/gaps.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
-import type { Measures, TensorState } from './tensor-state.ts';
-import { SAMPLED_RUNS, sampledRecord } from './tensor-state.ts';
+import { type Measures, SAMPLED_RUNS, sampledRecord, type TensorState } from './tensor-state.ts';
 
 /** Independent steps correlate up to this value, through their common signal. Twice this value is full agreement. */
 const INDEPENDENT = 0.4;

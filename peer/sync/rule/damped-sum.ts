@@ -14,11 +14,9 @@ import { Agreement } from './agreement.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
 import { type BlockKind, factorsOf, type Swarm, withEdit } from './factors.ts';
-import type { Similarity } from './row-factors.ts';
-import { rowFactorsOf } from './row-factors.ts';
+import { rowFactorsOf, type Similarity } from './row-factors.ts';
 import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
-import type { TensorState } from './tensor-state.ts';
-import { createTensorState, rowRecord } from './tensor-state.ts';
+import { createTensorState, rowRecord, type TensorState } from './tensor-state.ts';
 
 /** With non-IID shards, a replica starts each pass at the shared weights minus this fraction of its last change. */
 const SETBACK = 0.5;

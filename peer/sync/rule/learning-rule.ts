@@ -8,12 +8,10 @@ import type { MeasuredDelta, RowGrid } from '../../replica/row-magnitudes.ts';
 import type { Destination } from '../hand-out.ts';
 import type { LoopWeights } from '../loop-weights.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
-import type { Accumulated, BlockHistory } from './accumulate-job.ts';
-import { accumulateJob } from './accumulate-job.ts';
+import { type Accumulated, accumulateJob, type BlockHistory } from './accumulate-job.ts';
 import { type Block, blocksOf, groupBlocks } from './blocks.ts';
 import { DampedSum, type SyncConditions } from './damped-sum.ts';
-import type { Measures } from './tensor-state.ts';
-import { createTensorState, mergeMeasures } from './tensor-state.ts';
+import { createTensorState, type Measures, mergeMeasures } from './tensor-state.ts';
 
 export interface Sync extends SyncConditions {
   /** The range to sync: a partition, or the whole model. */

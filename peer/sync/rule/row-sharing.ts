@@ -3,13 +3,11 @@ import { type Difference, empty, sumOf } from '../../../src/kernels/matrices.ts'
 import type { Delta } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
-import type { RowMagnitudes } from '../../replica/row-magnitudes.ts';
-import { addMagnitudes } from '../../replica/row-magnitudes.ts';
+import { addMagnitudes, type RowMagnitudes } from '../../replica/row-magnitudes.ts';
 import type { UpdateKind } from '../../replica/update-adder.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
-import type { Measures, TensorState } from './tensor-state.ts';
-import { rowRecord } from './tensor-state.ts';
+import { type Measures, rowRecord, type TensorState } from './tensor-state.ts';
 
 /** The factor by which a row's statistics decay at each sync. */
 const RETENTION = 0.9;

@@ -1,5 +1,4 @@
-import type { JobPool } from '../../../src/kernels/job-pool.ts';
-import { allocateFloats, inlinePool } from '../../../src/kernels/job-pool.ts';
+import { allocateFloats, inlinePool, type JobPool } from '../../../src/kernels/job-pool.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { matrixViewOf } from './blocks.ts';

@@ -1,6 +1,11 @@
 import type { Network } from '../../../protocols/network.ts';
-import type { Announcement, Sides } from '../../../protocols/variates/messages.ts';
-import { decodeAnnouncement, encodeAnnouncement, maxAnnouncementBytes } from '../../../protocols/variates/messages.ts';
+import {
+  type Announcement,
+  decodeAnnouncement,
+  encodeAnnouncement,
+  maxAnnouncementBytes,
+  type Sides,
+} from '../../../protocols/variates/messages.ts';
 import { VariateChannels } from '../../../protocols/variates/variate-channels.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/system/clock.ts';

@@ -1,9 +1,9 @@
 import type { Network } from '../../../protocols/network.ts';
-import type { Announcement } from '../../../protocols/variates/messages.ts';
 import {
+  type Announcement,
   announcementBytes,
-  type Factors,
   factorsLength,
+  type LowRankFactors,
   MAX_RANK,
   ranksUpTo,
   type Sides,
@@ -176,7 +176,7 @@ export class ControlVariates {
     return null;
   }
 
-  #announce(factors: Factors, measured: ShardDifference): void {
+  #announce(factors: LowRankFactors, measured: ShardDifference): void {
     const { engine } = this.#components;
     const { most } = magnitudeRange(factors.values);
     if (!(most > 0 && most < MAX_MAGNITUDE)) return;

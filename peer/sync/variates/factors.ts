@@ -1,4 +1,9 @@
-import { type Announcement, type Factors, factorsLength, type Sides } from '../../../protocols/variates/messages.ts';
+import {
+  type Announcement,
+  factorsLength,
+  type LowRankFactors,
+  type Sides,
+} from '../../../protocols/variates/messages.ts';
 
 /** The approximate number of entries in a sample of a mean gradient, over all tensors. */
 const SAMPLED_ENTRIES = 4096;
@@ -25,7 +30,7 @@ export function strengthOf(a: Measured, b: Measured): number {
  * peers of a pair use the same strength, and skip any tensor that either has omitted, so the weighted corrections sum
  * to zero over the swarm.
  */
-export function correctionOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): Factors {
+export function correctionOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): LowRankFactors {
   const ours = byTensor(own, sides);
   const total = others.reduce((sum, { siteWeight = 1 }) => sum + siteWeight, 1);
   const theirs = others.map((each) => ({
@@ -55,7 +60,7 @@ export function correctionOf(own: Measured, others: readonly Measured[], sides: 
 }
 
 /** Evaluates the low-rank approximation of every tensor at a few fixed positions. */
-export function sampleOf(factors: Factors, sides: readonly Sides[]): Float64Array {
+export function sampleOf(factors: LowRankFactors, sides: readonly Sides[]): Float64Array {
   const count = Math.ceil(SAMPLED_ENTRIES / sides.length);
   const sample = new Float64Array(count * sides.length);
   for (const [tensor, part] of byTensor(factors, sides).entries()) {
@@ -71,7 +76,7 @@ export function sampleOf(factors: Factors, sides: readonly Sides[]): Float64Arra
 }
 
 /** Splits factors into a view for each tensor. */
-export function byTensor({ ranks, values }: Factors, sides: readonly Sides[]): Float32Array[] {
+export function byTensor({ ranks, values }: LowRankFactors, sides: readonly Sides[]): Float32Array[] {
   let end = 0;
   return sides.map(({ rows, columns }, tensor) => {
     const start = end;

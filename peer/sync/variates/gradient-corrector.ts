@@ -1,8 +1,6 @@
-import type { Factors, Sides } from '../../../protocols/variates/messages.ts';
-import { factorsLength, sidesOf } from '../../../protocols/variates/messages.ts';
+import { factorsLength, type LowRankFactors, type Sides, sidesOf } from '../../../protocols/variates/messages.ts';
 import { addScaled } from '../../../src/kernels/float-vectors.ts';
-import type { Matrix } from '../../../src/kernels/matrices.ts';
-import { empty, matmul, transpose } from '../../../src/kernels/matrices.ts';
+import { empty, type Matrix, matmul, transpose } from '../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../src/kernels/workspace.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { Random } from '../../../src/support/random.ts';
@@ -56,7 +54,7 @@ export class GradientCorrector {
    * Returns low-rank factors of the mean gradient, or zeros if there is none yet. Turns the tracking of gradients on if
    * any rank is above 0, and otherwise off.
    */
-  factorize(ranks: readonly number[], recorded = this.#mean): Factors {
+  factorize(ranks: readonly number[], recorded = this.#mean): LowRankFactors {
     this.isTracking = ranks.some(Boolean);
     if (!this.isTracking) this.reset();
     const factors = { ranks, values: new Float32Array(factorsLength(ranks, this.#sides)) };
@@ -66,7 +64,7 @@ export class GradientCorrector {
     return factors;
   }
 
-  setCorrection(factors: Factors): void {
+  setCorrection(factors: LowRankFactors): void {
     this.#correction =
       factors.values.length === 0 ? null : (this.#correction?.fill(0) ?? new Float32Array(this.#layout.size));
     if (this.#correction === null) return;
@@ -75,7 +73,7 @@ export class GradientCorrector {
   }
 
   /** Yields each tensor with a nonzero rank that fits the kernels, and its factors: a left and right vector per row. */
-  *#tensors(flat: Float32Array, factors: Factors): Generator<[Matrix, Matrix]> {
+  *#tensors(flat: Float32Array, factors: LowRankFactors): Generator<[Matrix, Matrix]> {
     for (const [tensor, values] of byTensor(factors, this.#sides).entries()) {
       const { offset, size } = this.#layout.tensors[tensor]!;
       const { rows, columns } = this.#sides[tensor]!;

@@ -34,7 +34,7 @@ class OwnAddressError extends Error {}
  * Dials several addresses concurrently. libp2p's own dial queue tries a peer's addresses in sequence, so one dead
  * address delays all the others.
  */
-export class Dialer {
+export class AddressDialer {
   readonly #self: PeerName;
   readonly #components: DialerComponents;
   readonly #stopping = new AbortController();

@@ -1,7 +1,9 @@
 import { createHmac } from 'node:crypto';
+import { networkInterfaces } from 'node:os';
 import type { ComponentLogger, PeerId, PeerInfo, Startable } from '@libp2p/interface';
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
+import multicastDns, { type MulticastDNS } from 'multicast-dns';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { type Clock, sleep } from '../../../src/system/clock.ts';
@@ -9,8 +11,41 @@ import { STATUS_MAX_ADDRESSES } from '../../status/constants.ts';
 import { isTcp } from './addresses.ts';
 import { causeOf } from './dialer.ts';
 import { LAN } from './host-port.ts';
-import { type MdnsSocket, MulticastSenders } from './multicast-senders.ts';
 import { isExternallyReachable } from './own-addresses.ts';
+
+/** A host of containers may have hundreds of interfaces. */
+const MAX_INTERFACES = 32;
+
+/** The library's types omit the method that its queries and responses go through. */
+type MdnsSocket = MulticastDNS & { send(packet: object): void };
+
+/** Sends mDNS packets on every interface. One socket would follow only the default route. */
+class MulticastSenders {
+  readonly #byAddress = new Map<string, MdnsSocket>();
+
+  /** Returns a sender for each interface that exists now, and closes the others. */
+  current(): MdnsSocket[] {
+    const addresses = Object.values(networkInterfaces())
+      .flatMap((each) => each?.find(({ family }) => family === 'IPv4')?.address ?? [])
+      .slice(0, MAX_INTERFACES);
+    this.close(addresses);
+    for (const address of addresses.filter((each) => !this.#byAddress.has(each))) {
+      const sender = multicastDns({ interface: address, bind: '0.0.0.0' }) as MdnsSocket;
+      // Discovery names the likely causes if no interface brings an answer.
+      sender.on('error', () => {});
+      this.#byAddress.set(address, sender);
+    }
+    return [...this.#byAddress.values()];
+  }
+
+  close(except: readonly string[] = []): void {
+    for (const [address, sender] of this.#byAddress) {
+      if (except.includes(address)) continue;
+      sender.destroy();
+      this.#byAddress.delete(address);
+    }
+  }
+}
 
 /** Every peer answers every query, so a new peer finds the others at once. The repetition only makes up for losses. */
 const QUERY_INTERVAL_MS = 4_000;

@@ -8,7 +8,7 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { limitConnects } from './connect-limit.ts';
 import * as limits from './constants.ts';
 import { countedTcp, type SocketCounter } from './counted-tcp.ts';
-import { Dialer } from './dialer.ts';
+import { AddressDialer } from './dialer.ts';
 import { limitFailedHandshakes } from './failed-handshakes.ts';
 import { GossipLinks } from './gossip-links.ts';
 import { gossipOptions } from './gossip-options.ts';
@@ -22,7 +22,7 @@ import { WebSocketTransport } from './websocket/transport.ts';
 
 export type Services = {
   addresses: OwnAddresses;
-  dialer: Dialer;
+  dialer: AddressDialer;
   identify: Identify;
   links: GossipLinks;
   gossip: GossipSub;
@@ -96,7 +96,7 @@ export function nodeOptions(
     },
     services: {
       addresses: (components) => new OwnAddresses(components),
-      dialer: (components) => new Dialer(components),
+      dialer: (components) => new AddressDialer(components),
       // Gossip never discovers a peer whose identify exchange times out, even if the connection stays open.
       identify: identify({ timeout: limits.OPEN_TIMEOUT_MS }),
       links: (components) => new GossipLinks(components),

@@ -4,7 +4,6 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import type { RunMetrics } from '../sinks/run-metrics.ts';
 import { clockLeads, setClocks } from './clocks.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
-import { rowsOf } from './peer-rows.ts';
 import { type Log, type RunnerLine, readLog } from './read-log.ts';
 
 /** The maximum delay between two peers' log entries for the same meeting, by direct handshake and by gossip. */
@@ -63,4 +62,31 @@ export function unusableLog(file: string, problem: string): MurmurError {
   const hint =
     "pass the output of murmur peer --json with the same run's manifest, or the event logs of your own training loop without --run";
   return new MurmurError({ code: 'CONFIG_INVALID', field: file, problem, hint });
+}
+
+/**
+ * Assigns each process to a row of the report. `logs` must be sorted by start time. A restarted peer keeps its row, and
+ * a peer that takes over a stopped peer's shard inherits that row. If two peers use one shard at the same time, the
+ * later one gets a free row.
+ */
+function rowsOf(logs: readonly PeerProcessLog[], planned: number): number[] {
+  const byName = new Map<string, number>();
+  const endsMs = new Map<number, number>();
+  const shards = new Set(logs.map(({ shard }) => shard));
+  const freeRow = () => {
+    let row = 0;
+    // Avoid rows that match another peer's shard.
+    while (endsMs.has(row) || (row < planned && shards.has(row))) row++;
+    if (row < planned) return row;
+    row = 0;
+    while (endsMs.has(row)) row++;
+    return row;
+  };
+  return logs.map(({ peer, shard, index, events }) => {
+    const isFree = shard !== null && (endsMs.get(shard) ?? Number.NEGATIVE_INFINITY) < events[0]!.atMs;
+    const row = index ?? byName.get(peer) ?? (isFree ? shard : freeRow());
+    byName.set(peer, row);
+    endsMs.set(row, Math.max(events.at(-1)!.atMs, endsMs.get(row) ?? 0));
+    return row;
+  });
 }

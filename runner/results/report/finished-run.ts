@@ -1,8 +1,7 @@
 import type { Manifest } from '../../../trainer/manifest.ts';
 import type { PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
 import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
-import type { Summary } from '../summary/summary.ts';
-import { spread } from '../summary/summary.ts';
+import { type Summary, spread } from '../summary/summary.ts';
 import { peerColors, swarmColor } from './colors.ts';
 import type { Curve, Point } from './curves.ts';
 import type { Dash, LegendItem } from './figure.ts';

@@ -1,15 +1,15 @@
 import type { MetricName } from '../../../src/config/metrics.ts';
 import { formatBytes, formatCount, formatPercent, formatScore, formatSeconds } from '../../../src/support/format.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { dataSharesOf } from '../summary/data-shares.ts';
 import { detailLines, resultLines } from '../summary/final-lines.ts';
 import { type PeerSummary, representativePeers, type Summary } from '../summary/summary.ts';
 import type { SummaryLine } from '../summary/summary-line.ts';
 import { warningLines } from '../summary/warning-lines.ts';
 import { peerColors } from './colors.ts';
-import { dataSection } from './data-section.ts';
 import type { Figure } from './figure.ts';
-import type { FinishedRun } from './finished-run.ts';
-import { definitionList, escapeHtml, figureSection, foldedFigures, page, warningList } from './page.ts';
+import { type FinishedRun, MAX_SHOWN_PEERS } from './finished-run.ts';
+import { definitionList, escapeHtml, figureSection, foldedFigures, page, table, warningList } from './page.ts';
 import { type Column, peerTable } from './peer-table.ts';
 import { sizeFigure } from './plots/file-size.ts';
 import { memoryFigures } from './plots/memory.ts';
@@ -111,3 +111,22 @@ const columnsOf = (metric: MetricName): readonly Column[] => [
     ? [{ title: 'local accuracy', of: ({ latentAccuracy }: PeerSummary) => latentAccuracy, format: formatPercent }]
     : []),
 ];
+
+/** Renders each peer's share of the training data. The table of a large swarm is folded away. */
+function dataSection(peers: readonly PeerSummary[]): string {
+  const shares = dataSharesOf(peers);
+  if (shares.length < 2) return '';
+  const hasClasses = shares.some(({ classes }) => classes !== '');
+  const content = table(
+    ['peer', 'training samples', 'share of the data', ...(hasClasses ? ['classes'] : [])],
+    shares.map(({ peer, samples, share, classes }) => [
+      peer,
+      formatCount(samples),
+      formatPercent(share),
+      ...(hasClasses ? [classes] : []),
+    ]),
+  );
+  return shares.length > MAX_SHOWN_PEERS
+    ? `<details><summary>Data</summary>${content}</details>`
+    : `<h2>Data</h2>\n${content}`;
+}

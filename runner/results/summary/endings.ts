@@ -13,7 +13,7 @@ export function endingOf({ report, outlived, exit }: PeerMetrics): PeerEnding | 
   return exit === null ? null : 'lost';
 }
 
-export interface Agreement {
+export interface ModelAgreement {
   readonly vectorsEqual: boolean | null;
   readonly fingerprintsEqual: boolean | null;
 }
@@ -22,7 +22,7 @@ export interface Agreement {
  * Checks whether the peers ended with the same updates and the same shared weights. A peer that left early is expected
  * to lack later updates, so its version vector only counts if it has updates that the other peers lack.
  */
-export function agreement(peers: readonly PeerMetrics[]): Agreement {
+export function agreement(peers: readonly PeerMetrics[]): ModelAgreement {
   const ended = peers.flatMap((peer) => (peer.report === null ? [] : { report: peer.report, ending: endingOf(peer) }));
   if (ended.length < Math.min(2, peers.length)) return { vectorsEqual: null, fingerprintsEqual: null };
   const reports = ended.map(({ report }) => report);

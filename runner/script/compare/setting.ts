@@ -3,7 +3,7 @@ import { runNameOf, type ScriptScenario } from '../../../scenarios/script-scenar
 import type { Runner, Setting, TrialPlan } from '../../compare/comparison.ts';
 import { orDefault } from '../../compare/grid.ts';
 import { LENGTH_PLACEHOLDER } from '../../compare/lengths.ts';
-import type { Link } from '../../compare/links.ts';
+import type { ComparedLink } from '../../compare/links.ts';
 import { completedText, type Progress, reachedText } from '../../compare/progress.ts';
 import { requireLogged } from '../../results/summary/logged-target.ts';
 import { goalText } from '../../results/summary/logged-values.ts';
@@ -23,7 +23,7 @@ export interface ScriptSettingInit extends Omit<Assumptions, 'hasBaseline'> {
   /** The sizes of the swarms, in ascending order. */
   readonly peers: readonly number[];
   /** If empty, the scenario's links apply. */
-  readonly links: readonly Link[];
+  readonly links: readonly ComparedLink[];
   readonly lengths: TrialPlan['lengths'];
   /** Null for real peers. */
   readonly stepMs: number | null;

@@ -1,8 +1,7 @@
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { jsonIn } from '../../results/logs/read-log.ts';
-import type { RequestOf } from '../../sidecar/messages.ts';
-import { HEARTBEAT, HEARTBEAT_MS, type Request } from '../../sidecar/messages.ts';
+import { HEARTBEAT, HEARTBEAT_MS, type Request, type RequestOf } from '../../sidecar/messages.ts';
 
 export type ClientMessage = Request | { readonly op: 'leave'; readonly reason: string };
 

@@ -10,8 +10,7 @@ import type { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import type { Point } from '../../results/report/curves.ts';
 import type { RunEvent, RunnerEvent } from '../../results/sinks/event-sink.ts';
 import { Series } from '../../results/sinks/run-metrics.ts';
-import type { SimulatedSetup } from '../../results/summary/simulation-lines.ts';
-import { describeFault } from '../../results/summary/simulation-lines.ts';
+import { describeFault, type SimulatedSetup } from '../../results/summary/simulation-lines.ts';
 import { optionsIn } from '../../sidecar/loop-options.ts';
 import { departureSchema } from '../../sidecar/messages.ts';
 import { failureLine, logLine } from '../../sidecar/output-lines.ts';
@@ -21,8 +20,14 @@ import type { LoopMachine } from '../../simulator/loop-machine.ts';
 import { virtualLinks } from '../../simulator/virtual-links.ts';
 import { VirtualLoops } from '../../simulator/virtual-loops.ts';
 import { copyVariables, machineShares } from '../copy-environments.ts';
-import type { EndedCopy, ScriptComponents, ScriptRun } from '../script-run.ts';
-import { exitedEarly, interruptedEarly, neverJoined } from '../script-run.ts';
+import {
+  type EndedCopy,
+  exitedEarly,
+  interruptedEarly,
+  neverJoined,
+  type ScriptComponents,
+  type ScriptRun,
+} from '../script-run.ts';
 import type { ClientConnection, ClientMessage } from './client-connection.ts';
 import { parametersIn, requireMemoryFor } from './memory-check.ts';
 import { SimulatedCopy } from './simulated-copy.ts';

@@ -4,8 +4,7 @@ import { linkedAbort } from '../../../src/support/linked-abort.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
 import type { SimulatedSetup } from '../../results/summary/simulation-lines.ts';
 import { spread } from '../../results/summary/summary.ts';
-import type { ScriptComponents, ScriptRun } from '../script-run.ts';
-import { exitedEarly, interruptedEarly } from '../script-run.ts';
+import { exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../script-run.ts';
 import { ScriptSimulator } from './script-simulator.ts';
 
 /** The first steps compile and allocate. */

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,6 @@ import { SIMULATOR_VARIABLE } from '../../sidecar/simulator-proxy.ts';
 import { type Copy, type CopyInit, startCopy } from '../copy.ts';
 import { JOIN_HINT } from '../script-run.ts';
 import { ClientConnection } from './client-connection.ts';
-import { killTree } from './process-tree.ts';
 
 /** The path of a Unix socket has at most 103 bytes. */
 const MAX_FOLDER_BYTES = 80;
@@ -118,4 +117,26 @@ export class SimulatedCopy {
 
 function socketFolder(): string {
   return process.platform === 'win32' || Buffer.byteLength(tmpdir()) <= MAX_FOLDER_BYTES ? tmpdir() : '/tmp';
+}
+
+/** Kills a process. On Linux, that includes descendants outside its group, such as the workers of torchrun. */
+function killTree(pid: number): void {
+  const children = childrenOf(pid);
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // It has exited.
+  }
+  for (const child of children) killTree(child);
+}
+
+function childrenOf(pid: number): number[] {
+  try {
+    const lists = readdirSync(`/proc/${pid}/task`).map((task) =>
+      readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'),
+    );
+    return lists.flatMap((list) => list.match(/\d+/g) ?? []).map(Number);
+  } catch {
+    return [];
+  }
 }

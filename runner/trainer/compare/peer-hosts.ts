@@ -1,5 +1,5 @@
 import { type Clock, sleep } from '../../../src/system/clock.ts';
-import type { Link } from '../../compare/links.ts';
+import type { ComparedLink } from '../../compare/links.ts';
 import { Hosts } from '../../local/hosts.ts';
 import type { PeerPlace } from '../local-swarm.ts';
 
@@ -24,7 +24,7 @@ export class PeerHosts {
    *
    * @param link the link speed, or null for no limit
    */
-  static async start(peers: number, link: Link | null): Promise<PeerHosts> {
+  static async start(peers: number, link: ComparedLink | null): Promise<PeerHosts> {
     const names = Array.from({ length: peers }, (_, peer) => `peer${peer}`);
     const addressOf = (peer: number) => `10.0.${(peer + 1) >> 8}.${(peer + 1) & 255}`;
     const hosts = await Hosts.start(Object.fromEntries(names.map((name, peer) => [name, [addressOf(peer)]])));

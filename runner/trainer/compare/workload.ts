@@ -8,7 +8,7 @@ import { configError } from '../../../src/support/errors.ts';
 import { lookUpRegistered } from '../../../src/support/registered.ts';
 import type { ComparedWorkload, GridOptions, TrialPlan } from '../../compare/comparison.ts';
 import { ascending, orDefault } from '../../compare/grid.ts';
-import { type Link, parseLinks } from '../../compare/links.ts';
+import { type ComparedLink, parseLinks } from '../../compare/links.ts';
 import { DEFAULT_MINUTES } from '../../compare/more-seeds.ts';
 import { machinesWith, parseSteps, type StepTime } from '../../compare/step-times.ts';
 import { MIN_RUNS_TO_TRIM } from '../../compare/trimmed-mean.ts';
@@ -161,7 +161,7 @@ function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scena
 function underConditions(
   scenario: Scenario,
   common: Scenario,
-  { link, step, mode, coding }: TrainerCompareOptions & { link: Link | null; step: StepTime | null },
+  { link, step, mode, coding }: TrainerCompareOptions & { link: ComparedLink | null; step: StepTime | null },
 ): Scenario {
   if (mode !== 'simulated') {
     const processes = mode === 'hosts' ? null : scenario.processes;

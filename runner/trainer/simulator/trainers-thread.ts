@@ -1,14 +1,13 @@
-import type { LearnerCall } from '../../../peer/learner/learner-calls.ts';
-import { answerCall } from '../../../peer/learner/learner-calls.ts';
+import { answerCall, type LearnerCall } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';
-import type { Dataset } from '../../../trainer/data/dataset.ts';
+import { seededRandom } from '../../../src/support/random.ts';
 import { pathsOfShard, runDataOf } from '../../../trainer/learner/run-data.ts';
-import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
+import { type TrainerResources, trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import '../../../src/system/polyfill.ts';
 import { workerData } from 'node:worker_threads';
-import { seededRandom } from '../../../src/support/random.ts';
 import { dataCacheFolder } from '../../../src/system/cache-folder.ts';
+import type { Clock } from '../../../src/system/clock.ts';
 import { saveCodeCache } from '../../../src/system/code-cache.ts';
 import { nodeDisk } from '../../../src/system/disk.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
@@ -16,17 +15,24 @@ import type { Compute } from '../../../trainer/compute/compute.ts';
 import { useKernelThreads } from '../../../trainer/compute/kernel-set.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../../../trainer/data/check-sample-shape.ts';
+import type { Dataset } from '../../../trainer/data/dataset.ts';
 import { loadDataset } from '../../../trainer/data/load.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
+import { Minibatches } from '../../../trainer/data/sampling/minibatches.ts';
 import { taskForData } from '../../../trainer/data/task-for-data.ts';
 import { openStart, startParameters, startValues } from '../../../trainer/learner/start-values.ts';
-import type { TrainerResources } from '../../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { type Answers, answerCalls } from './answer-calls.ts';
 import type { CallChannel } from './call-channel.ts';
-import { measureStepMs } from './measure-step.ts';
 import { shareEvaluations } from './shared-evaluation.ts';
+
+/** The first steps are not measured, because they include compilation. */
+const WARM_UP_STEPS = 10;
+const MEASURED_STEPS = 30;
+/** For a slow model, measuring stops after this time, once at least `FEWEST_STEPS` steps were timed. */
+const LONG_MS = 2000;
+const FEWEST_STEPS = 3;
 
 export interface TrainersLoad {
   readonly manifest: Manifest;
@@ -116,4 +122,25 @@ const answers: Answers = {
 
 export function serveTrainers(): Promise<never> {
   return answerCalls(workerData as CallChannel, answers);
+}
+
+/** The median time of a gradient step on this machine. */
+async function measureStepMs(
+  { compute, dataset, clock }: { compute: Compute; dataset: Dataset; clock: Clock },
+  batch: number,
+): Promise<number> {
+  const everything = Uint32Array.from({ length: dataset.train.count }, (_, index) => index);
+  const minibatches = new Minibatches(dataset, everything, batch, seededRandom('measure'));
+  const parameters = new Float32Array(compute.layout.size);
+  const gradient = new Float32Array(compute.layout.size);
+  const times: number[] = [];
+  const beganMs = clock.nowMs();
+  for (let step = 0; times.length < MEASURED_STEPS; step++) {
+    const startMs = clock.nowMs();
+    const isLong = startMs - beganMs > LONG_MS;
+    if (isLong && times.length >= FEWEST_STEPS) break;
+    await compute.gradient(parameters, minibatches.next(), gradient);
+    if (isLong || step >= WARM_UP_STEPS) times.push(clock.nowMs() - startMs);
+  }
+  return times.sort((a, b) => a - b)[times.length >> 1]!;
 }

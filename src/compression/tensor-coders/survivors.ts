@@ -1,5 +1,4 @@
-import type { BitReader, BitWriter } from '../../entropy-coding/bits.ts';
-import { invalidCode } from '../../entropy-coding/bits.ts';
+import { type BitReader, type BitWriter, invalidCode } from '../../entropy-coding/bits.ts';
 import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
 import type { TensorContext } from './tensor-coder.ts';
 

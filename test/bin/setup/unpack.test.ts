@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { unpack } from '../../../bin/setup/unpack.ts';
+import { unpack } from '../../../bin/setup/install-tensorflow.ts';
 
 let folder: string;
 beforeEach(async () => {

@@ -1,6 +1,5 @@
 import type { StepScaling } from '../../../peer/replica/step-scaling.ts';
-import type { Random } from '../../../src/support/random.ts';
-import { seededRandom } from '../../../src/support/random.ts';
+import { type Random, seededRandom } from '../../../src/support/random.ts';
 
 const BATCH = 32;
 const TEST_SAMPLES = 2_000;

@@ -4,8 +4,7 @@ import type { LoopWorld } from '../../support/loop-world.ts';
 import { type SimulatedLoop, STEP_MS } from '../../support/simulated-loops.ts';
 import { VectorVariates } from '../../support/vector-variates.ts';
 import { LoopOptimizer } from './classifier.ts';
-import type { DrawnLoops, LoopFault } from './draw-loops.ts';
-import { HOME_BUDGET, STEPS } from './draw-loops.ts';
+import { type DrawnLoops, HOME_BUDGET, type LoopFault, STEPS } from './draw-loops.ts';
 import type { Evaluated, FinishedLoop } from './loop-checkers.ts';
 import type { LoopModel } from './loop-model.ts';
 

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { packTuple, unpackTuple } from '../../../protocols/flat-tuple.ts';
-import type { Random } from '../../../src/support/random.ts';
-import { seededRandom } from '../../../src/support/random.ts';
+import { type Random, seededRandom } from '../../../src/support/random.ts';
 import { joinPieces } from '../../../src/support/spool.ts';
 import { checkpointOf, readCheckpoint } from '../../support/checkpoints.ts';
 import { encodeVersion1Snapshot, snapshotHashSeed as hashSeed, randomReplica } from '../../support/snapshots.ts';

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import type { TrainedRound } from '../../../peer/progress/counters.ts';
-import { Counters } from '../../../peer/progress/counters.ts';
+import { Counters, type TrainedRound } from '../../../peer/progress/counters.ts';
 import { encodeFrame } from '../../../protocols/updates/frame.ts';
 
 const output = (fields: Partial<TrainedRound> = {}): TrainedRound => ({

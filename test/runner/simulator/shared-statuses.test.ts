@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { decodeStatus, encodeStatus } from '../../../protocols/status/messages.ts';
-import { sharedStatuses } from '../../../runner/simulator/shared-statuses.ts';
+import { sharedStatuses } from '../../../runner/simulator/virtual-swarm.ts';
 import { failureOf } from '../../support/failures.ts';
 import { statusOf } from '../../support/status.ts';
 

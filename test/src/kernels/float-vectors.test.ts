@@ -4,6 +4,7 @@ import * as vectors from '../../../src/kernels/float-vectors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { chooseBackend, onBackend } from '../../../trainer/compute/backends.ts';
 import type { BackendName } from '../../../trainer/compute/compute.ts';
+import * as steps from '../../../trainer/optimizers/steps.ts';
 import { presentBackends } from '../../support/backends.ts';
 
 /** Each case gets its own vectors to modify, and a function that draws another random vector. */
@@ -15,23 +16,23 @@ const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Arra
   addScaled: (into, next) => vectors.addScaled(into, next(), -0.3),
   squares: (into) => vectors.squares(into, null),
   momentumStep(into, next) {
-    vectors.momentumStep(into, { velocity: next(), gradient: next() }, { momentum: 0.9, rate: 0.1 }, null);
+    steps.momentumStep(into, { velocity: next(), gradient: next() }, { momentum: 0.9, rate: 0.1 }, null);
   },
   adamStep(into, next) {
     const square = next().map(Math.abs);
     const given = { latest: next(), mean: next(), square, gradient: next(), weights: next() };
     const numbers = { clip: 0.5, beta1: 0.9, beta2: 0.99, rate: 0.01, root: 1.2, epsilon: 1e-8, decay: 0.1 };
-    vectors.adamStep(into, given, numbers, null);
+    steps.adamStep(into, given, numbers, null);
     return [given.latest, given.mean, given.square];
   },
   meanAhead(into, next) {
     const mean = next();
-    vectors.meanAhead(into, { mean, gradient: next() }, { clip: 0.5, beta1: 0.9 }, null);
+    steps.meanAhead(into, { mean, gradient: next() }, { clip: 0.5, beta1: 0.9 }, null);
     return [mean];
   },
   directedStep(into, next) {
     const latest = next();
-    vectors.directedStep(into, { latest, direction: next(), weights: next() }, { length: 0.2, decay: 0.1 }, null);
+    steps.directedStep(into, { latest, direction: next(), weights: next() }, { length: 0.2, decay: 0.1 }, null);
     return [latest];
   },
 };

@@ -4,8 +4,7 @@ import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import { pinnedManifest } from '../../support/manifest.ts';
-import type { SteppedTrainerInit } from '../../support/stepped-trainer.ts';
-import { SteppedTrainer } from '../../support/stepped-trainer.ts';
+import { SteppedTrainer, type SteppedTrainerInit } from '../../support/stepped-trainer.ts';
 
 /** Shared by all tests in the process. */
 export const compute = await createCompute({ topology: pinnedManifest().model.topology, backend: 'wasm' });

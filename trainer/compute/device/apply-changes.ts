@@ -2,8 +2,7 @@ import type { Tensor } from '@tensorflow/tfjs-core';
 import * as core from '@tensorflow/tfjs-core';
 import type { WeightChanges } from '../../../peer/learner/weight-store.ts';
 import { countBelow } from '../../../src/support/count-below.ts';
-import type { Bucket, DeviceVector } from './buckets.ts';
-import { MAX_TRANSFER } from './buckets.ts';
+import { type Bucket, type DeviceVector, MAX_TRANSFER } from './buckets.ts';
 
 /** Applies a sync's changes to the weights, with one upload for each of the two kinds. Call it inside `onBackend` and `tidy`. */
 export function applyChanges(

@@ -1,9 +1,7 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as core from '@tensorflow/tfjs-core';
-import type { TensorSlot } from '../../../src/config/variable-layout.ts';
-import { type Layout, layoutOf } from '../../../src/config/variable-layout.ts';
-import type { Range } from '../../../src/sum/delta.ts';
-import { intersects } from '../../../src/sum/delta.ts';
+import { type Layout, layoutOf, type TensorSlot } from '../../../src/config/variable-layout.ts';
+import { intersects, type Range } from '../../../src/sum/delta.ts';
 
 /** A tensor of this size has its own bucket, because joining it to others would cost more than its launches. */
 const LARGE_TENSOR = 2 ** 17;

@@ -3,17 +3,14 @@ import * as core from '@tensorflow/tfjs-core';
 import type { RowSample, StoredWeights, WeightChanges, WeightStore } from '../../../peer/learner/weight-store.ts';
 import { relativeStep } from '../../../peer/replica/guards/step-size.ts';
 import { MEAN_RATE } from '../../../peer/sync/variates/gradient-corrector.ts';
-import type { Layout } from '../../../src/config/variable-layout.ts';
-import { isTrainable } from '../../../src/config/variable-layout.ts';
+import { isTrainable, type Layout } from '../../../src/config/variable-layout.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import type { Minibatch } from '../../data/dataset.ts';
-import type { DeviceOptimizer } from '../../optimizers/device-optimizers.ts';
-import { constantOf } from '../../optimizers/device-optimizers.ts';
+import { constantOf, type DeviceOptimizer } from '../../optimizers/device-optimizers.ts';
 import { onBackend } from '../backends.ts';
 import type { Compute, Differentiate } from '../compute.ts';
 import { applyChanges } from './apply-changes.ts';
-import type { Bucket } from './buckets.ts';
-import { bucketsOf, DeviceVector, MAX_TRANSFER } from './buckets.ts';
+import { type Bucket, bucketsOf, DeviceVector, MAX_TRANSFER } from './buckets.ts';
 
 /** The size of a step is measured on about this many weights. */
 const SAMPLES = 256;

@@ -2,9 +2,37 @@ import { unreadable } from '../read-file.ts';
 import { isMissing } from './cells.ts';
 import { Column, type ColumnContext } from './column.ts';
 import { type FileColumns, storageFormat, unambiguousFormat } from './infer-format.ts';
-import { RowPlaces } from './row-places.ts';
 import { MAX_TEXT_LENGTH } from './table-preparation.ts';
 import type { TableRows } from './table-rows.ts';
+
+/** Stores the location of each row in its file, such as "line 12". Consecutive line numbers are run-length encoded. */
+class RowPlaces {
+  readonly #runs: { row: number; prefix: string; first: number; suffix: string }[] = [];
+  #count = 0;
+
+  push(place: string): void {
+    const row = this.#count++;
+    if (this.#runs.length > 0 && this.#format(this.#runs.length - 1, row) === place) return;
+    const [, prefix = place, digits, suffix = ''] = /^(.*\b(?:line|row) )(\d+)(.*)$/s.exec(place) ?? [];
+    this.#runs.push({ row, prefix, first: Number(digits), suffix });
+  }
+
+  at(row: number): string {
+    let low = 0;
+    let high = this.#runs.length - 1;
+    while (low < high) {
+      const middle = (low + high + 1) >> 1;
+      if (this.#runs[middle]!.row <= row) low = middle;
+      else high = middle - 1;
+    }
+    return this.#format(low, row);
+  }
+
+  #format(run: number, row: number): string {
+    const { row: start, prefix, first, suffix } = this.#runs[run]!;
+    return Number.isNaN(first) ? prefix : `${prefix}${first + row - start}${suffix}`;
+  }
+}
 
 /** Tables with more columns store numbers compactly. */
 const WIDE_COLUMNS = 256;

@@ -1,18 +1,27 @@
 import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../../src/support/decode-text.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { PublishedFile } from '../../../src/system/download.ts';
 import { downloadFiles } from '../builtin/download.ts';
 import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
-import { charactersOf } from './characters.ts';
+import type { Reference } from '../reference.ts';
+import { charactersOf, UNKNOWN } from './characters.ts';
 import { type Passage, passagesOf } from './passage.ts';
-import { savedTokens } from './saved-tokens.ts';
 import { findText, TOKENIZER_NAME } from './text-files.ts';
 import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokenizerOf } from './tokens.ts';
 import { windowsOf } from './windows.ts';
+
+interface NewText extends Pick<Reference, 'hasNewHead' | 'isEvaluated'> {
+  /** The value of `data.tokens`, if it is set. */
+  readonly requested: string | undefined;
+  readonly place: string;
+  /** Returns the tokens that the text would get without a saved model, for a value of `data.tokens`. */
+  own(requested: string): Promise<Tokens>;
+}
 
 /** The context length that nanoGPT uses for small models. */
 const DEFAULT_CONTEXT = 64;
@@ -138,4 +147,29 @@ async function readTokenizer(path: string, place: string, disk: Disk): Promise<s
     const hint = "use a tokenizer.json that was saved by Hugging Face's tokenizers library";
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
   }
+}
+
+/** Returns the vocabulary of a saved model for a new text. With a new head, new characters are appended. Throws CONFIG_INVALID. */
+async function savedTokens(
+  saved: Tokens,
+  { requested, place, own, hasNewHead, isEvaluated }: NewText,
+): Promise<Tokens> {
+  if (isEvaluated || (requested === undefined && saved.kind !== 'characters')) return saved;
+  const found = await own(requested ?? 'characters');
+  if (found.kind !== 'characters' || saved.kind !== 'characters') {
+    if (JSON.stringify(found) === JSON.stringify(saved)) return saved;
+    const problem = `${requested} is not the tokenizer of the model in start`;
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint: 'remove it' });
+  }
+  const known = new Set(saved.characters);
+  const added = [...found.characters].filter((character) => !known.has(character) && character !== UNKNOWN);
+  if (hasNewHead) {
+    return { ...saved, characters: saved.characters + added.slice(0, MAX_CHARACTERS - known.size).join('') };
+  }
+  // A vocabulary with a replacement character is meant to be incomplete.
+  if (added.length === 0 || known.has(UNKNOWN)) return saved;
+  const listed = formatList(added.map((character) => JSON.stringify(character)));
+  const problem = `${place} has characters that are not in the saved model's vocabulary: ${listed}`;
+  const hint = 'set newHead=true to add them to it, or remove them from the text';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
 }

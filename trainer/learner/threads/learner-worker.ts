@@ -1,13 +1,11 @@
-import type { LearnerCall } from '../../../peer/learner/learner-calls.ts';
-import { answerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
-import type { LearnerTraits } from '../../../peer/learner/learner-runner.ts';
-import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';
+import { answerCall, type LearnerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
+import { LearnerRunner, type LearnerTraits } from '../../../peer/learner/learner-runner.ts';
 import type { LearnerInfo } from '../../../peer/replica/replica-client.ts';
 import { requireDeviceMemory } from '../../machine/memory-needs.ts';
 import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import { runDataOf } from '../run-data.ts';
-import { trainerSetupOf } from '../trainer.ts';
+import { type TrainerResources, trainerSetupOf } from '../trainer.ts';
 import '../../../src/system/polyfill.ts';
 import { constants, getPriority, setPriority } from 'node:os';
 import { parentPort } from 'node:worker_threads';
@@ -26,7 +24,6 @@ import { taskForData } from '../../data/task-for-data.ts';
 import { probeBackend } from '../../machine/tensorflow-home.ts';
 import type { Manifest } from '../../manifest.ts';
 import { openStart, startParameters, startValues } from '../start-values.ts';
-import type { TrainerResources } from '../trainer.ts';
 
 /** Settings shared by all learners of a worker thread. */
 export interface LearnerThreadInit {

@@ -7,7 +7,7 @@ import { systemClock } from '../../../../src/system/system-clock.ts';
 import { STATUS_MAX_ADDRESSES } from '../../../status/constants.ts';
 import { hostAndPortOf, isTcp, withoutName } from '../addresses.ts';
 import type { SocketCounter } from '../counted-tcp.ts';
-import type { Dialer } from '../dialer.ts';
+import type { AddressDialer } from '../dialer.ts';
 import { byReach, isExternallyReachable } from '../own-addresses.ts';
 import { byPreference, pathOf } from '../paths.ts';
 import { FIRST_UPGRADE_RETRY_MS, MAX_UPGRADE_RETRY_MS, UPGRADE_TIMEOUT_MS } from './constants.ts';
@@ -15,7 +15,7 @@ import type { WebRtcComponents, WebRtcDialer } from './webrtc.ts';
 
 export interface DirectUpgradeComponents {
   readonly node: Libp2p;
-  readonly dialer: Dialer;
+  readonly dialer: AddressDialer;
   readonly counter: SocketCounter;
   readonly libp2p: WebRtcComponents;
 }

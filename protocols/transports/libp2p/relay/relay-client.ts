@@ -7,7 +7,7 @@ import { firstNotified, Notifier, Timeout } from '../../../../src/support/notifi
 import { sleep } from '../../../../src/system/clock.ts';
 import { systemClock } from '../../../../src/system/system-clock.ts';
 import { hostAndPortOf, withoutName } from '../addresses.ts';
-import { causeOf, type Dialer } from '../dialer.ts';
+import { type AddressDialer, causeOf } from '../dialer.ts';
 import { isExternallyReachable } from '../own-addresses.ts';
 import { byPreference, pathOf, transportOf } from '../paths.ts';
 import type { CircuitTransport } from './circuit-transport.ts';
@@ -17,7 +17,7 @@ import { fetchPeerList, RENDEZVOUS_PROTOCOL } from './rendezvous.ts';
 
 export interface RelayClientComponents {
   readonly node: Libp2p;
-  readonly dialer: Dialer;
+  readonly dialer: AddressDialer;
   readonly transport: CircuitTransport;
   readonly upgrade: DirectUpgrade;
 }

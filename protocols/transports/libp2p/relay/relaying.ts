@@ -3,7 +3,7 @@ import type { Libp2p } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { UploadShaper } from '../budget/upload-shaper.ts';
 import type { SocketCounter } from '../counted-tcp.ts';
-import type { Dialer } from '../dialer.ts';
+import type { AddressDialer } from '../dialer.ts';
 import type { OwnAddresses } from '../own-addresses.ts';
 import { circuitTransport } from './circuit-transport.ts';
 import { DirectUpgrade } from './direct-upgrade.ts';
@@ -53,7 +53,7 @@ export class Relaying {
   };
 
   /** Registers the handlers and listeners. Call before the node starts. */
-  async attach(node: Libp2p<{ dialer: Dialer; addresses: OwnAddresses }>): Promise<void> {
+  async attach(node: Libp2p<{ dialer: AddressDialer; addresses: OwnAddresses }>): Promise<void> {
     const { listen, relays: named, counter, onWarning } = this.#init;
     const { dialer, addresses } = node.services;
     const server = new RelayServer(node, this.#service, { listen, boundPorts: () => addresses.ports(), onWarning });

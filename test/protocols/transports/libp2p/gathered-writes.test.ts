@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { type ByteSink, gatherWrites } from '../../../../protocols/transports/libp2p/gathered-writes.ts';
+import { type ByteSink, gatherWrites } from '../../../../protocols/transports/libp2p/counted-tcp.ts';
 
 const open: { destroy(): void }[] = [];
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { PeerMetrics } from '../../../../runner/results/sinks/run-metrics.ts';
-import { pathsSection } from '../../../../runner/results/watch/paths-section.ts';
+import { pathsSection } from '../../../../runner/results/watch/live-page.ts';
 
 const peer = (index: number, paths?: object) =>
   ({ index, name: `name-${index}`, progress: { paths }, report: null, exit: null }) as unknown as PeerMetrics;

@@ -9,7 +9,7 @@ import type { Clock } from '../../../../src/system/clock.ts';
 import { nodeDisk } from '../../../../src/system/disk.ts';
 import type { PublishedFile } from '../../../../src/system/download.ts';
 import { downloadFiles } from '../../../../trainer/data/builtin/download.ts';
-import { mnistFiles, mnistMirrors } from '../../../../trainer/data/builtin/mnist-files.ts';
+import { mnistFiles, mnistMirrors } from '../../../../trainer/data/builtin/mnist.ts';
 
 const contents: Record<string, Buffer> = {
   'images.gz': Buffer.alloc(300_000, 'pixels'),
