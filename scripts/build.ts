@@ -36,9 +36,8 @@ const entries = [
   'test/campaign/main.ts',
   'test/soak/main.ts',
   'test/soak/soak-loop.ts',
-  ...['answer-calls', 'blocking-calls', 'guard-thread', 'remote-trainers', 'start-thread'].map(
-    (name) => `runner/trainer/simulator/${name}.ts`,
-  ),
+  'runner/trainer/simulator/remote-trainers.ts',
+  'runner/trainer/simulator/start-thread.ts',
   ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),
 ];
 

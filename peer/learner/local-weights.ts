@@ -15,7 +15,6 @@ export interface SharedCopy {
 /** An optimizer that subtracts its step from `weights` in place. */
 interface FusedOptimizer<Input> {
   step(input: Input, weights: Float32Array, kept: UnprunedIndices): void;
-  readonly latest?: Float32Array;
 }
 
 /** The weights in the form of a replica whose shared sum is zero, and whose residual holds them. */

@@ -7,25 +7,19 @@ import type { Engine } from '../engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { ExchangeEstimate } from '../planner/estimate.ts';
-import type { ReplicaHost } from '../replica/replica-host.ts';
-import type { Flusher } from '../sync/flusher.ts';
 import type { LoopWeights } from '../sync/loop-weights.ts';
 import type { ControlVariates } from '../sync/variates/control-variates.ts';
-import type { BestModelKeeper } from './evaluation/best-model.ts';
 import type { LoopEvaluation, Pooled } from './evaluation/loop-evaluation.ts';
 import { meanLoss, scoredShards } from './evaluation/pooling.ts';
 import type { UntrainedTensors } from './evaluation/scored-tensors.ts';
 import type { Outcome } from './finishing/final-model.ts';
-import type { LoopEnding, SidecarResult } from './finishing/loop-ending.ts';
+import type { SidecarResult } from './finishing/loop-ending.ts';
 import type { LoopProbe } from './guards/loop-probe.ts';
 import { RestartedLoop } from './guards/restarted-loop.ts';
-import type { StepMonitor } from './guards/step-monitor.ts';
 import { type StartSource, startLoop } from './joining/loop-startup.ts';
 import type { BestModel, SharedTensors } from './joining/shared-tensors.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
-import { createSidecarParts, type SidecarComponents, type SidecarInit } from './sidecar-parts.ts';
-import type { LoopState } from './storage/loop-state.ts';
-import type { LoopCompression } from './syncing/loop-compression.ts';
+import { createSidecarParts, type SidecarComponents, type SidecarInit, type SidecarParts } from './sidecar-parts.ts';
 import type { LoopSync } from './syncing/loop-sync.ts';
 
 const CHECKPOINT_POLL_MS = 1_000;
@@ -60,18 +54,11 @@ export class Sidecar {
   /** Null unless peers trust each other. */
   readonly variates: ControlVariates | null;
   readonly evaluation: LoopEvaluation;
-  readonly #best: BestModelKeeper | null;
+  readonly #parts: SidecarParts;
   readonly #components: SidecarComponents;
   readonly #init: SidecarInit;
   readonly #engine: Engine;
   readonly #node: SwarmNode;
-  readonly #host: ReplicaHost;
-  readonly #monitor: StepMonitor;
-  readonly #flusher: Flusher;
-  readonly #start: () => void;
-  readonly #ending: LoopEnding;
-  readonly #compression: LoopCompression | null;
-  readonly #state: LoopState | null;
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
   readonly #stop = new AbortController();
@@ -82,11 +69,11 @@ export class Sidecar {
 
   constructor(components: SidecarComponents, init: SidecarInit) {
     const parts = createSidecarParts(components, init, (task) => this.#supervise(task));
+    this.#parts = parts;
     this.#components = components;
     this.#init = init;
     this.#node = parts.engine.node;
     this.#engine = parts.engine;
-    this.#host = parts.host;
     this.tensors = parts.tensors;
     this.weights = parts.weights;
     this.sync = parts.sync;
@@ -94,13 +81,6 @@ export class Sidecar {
     this.probe = parts.probe;
     this.variates = parts.variates;
     this.evaluation = parts.evaluation;
-    this.#best = parts.best;
-    this.#monitor = parts.monitor;
-    this.#flusher = parts.flusher;
-    this.#start = parts.start;
-    this.#ending = parts.ending;
-    this.#compression = parts.compression;
-    this.#state = parts.state;
   }
 
   /** The number of optimizer steps so far. A late joiner counts from the step at which it found the swarm. */
@@ -142,8 +122,8 @@ export class Sidecar {
     const { config } = this.#init;
     const engine = this.#engine;
     const node = this.#node;
-    const onStarted = () => this.#supervise(node.unlessDuplicate(engine.rounds.run(this.#flusher)));
-    this.#start();
+    const onStarted = () => this.#supervise(node.unlessDuplicate(engine.rounds.run(this.#parts.flusher)));
+    this.#parts.start();
     const parts = { ...this.#components, engine, node, tensors: this.tensors, status: this.status, onStarted };
     const run = { ...this.#init.run, initialWeights: this.tensors.regions.start?.digest };
     const source = await this.#guarded(startLoop(parts, { ...this.#init, run, signal: this.#stop.signal }));
@@ -151,25 +131,25 @@ export class Sidecar {
       node.reporter.emit({ type: 'progress', progress: progressOf(node.metrics, this.#scores) });
     });
     node.tasks.every(CHECK_MS + CHECK_MS_PER_PARAMETER * config.layout.size, () => {
-      this.#supervise(this.#host.check().then((check) => engine.heal(check)));
+      this.#supervise(this.#parts.host.check().then((check) => engine.heal(check)));
     });
     // A loop may pause, or wait in `finish`, for much longer than the interval between checkpoints.
     node.tasks.every(CHECKPOINT_POLL_MS, () => {
       if (!this.#failure.signal.aborted) this.#supervise(engine.checkpoints.saveIfDue());
     });
-    if (this.#state?.isFinished) {
+    if (this.#parts.state?.isFinished) {
       const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
       node.reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
     }
     const { schedule } = this.status;
     if (schedule !== null) this.#stepOffset = Math.floor(schedule.progress.steps) - node.metrics.swarm.own;
     await this.evaluation.start(this.tensors.regions.start!.digest);
-    this.#monitor.isLate = source.kind === 'swarm';
+    this.#parts.monitor.isLate = source.kind === 'swarm';
     if (this.#init.isRestarted && schedule === null && this.status.hasMetRunningPeer)
-      this.#monitor.restarted = new RestartedLoop(node);
+      this.#parts.monitor.restarted = new RestartedLoop(node);
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     this.sync.begin();
-    await this.#compression?.refreshIfDue();
+    await this.#parts.compression?.refreshIfDue();
     return source;
   }
 
@@ -196,7 +176,7 @@ export class Sidecar {
       swarmSamples,
       bytesSent,
       values,
-      ...(this.#compression && { isCompressed: weight === undefined && this.#compression.isComplete }),
+      ...(this.#parts.compression && { isCompressed: weight === undefined && this.#parts.compression.isComplete }),
       ...(this.sync.skew > 0 && { skew: this.sync.skew }),
       ...(weight !== undefined && { weight }),
     });
@@ -236,7 +216,7 @@ export class Sidecar {
     untrained: UntrainedTensors,
     checkpoint: Omit<BestModel, 'sites'> | null = null,
   ): Promise<Record<'best' | 'buffers', readonly string[]>> {
-    const kept = this.#best?.kept ?? null;
+    const kept = this.#parts.best?.kept ?? null;
     const usesKept = kept !== null && !(checkpoint?.hasWeights && checkpoint.loss < meanLoss(kept.sites));
     const best = usesKept ? await this.evaluation.restore(kept, untrained, this.tensors.regions.constants) : [];
     const shared = untrained.tensors.filter(({ role }) => role !== 'local');
@@ -265,7 +245,7 @@ export class Sidecar {
     let outcome: Outcome;
     try {
       outcome = await this.#guarded(
-        Promise.race([this.#ending.finishTogether(wait.signal, timeoutMs), rejectOnAbort(wait.signal)]),
+        Promise.race([this.#parts.ending.finishTogether(wait.signal, timeoutMs), rejectOnAbort(wait.signal)]),
       );
     } catch (error) {
       if (error !== wait.signal.reason || this.#stop.signal.aborted) throw error;
@@ -275,8 +255,8 @@ export class Sidecar {
     } finally {
       cancel?.();
     }
-    if (outcome.bestLoss === null) this.#best?.warnIfEmpty();
-    return this.#ending.report(outcome, this.#scores);
+    if (outcome.bestLoss === null) this.#parts.best?.warnIfEmpty();
+    return this.#parts.ending.report(outcome, this.#scores);
   }
 
   /** Leaves while the other peers keep training. `departure` is the reason, for the report. */
@@ -285,16 +265,19 @@ export class Sidecar {
     await this.probe?.cancel();
     // After a divergence, the shared sum is still good, and worth a last checkpoint.
     const hasDiverged = isFailure(this.#failure.signal.reason, 'TRAINING_DIVERGED');
-    if (hasDiverged) this.#host.replica.discardResidual();
+    if (hasDiverged) this.#parts.host.replica.discardResidual();
     const leaving = this.#engine.leave('asked', false);
     const completeness = await (hasDiverged ? leaving : this.#guarded(leaving));
     const isMain = this.#node.shard.number === 0;
-    return this.#ending.report({ ...completeness, model: 'own', departure, isMain, bestLoss: null }, this.#scores);
+    return this.#parts.ending.report(
+      { ...completeness, model: 'own', departure, isMain, bestLoss: null },
+      this.#scores,
+    );
   }
 
   /** See `LoopEnding.rescue`. */
   rescue(): Promise<boolean> {
-    return this.#ending.rescue();
+    return this.#parts.ending.rescue();
   }
 
   /** Stops all tasks and closes all connections. */

@@ -1,4 +1,4 @@
-import { addScaled, lookAhead } from '../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../src/kernels/float-vectors.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { areFinite, diverged } from '../../src/sum/fixed-point.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -55,8 +55,8 @@ export class PlainRule {
 
   /** Returns the weights to train on, in new memory. */
   handOut(): Float32Array {
-    const { sum, unit, residual } = this.#replica;
-    lookAhead(this.#handedOut, { sum: sum.values, unit }, { ahead: this.#recent ?? residual, factor: this.factor });
+    this.#replica.readShared(this.#handedOut);
+    addScaled(this.#handedOut, this.#recent ?? this.#replica.residual, this.factor);
     return this.#handedOut.slice();
   }
 

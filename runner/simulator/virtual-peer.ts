@@ -18,7 +18,7 @@ import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import { joinPieces } from '../../src/support/spool.ts';
-import type { Clock } from '../../src/system/clock.ts';
+import type { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { CodingTime } from './coding-time.ts';
 import { withCodingTime, withPinnedCodingTime } from './learner-coding.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
@@ -26,7 +26,7 @@ import { onVirtualTime, type VirtualTrainers } from './virtual-trainers.ts';
 
 export interface VirtualPeerComponents {
   readonly trainers: VirtualTrainers;
-  readonly clock: Clock;
+  readonly clock: VirtualClock;
   readonly hub: SimulatedHub;
   readonly machine: VirtualMachine;
   /** The update and status decoders, which all peers share. */

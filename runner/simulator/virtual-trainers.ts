@@ -1,14 +1,12 @@
 import type { LearnerSetup } from '../../peer/learner/learner.ts';
 import { answerCall, type LearnerCall, type SendCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner, type StepsRequest } from '../../peer/learner/learner-runner.ts';
-import { type Clock, sleep } from '../../src/system/clock.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import type { VirtualClock } from '../../src/system/virtual-clock.ts';
 import type { VirtualMachine } from './virtual-machine.ts';
 
-/**
- * Starts a call to a simulated learner, whose result is needed at `dueMs`. Returns a function that gives the result without
- * letting virtual time pass.
- */
-export type VirtualLearner = (call: LearnerCall, dueMs: number) => () => unknown;
+/** Starts a call to a simulated learner, which may compute in the background. The returned function awaits the result. */
+export type VirtualLearner = (call: LearnerCall) => () => Promise<unknown>;
 
 /** Creates the training side of each simulated process. */
 export interface VirtualTrainers {
@@ -29,15 +27,18 @@ export function inlineTrainers(setupOf: (shard: number) => LearnerSetup): Virtua
 }
 
 /** Delivers calls to a learner, whose steps and evaluations take as much virtual time as the machine specifies. */
-export function onVirtualTime(createLearner: () => VirtualLearner, clock: Clock, machine: VirtualMachine): SendCall {
+export function onVirtualTime(
+  createLearner: () => VirtualLearner,
+  clock: VirtualClock,
+  machine: VirtualMachine,
+): SendCall {
   let learner: VirtualLearner | undefined;
   return async (call) => {
     learner ??= createLearner();
     const tookMs = durationOf(call, machine);
-    const result = learner(call, clock.nowMs() + (tookMs ?? 0));
     // Each call ends in an event of its own, so that the order of events does not depend on where the learner runs.
-    await sleep(clock, tookMs ?? 0);
-    return tookMs === null ? result() : { ...((await result()) as object), tookMs };
+    const result = await clock.pauseFor(learner(call), tookMs ?? 0);
+    return tookMs === null ? result : { ...(result as object), tookMs };
   };
 }
 

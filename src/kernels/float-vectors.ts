@@ -7,7 +7,7 @@
 /** The exports of `kernels/vectors.cc`. Each takes vectors, then scalars, and finally the number of entries. */
 export type NativeVectors = Readonly<
   Record<
-    'lookAhead' | 'addScaled' | 'squares' | 'momentumStep' | 'adamStep' | 'meanAhead' | 'directedStep',
+    'addScaled' | 'squares' | 'momentumStep' | 'adamStep' | 'meanAhead' | 'directedStep',
     (...given: (Float32Array | Float64Array | Int32Array | number)[]) => void
   >
 >;
@@ -16,26 +16,21 @@ export type Indices = Uint32Array | null;
 /** For each tensor, the ascending flat indices of its unpruned entries. Null if nothing is pruned. */
 export type UnprunedIndices = readonly Uint32Array[] | null;
 
-export let nativeVectors: NativeVectors | null = null;
+let native: NativeVectors | null = null;
 
 /** Selects the native implementations, or the JavaScript ones if `kernels` is null. */
 export function useNativeVectors(kernels: NativeVectors | null): void {
-  nativeVectors = kernels;
+  native = kernels;
 }
 
-/** Computes the training weights: `into = sum * unit + factor * ahead`. */
-export function lookAhead(
-  into: Float32Array,
-  { sum, unit }: { readonly sum: Int32Array; readonly unit: number },
-  { ahead, factor }: { readonly ahead: Float32Array; readonly factor: number },
-): void {
-  if (nativeVectors) nativeVectors.lookAhead(into, sum, ahead, unit, factor, into.length);
-  else for (let i = 0; i < into.length; i++) into[i] = sum[i]! * unit + factor * ahead[i]!;
+/** Returns the native implementations, if they are selected. */
+export function nativeVectors(): NativeVectors | null {
+  return native;
 }
 
 /** Computes `into += factor * from`. */
 export function addScaled(into: Float32Array, from: Float32Array, factor: number): void {
-  if (nativeVectors) nativeVectors.addScaled(into, from, factor, into.length);
+  if (native) native.addScaled(into, from, factor, into.length);
   else for (let i = 0; i < into.length; i++) into[i]! += factor * from[i]!;
 }
 
@@ -43,9 +38,9 @@ export function addScaled(into: Float32Array, from: Float32Array, factor: number
 export function squares(of: Float32Array, places: Indices): number {
   let sum = 0;
   if (places !== null) for (let k = 0; k < places.length; k++) sum += of[places[k]!]! ** 2;
-  else if (nativeVectors) {
+  else if (native) {
     const total = new Float64Array(1);
-    nativeVectors.squares(of, total, of.length);
+    native.squares(of, total, of.length);
     return total[0]!;
   } else for (let i = 0; i < of.length; i++) sum += of[i]! ** 2;
   return sum;

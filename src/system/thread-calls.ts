@@ -1,4 +1,4 @@
-import type { MessagePort, Worker } from 'node:worker_threads';
+import { type MessagePort, SHARE_ENV, Worker } from 'node:worker_threads';
 import { type Failure, isFailure, MurmurError } from '../support/errors.ts';
 
 interface Call {
@@ -33,7 +33,7 @@ export function withTransfer(value: unknown, ...parts: readonly ArrayBufferView[
   );
 }
 
-type Handlers = Record<string, (argument: never) => Promise<unknown>>;
+type Handlers = Record<string, (argument: never) => unknown>;
 
 /** Serves calls from the other thread, one at a time in order of arrival. */
 export function serve(port: MessagePort, handlers: Handlers): void {
@@ -68,6 +68,13 @@ export function unwrapOutcome(outcome: Outcome): unknown {
   throw 'failure' in outcome ? new MurmurError(outcome.failure) : new Error(outcome.error);
 }
 
+/** Starts a worker thread that shares this thread's environment, so that it sees a GPU that is assigned later. */
+export function startWorker(module: URL): Worker {
+  // A worker would inherit --input-type, which Node rejects for a module loaded from a file.
+  const hasInputType = process.execArgv.some((flag) => flag.startsWith('--input-type'));
+  return new Worker(module, { env: SHARE_ENV, ...(hasInputType && { execArgv: [] }) });
+}
+
 /** The client side of the remote procedure calls to a worker thread. */
 export class ThreadCalls {
   readonly #worker: Worker;
@@ -82,6 +89,16 @@ export class ThreadCalls {
     );
     worker.on('error', (error) => this.#end(error instanceof Error ? error : new Error(String(error))));
     worker.on('exit', (code) => this.#end(new Error(`a worker thread exited with status ${code}`)));
+  }
+
+  /** Whether the worker is running, and has answered all calls. */
+  get isIdle(): boolean {
+    return this.#waiting.size === 0 && this.#ended === null;
+  }
+
+  /** Terminates the worker, which rejects its pending calls. */
+  async stop(): Promise<void> {
+    await this.#worker.terminate();
   }
 
   /** Calls a method in the worker. Rejects if the method throws or the worker exits. */

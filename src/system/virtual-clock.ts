@@ -56,10 +56,10 @@ export class VirtualClock implements Clock {
     };
   }
 
-  /** Runs real work as one event. No time passes, and no other event runs, until it has settled. */
-  pauseFor<T>(work: () => Promise<T>): Promise<T> {
+  /** Runs real work as one event, after a delay. No time passes, and no other event runs, until it has settled. */
+  pauseFor<T>(work: () => Promise<T>, delayMs = 0): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.after(0, () => {
+      this.after(delayMs, () => {
         this.#paused = work().then(resolve, reject);
       });
     });

@@ -1,6 +1,6 @@
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
-import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
+import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import type { AuditedReplica } from './audited-replica.ts';
 import type { PublishedUpdates } from './published-updates.ts';
 

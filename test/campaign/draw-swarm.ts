@@ -1,9 +1,9 @@
 import { strategyOf } from '../../peer/strategies/registry.ts';
-import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { defaultExchange } from '../../src/config/swarm-config.ts';
 import { ENTRY_OVERHEAD_BYTES } from '../../src/sum/update-log.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../trainer/manifest.ts';
+import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { drawFaults, upTimeMs } from './random-faults.ts';
 import type { Subject } from './workload.ts';
 

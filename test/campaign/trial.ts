@@ -1,10 +1,6 @@
 import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
-import {
-  runVirtualSwarm,
-  type TrainerSwarmInit,
-  type VirtualSwarmComponents,
-} from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
+import { runVirtualSwarm, type TrainerSwarmInit, type VirtualSwarmComponents } from '../support/trainer-swarm.ts';
 import type { Checker, Ending, SwarmState } from './checker.ts';
 import { Instrumentation } from './instrumentation.ts';
 import { PublishedUpdates } from './published-updates.ts';

@@ -1,6 +1,6 @@
-import type { VirtualSwarmComponents } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import type { Topology } from '../../trainer/models/model-spec.ts';
+import type { VirtualSwarmComponents } from '../support/trainer-swarm.ts';
 
 /** The model and data that a campaign's swarms train. */
 export interface Subject {

@@ -62,8 +62,12 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
         const gradient = noise.next().value;
         const input = { gradient: core.tensor1d(gradient), clip: core.scalar(clip), weights: core.tensor1d(weights) };
         const [latest, ...next] = core.tidy(() => device.step(core, { ...input, rate: core.scalar(RATE), state }));
-        host.step({ gradient: gradient.slice(), clip, weights, rate: RATE }, new Float32Array(SIZE), null);
-        expectClose(latest.dataSync<'float32'>(), host.latest);
+        const moved = new Float32Array(SIZE);
+        host.step({ gradient: gradient.slice(), clip, weights, rate: RATE }, moved, null);
+        expectClose(
+          latest.dataSync<'float32'>(),
+          moved.map((value) => -value),
+        );
         next.forEach((vector, i) => expectClose(vector.dataSync<'float32'>(), host.state[i]!));
         state = next;
       }
@@ -89,16 +93,6 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     expect(walk(fresh(), 20)).toEqual(walk(fresh(), 20));
   });
 
-  test('the latest step is what was subtracted', () => {
-    const optimizer = fresh();
-    const noise = gradients();
-    for (let step = 0; step < 5; step++) {
-      const into = new Float32Array(SIZE);
-      optimizer.step(stepInput(noise.next().value, RATE), into, null);
-      expect(into).toEqual(optimizer.latest.map((value) => 0 - value));
-    }
-  });
-
   test('a checkpoint restores its complete state', () => {
     const former = fresh();
     const latter = fresh();
@@ -120,9 +114,7 @@ describe.each([...optimizers])('optimizer contract: %s', (_name, { create, onDev
     const noise = gradients(3);
     const into = new Float32Array(SIZE);
     optimizer.step(stepInput(noise.next().value, RATE), into, kept);
-    for (const values of [into, optimizer.latest]) {
-      expect(every(values, (value, i) => (value !== 0) === learns(i))).toBe(true);
-    }
+    expect(every(into, (value, i) => (value !== 0) === learns(i))).toBe(true);
   });
 
   test('after its state is cleared, it behaves like one that has had only zero gradients', () => {

@@ -2,8 +2,8 @@
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
+import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';

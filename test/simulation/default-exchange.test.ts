@@ -5,10 +5,10 @@ import type { LocalRound } from '../../peer/learner/learner.ts';
 import { unpackTuple } from '../../protocols/flat-tuple.ts';
 import type { Network } from '../../protocols/network.ts';
 import { VARIATES_PROTOCOL } from '../../protocols/variates/messages.ts';
-import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { quantizers } from '../../src/compression/quantizers/quantizers.ts';
 import { pruners } from '../../trainer/compression/pruners/pruners.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 

@@ -1,7 +1,6 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -9,6 +8,7 @@ import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
 
 const dataset = digitsDataset({ seed: 1, train: 300, test: 20 });
 const samples = evaluationSamples(dataset, 20, seededRandom(1));

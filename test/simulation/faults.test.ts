@@ -1,7 +1,6 @@
 /** @module-tag slow */
 import { beforeAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import type { TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
@@ -10,6 +9,7 @@ import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { testManifest } from '../support/manifest.ts';
+import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
 import { perceptron } from './small-swarm.ts';

@@ -1,11 +1,6 @@
 import { expect } from 'vitest';
 import type { VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
-import {
-  runVirtualSwarm,
-  type TrainerSwarmInit,
-  type VirtualSwarmComponents,
-} from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { trainableLayout } from '../../src/config/variable-layout.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
@@ -13,6 +8,7 @@ import type { SwarmState } from '../campaign/checker.ts';
 import { applicableTo, fingerprints, law, ledger, once } from '../campaign/checkers.ts';
 import { Instrumentation } from '../campaign/instrumentation.ts';
 import { PublishedUpdates } from '../campaign/published-updates.ts';
+import { runVirtualSwarm, type TrainerSwarmInit, type VirtualSwarmComponents } from '../support/trainer-swarm.ts';
 
 /** The result of a simulated swarm, and the final state of its peers. */
 export interface Outcome extends VirtualSwarmResult, SwarmState {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { type StrategyName, strategies, strategyOf } from '../../peer/strategies/registry.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
-import { runVirtualSwarm, type TrainerSwarmInit } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);

@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';
-import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { peerOf } from '../../src/sum/origin.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
+import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 
 const PEERS = 5;

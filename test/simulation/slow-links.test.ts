@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { peerOf } from '../../src/sum/origin.ts';
+import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);

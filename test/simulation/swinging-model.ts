@@ -1,5 +1,5 @@
-import type { VirtualSwarmComponents } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
+import type { VirtualSwarmComponents } from '../support/trainer-swarm.ts';
 
 /**
  * A model whose accuracy jumps to an arbitrary value from 0 to 1 after every update, so any update can undo a reached

@@ -3,7 +3,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { openData } from '../../scenarios/data.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { resolveScenarioForData } from '../../scenarios/resolve-for-data.ts';
@@ -12,6 +11,7 @@ import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { type Dataset, readTargets, type Split, sampleSize } from '../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { taskForData } from '../../trainer/data/task-for-data.ts';
+import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 
 let folder: string;
 beforeAll(async () => {

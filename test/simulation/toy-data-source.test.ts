@@ -1,12 +1,12 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, test } from 'vitest';
-import { runVirtualSwarm } from '../../runner/trainer/simulator/trainer-swarm.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { type DataSourceName, dataSources } from '../../trainer/data/data-sources.ts';
 import { loadDataset } from '../../trainer/data/load.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { stripes } from '../support/stripes.ts';
+import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { prepared } from './small-swarm.ts';
 
 test('a toy data source is one file and one line', async () => {

@@ -5,13 +5,11 @@ import type { Optimizer, StepInput } from '../../trainer/optimizers/optimizer.ts
 
 /** Adagrad (Duchi, Hazan, Singer, JMLR 2011), with a counter beside it: state of another shape than SGD's. */
 export class ToyOptimizer implements Optimizer {
-  readonly latest: Float32Array;
   readonly #squares: Float32Array;
   readonly #steps = new Float32Array(1);
   readonly state: readonly Float32Array[];
 
   constructor({ size }: Layout) {
-    this.latest = new Float32Array(size);
     this.#squares = new Float32Array(size);
     this.state = [this.#squares, this.#steps];
   }
@@ -22,14 +20,12 @@ export class ToyOptimizer implements Optimizer {
 
   step({ gradient: whole, clip, rate }: StepInput, into: Float32Array, kept: UnprunedIndices): void {
     const gradient = whole.map((value) => clip * value);
-    const { latest } = this;
     const squares = this.#squares;
     this.#steps[0]!++;
     for (const places of kept ?? [into.keys()]) {
       for (const i of places) {
         squares[i]! += gradient[i]! ** 2;
-        latest[i] = gradient[i] === 0 ? 0 : (rate * gradient[i]!) / Math.sqrt(squares[i]!);
-        into[i]! -= latest[i]!;
+        into[i]! -= gradient[i] === 0 ? 0 : (rate * gradient[i]!) / Math.sqrt(squares[i]!);
       }
     }
   }
@@ -38,12 +34,10 @@ export class ToyOptimizer implements Optimizer {
   published(_delta: Delta): void {}
 
   clearPruned(mask: Uint8Array): void {
-    for (const vector of [this.latest, this.#squares]) {
-      for (let i = 0; i < mask.length; i++) if (mask[i] === 0) vector[i] = 0;
-    }
+    for (let i = 0; i < mask.length; i++) if (mask[i] === 0) this.#squares[i] = 0;
   }
 
   reset(): void {
-    for (const vector of [this.latest, ...this.state]) vector.fill(0);
+    for (const vector of this.state) vector.fill(0);
   }
 }

@@ -9,7 +9,6 @@ export const EPSILON = 1e-8;
 
 /** AdamW (Loshchilov and Hutter, Decoupled weight decay regularization, ICLR 2019). The `momentum` setting is beta1. */
 export class AdamW implements Optimizer {
-  readonly latest: Float32Array;
   readonly #layout: Layout;
   /** The exponential moving average of the gradient (the first moment). */
   protected readonly mean: Float32Array;
@@ -22,7 +21,6 @@ export class AdamW implements Optimizer {
   readonly state: readonly Float32Array[];
 
   constructor(layout: Layout, { momentum, beta2 = DEFAULT_BETA2, weightDecay = 0 }: OptimizerSettings) {
-    this.latest = new Float32Array(layout.size);
     this.#layout = layout;
     this.mean = new Float32Array(layout.size);
     this.#square = new Float32Array(layout.size);
@@ -55,7 +53,6 @@ export class AdamW implements Optimizer {
     };
     const of = partOf(slot, places);
     const vectors = {
-      latest: of(this.latest),
       mean: of(this.mean),
       square: of(this.#square),
       gradient: of(input.gradient),
@@ -68,13 +65,13 @@ export class AdamW implements Optimizer {
   published(): void {}
 
   clearPruned(mask: Uint8Array): void {
-    for (const vector of [this.latest, this.mean, this.#square]) {
+    for (const vector of [this.mean, this.#square]) {
       for (let i = 0; i < mask.length; i++) if (mask[i] === 0) vector[i] = 0;
     }
   }
 
   reset(): void {
-    for (const vector of [this.latest, ...this.state]) vector.fill(0);
+    for (const vector of this.state) vector.fill(0);
   }
 }
 

@@ -61,8 +61,7 @@ export class Muon extends AdamW {
     const columns = width / kernels;
     for (let kernel = 0; kernel < kernels; kernel++) orthogonalizeColumns(matrix, kernel * columns, columns, width);
     const length = rate * stepLength(size / width, columns);
-    const vectors = { latest: of(this.latest), direction, weights };
-    directedStep(of(into), vectors, { length, decay: rate * this.decay }, places);
+    directedStep(of(into), { direction, weights }, { length, decay: rate * this.decay }, places);
   }
 }
 

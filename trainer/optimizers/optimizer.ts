@@ -24,8 +24,6 @@ export interface Optimizer {
    * @param kept the trainable entries; all others must have been passed to `clearPruned` and are left unchanged
    */
   step(input: StepInput, into: Float32Array, kept: UnprunedIndices): void;
-  /** The most recent step, as subtracted from `into`. It is 0 for entries that are not trainable. */
-  readonly latest: Float32Array;
   /** Called after a sparse update is published, so that SGD can clear the momentum of the entries that were sent. */
   published(delta: Delta): void;
   /** Clears the state of pruned entries, whose `mask` is 0. */

@@ -23,10 +23,6 @@ export class Sgd implements Optimizer {
     this.state = [this.velocity];
   }
 
-  get latest(): Float32Array {
-    return this.velocity;
-  }
-
   step(input: StepInput, into: Float32Array, kept: UnprunedIndices): void {
     this.addWeightDecay(input);
     const { velocity, momentum } = this;

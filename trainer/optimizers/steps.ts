@@ -1,5 +1,5 @@
 /** The optimizers' element-wise steps. Each applies to the indices in `places`, or to all entries if that is null. */
-import { type Indices, nativeVectors as native } from '../../src/kernels/float-vectors.ts';
+import { type Indices, nativeVectors } from '../../src/kernels/float-vectors.ts';
 
 /** SGD with momentum: `velocity = momentum * velocity + rate * gradient`, then `into -= velocity`. */
 export function momentumStep(
@@ -8,6 +8,7 @@ export function momentumStep(
   { momentum, rate }: { readonly momentum: number; readonly rate: number },
   places: Indices,
 ): void {
+  const native = nativeVectors();
   if (places !== null) {
     for (let k = 0; k < places.length; k++) {
       const i = places[k]!;
@@ -27,8 +28,6 @@ export function momentumStep(
 
 /** The vectors that AdamW uses. Muon uses the same ones, except for `square`. */
 export interface AdamVectors {
-  /** Receives the step that is subtracted from `into`. */
-  readonly latest: Float32Array;
   readonly mean: Float32Array;
   readonly square: Float32Array;
   readonly gradient: Float32Array;
@@ -48,13 +47,14 @@ export interface AdamNumbers {
   readonly decay: number;
 }
 
-/** One AdamW step: updates both moments, stores the step in `latest` and subtracts it from `into`. */
+/** One AdamW step: updates both moments, and subtracts the step from `into`. */
 export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: AdamNumbers, places: Indices): void {
-  const { latest, mean, square, gradient, weights } = vectors;
+  const native = nativeVectors();
+  const { mean, square, gradient, weights } = vectors;
   const { clip, beta1, beta2, rate, root, epsilon, decay } = numbers;
   if (native && places === null) {
     const scalars = [clip, beta1, beta2, rate, root, epsilon, decay];
-    native.adamStep(into, latest, mean, square, gradient, weights, ...scalars, into.length);
+    native.adamStep(into, mean, square, gradient, weights, ...scalars, into.length);
     return;
   }
   const count = places === null ? into.length : places.length;
@@ -66,7 +66,6 @@ export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: Adam
     const step = (rate * m) / (Math.sqrt(v) * root + epsilon) + decay * weights[i]!;
     mean[i] = m;
     square[i] = v;
-    latest[i] = step;
     into[i]! -= step;
   }
 }
@@ -78,6 +77,7 @@ export function meanAhead(
   { clip, beta1 }: Pick<AdamNumbers, 'clip' | 'beta1'>,
   places: Indices,
 ): void {
+  const native = nativeVectors();
   if (native && places === null) {
     native.meanAhead(ahead, mean, gradient, clip, beta1, ahead.length);
     return;
@@ -92,23 +92,23 @@ export function meanAhead(
   }
 }
 
-/** Computes `latest = length * direction + decay * weights`, then `into -= latest`. */
+/** Computes `into -= length * direction + decay * weights`. */
 export function directedStep(
   into: Float32Array,
-  vectors: Pick<AdamVectors, 'latest' | 'weights'> & { readonly direction: Float32Array },
+  vectors: Pick<AdamVectors, 'weights'> & { readonly direction: Float32Array },
   { length, decay }: { readonly length: number; readonly decay: number },
   places: Indices,
 ): void {
-  const { latest, weights, direction } = vectors;
+  const native = nativeVectors();
+  const { weights, direction } = vectors;
   if (native && places === null) {
-    native.directedStep(into, latest, direction, weights, length, decay, into.length);
+    native.directedStep(into, direction, weights, length, decay, into.length);
     return;
   }
   const count = places === null ? into.length : places.length;
   for (let k = 0; k < count; k++) {
     const i = places === null ? k : places[k]!;
     const step = length * direction[i]! + decay * weights[i]!;
-    latest[i] = step;
     into[i]! -= step;
   }
 }

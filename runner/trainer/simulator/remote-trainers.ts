@@ -1,12 +1,12 @@
 import { availableParallelism } from 'node:os';
-import type { Clock } from '../../../src/system/clock.ts';
+import { transferablesOf } from '../../../peer/learner/learner-calls.ts';
+import type { ThreadCalls } from '../../../src/system/thread-calls.ts';
 import { hasDeviceMemory, isGpu } from '../../../trainer/compute/compute.ts';
 import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
-import type { BlockingCalls } from './blocking-calls.ts';
 import { TrainerThreadPool } from './thread-pool.ts';
 import type { TrainerCall, TrainersLoad } from './trainers-thread.ts';
 
@@ -22,7 +22,7 @@ function usefulThreads({ model, peers, training }: Manifest): number {
 
 /** A worker thread, and the IDs of its trainers that can be freed because their peers crashed. */
 interface Host {
-  readonly calls: BlockingCalls;
+  readonly calls: ThreadCalls;
   readonly forgotten: number[];
 }
 
@@ -49,36 +49,32 @@ export class RemoteTrainers implements VirtualTrainers {
     const argument: TrainersLoad = { manifest, kernelThreads: Math.floor(processors / threads) };
     const showOtherGpus = setTensorFlowEnvironment();
     this.#hosts = Array.from({ length: threads }, () => ({ calls: source.take(), forgotten: [] }));
-    await Promise.all(
-      this.#hosts.map(({ calls }) => calls.eventualAnswerTo(calls.ask({ method: 'load', argument, dueMs: 0 }))),
-    ).finally(showOtherGpus);
+    await Promise.all(this.#hosts.map(({ calls }) => calls.call('load', argument))).finally(showOtherGpus);
     this.start = await readTrainableStart(manifest);
   }
 
   /** See `measureStepMs`. */
-  async measureStepMs(): Promise<number> {
-    const { calls } = this.#hosts[0]!;
-    return (await calls.eventualAnswerTo(calls.ask({ method: 'measure', argument: undefined, dueMs: 0 }))) as number;
+  measureStepMs(): Promise<number> {
+    return this.#hosts[0]!.calls.call('measure');
   }
 
-  createLearner(shard: number, clock: Clock): VirtualLearner {
+  createLearner(shard: number): VirtualLearner {
     const trainer = this.#created++;
     const host = this.#hosts[trainer % this.#hosts.length]!;
-    const ask = (method: string, argument: unknown, dueMs: number) => {
-      const call: TrainerCall<unknown> = { trainer, argument };
-      const id = host.calls.ask({ method, argument: call, dueMs });
-      return () => host.calls.answerTo(id);
+    const learner: VirtualLearner = (call) => {
+      const addressed: TrainerCall = { ...call, trainer, shard, forgotten: host.forgotten.splice(0) };
+      const result = host.calls.call('learner', addressed, transferablesOf(call.method, call.argument));
+      // The simulation awaits the result only when it is due, or never if the run ends first.
+      result.catch(() => {});
+      return () => result;
     };
-    ask('createLearner', { shard, forgotten: host.forgotten.splice(0) }, clock.nowMs())();
-    const learner: VirtualLearner = (call, dueMs) => ask('learner', call, dueMs);
     this.#held.register(learner, [host, trainer]);
     return learner;
   }
 
   /** Call this after a run, when a thread has compiled all that the next run will need. */
-  async saveCodeCache(): Promise<void> {
-    const { calls } = this.#hosts[0]!;
-    await calls.eventualAnswerTo(calls.ask({ method: 'saveCodeCache', argument: undefined, dueMs: 0 }));
+  saveCodeCache(): Promise<void> {
+    return this.#hosts[0]!.calls.call('saveCodeCache');
   }
 
   /** Terminates the threads, or returns them to their pool. Must always be called, because they keep the process alive. */

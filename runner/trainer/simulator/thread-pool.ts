@@ -1,15 +1,15 @@
-import { BlockingCalls } from './blocking-calls.ts';
+import { startWorker, ThreadCalls } from '../../../src/system/thread-calls.ts';
 
 /** Keeps the threads of one simulation for the next, because starting and warming up a thread takes longer than a small run. */
 export class TrainerThreadPool {
-  readonly #idle: BlockingCalls[] = [];
+  readonly #idle: ThreadCalls[] = [];
 
-  take(): BlockingCalls {
-    return this.#idle.pop() ?? new BlockingCalls(new URL('./start-thread.js', import.meta.url));
+  take(): ThreadCalls {
+    return this.#idle.pop() ?? new ThreadCalls(startWorker(new URL('./start-thread.js', import.meta.url)));
   }
 
   /** Keeps a thread, unless it still works on a call of a crashed or interrupted peer. */
-  async release(thread: BlockingCalls): Promise<void> {
+  async release(thread: ThreadCalls): Promise<void> {
     if (thread.isIdle) this.#idle.push(thread);
     else await thread.stop();
   }

@@ -1,11 +1,12 @@
-import { answerCall, type LearnerCall } from '../../../peer/learner/learner-calls.ts';
+import { answerCall, type LearnerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';
 import { seededRandom } from '../../../src/support/random.ts';
+import { serve, withTransfer } from '../../../src/system/thread-calls.ts';
 import { pathsOfShard, runDataOf } from '../../../trainer/learner/run-data.ts';
 import { type TrainerResources, trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import '../../../src/system/polyfill.ts';
-import { workerData } from 'node:worker_threads';
+import { parentPort } from 'node:worker_threads';
 import { dataCacheFolder } from '../../../src/system/cache-folder.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { saveCodeCache } from '../../../src/system/code-cache.ts';
@@ -23,8 +24,6 @@ import { taskForData } from '../../../trainer/data/task-for-data.ts';
 import { openStart, startParameters, startValues } from '../../../trainer/learner/start-values.ts';
 import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import { type Answers, answerCalls } from './answer-calls.ts';
-import type { CallChannel } from './call-channel.ts';
 import { shareEvaluations } from './shared-evaluation.ts';
 
 /** The first steps are not measured, because they include compilation. */
@@ -41,12 +40,8 @@ export interface TrainersLoad {
 }
 
 /** A call to one of this thread's trainers, identified by its number. */
-export interface TrainerCall<T> {
+export interface TrainerCall extends LearnerCall {
   readonly trainer: number;
-  readonly argument: T;
-}
-
-interface LearnerStart {
   readonly shard: number;
   /** The learners that are no longer used and can be freed. */
   readonly forgotten: readonly number[];
@@ -108,21 +103,18 @@ function siteOf(shard: number): TrainerResources {
   return sites[shard % sites.length]!;
 }
 
-const answers: Answers = {
+serve(parentPort!, {
   load,
   measure: () => measureStepMs({ ...siteOf(0), clock: systemClock }, manifest.training.batchSize),
-  createLearner: ({ trainer, argument }: TrainerCall<LearnerStart>) => {
-    for (const former of argument.forgotten) learners.delete(former);
-    const site = siteOf(argument.shard);
-    learners.set(trainer, new LearnerRunner(trainerSetupOf(site, manifest), STOPPED_CLOCK, argument.shard));
+  learner: async ({ trainer, shard, forgotten, ...call }: TrainerCall) => {
+    for (const former of forgotten) learners.delete(former);
+    if (call.method === 'start')
+      learners.set(trainer, new LearnerRunner(trainerSetupOf(siteOf(shard), manifest), STOPPED_CLOCK, shard));
+    const result = await answerCall(learners.get(trainer)!, call);
+    return withTransfer(result, ...transferablesOf(call.method, result));
   },
-  learner: ({ trainer, argument }: TrainerCall<LearnerCall>) => answerCall(learners.get(trainer)!, argument),
   saveCodeCache,
-};
-
-export function serveTrainers(): Promise<never> {
-  return answerCalls(workerData as CallChannel, answers);
-}
+});
 
 /** The median time of a gradient step on this machine. */
 async function measureStepMs(

@@ -6,7 +6,6 @@ import { Peer } from '../../../peer/learner/peer.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import type { ArrivedFrame } from '../../../peer/replica/update-frames.ts';
 import { decodeFrame } from '../../../protocols/updates/frame.ts';
-import { runVirtualSwarm } from '../../../runner/trainer/simulator/trainer-swarm.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { Identity } from '../../../src/sum/identity.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -17,6 +16,7 @@ import type { Manifest } from '../../../trainer/manifest.ts';
 import { checkpointHead } from '../../support/checkpoints.ts';
 import { pinnedManifest } from '../../support/manifest.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
+import { runVirtualSwarm } from '../../support/trainer-swarm.ts';
 import { compute, dataset, trainerOf } from '../../trainer/learner/trainers.ts';
 
 const samples = evaluationSamples(dataset, 10, seededRandom(1));

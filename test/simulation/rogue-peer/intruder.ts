@@ -1,8 +1,8 @@
-import type { TrainerSwarmInit } from '../../../runner/trainer/simulator/trainer-swarm.ts';
 import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { sleep } from '../../../src/system/clock.ts';
 import { Rogue, type RogueInit } from '../../support/rogue.ts';
+import type { TrainerSwarmInit } from '../../support/trainer-swarm.ts';
 
 const ROGUE_STARTS_MS = 300;
 

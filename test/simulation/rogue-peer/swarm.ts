@@ -1,10 +1,10 @@
 import { afterAll, expect } from 'vitest';
 import type { VirtualSwarmResult } from '../../../runner/simulator/virtual-swarm.ts';
-import { runVirtualSwarm } from '../../../runner/trainer/simulator/trainer-swarm.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
+import { runVirtualSwarm } from '../../support/trainer-swarm.ts';
 import { digits, fourPeers, prepared, samplesOf, withBothExchanges } from '../small-swarm.ts';
 import { type Behavior, intruder } from './intruder.ts';
 

@@ -9,10 +9,6 @@ import { presentBackends } from '../../support/backends.ts';
 
 /** Each case gets its own vectors to modify, and a function that draws another random vector. */
 const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Array) => unknown>> = {
-  lookAhead(into, next) {
-    const sum = Int32Array.from(next(), (value) => value * 1e6);
-    vectors.lookAhead(into, { sum, unit: 1e-5 }, { ahead: next(), factor: 2 });
-  },
   addScaled: (into, next) => vectors.addScaled(into, next(), -0.3),
   squares: (into) => vectors.squares(into, null),
   momentumStep(into, next) {
@@ -20,10 +16,10 @@ const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Arra
   },
   adamStep(into, next) {
     const square = next().map(Math.abs);
-    const given = { latest: next(), mean: next(), square, gradient: next(), weights: next() };
+    const given = { mean: next(), square, gradient: next(), weights: next() };
     const numbers = { clip: 0.5, beta1: 0.9, beta2: 0.99, rate: 0.01, root: 1.2, epsilon: 1e-8, decay: 0.1 };
     steps.adamStep(into, given, numbers, null);
-    return [given.latest, given.mean, given.square];
+    return [given.mean, given.square];
   },
   meanAhead(into, next) {
     const mean = next();
@@ -31,9 +27,7 @@ const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Arra
     return [mean];
   },
   directedStep(into, next) {
-    const latest = next();
-    steps.directedStep(into, { latest, direction: next(), weights: next() }, { length: 0.2, decay: 0.1 }, null);
-    return [latest];
+    steps.directedStep(into, { direction: next(), weights: next() }, { length: 0.2, decay: 0.1 }, null);
   },
 };
 

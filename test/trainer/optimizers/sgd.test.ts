@@ -10,7 +10,7 @@ test('momentum accumulates across steps', () => {
   sgd.step(stepInput(Float32Array.of(1, -2), 0.5), into, null);
   expect([...into]).toEqual([-0.5, 1]);
   sgd.step(stepInput(Float32Array.of(1, 0), 0.5), into, null);
-  expect([...sgd.latest]).toEqual([0.75, -0.5]);
+  expect([...sgd.state[0]!]).toEqual([0.75, -0.5]);
   expect([...into]).toEqual([-1.25, 1.5]);
 });
 
@@ -21,7 +21,7 @@ test('pruned entries receive neither gradient nor momentum', () => {
   sgd.clearPruned(Uint8Array.of(1, 0, 1, 0));
   sgd.step(stepInput(Float32Array.of(1, 1, 1, 1), 1), into, [Uint32Array.of(0), Uint32Array.of(2)]);
   expect([...into]).toEqual([-2.5, -1, -2.5, -1]);
-  expect([...sgd.latest]).toEqual([1.5, 0, 1.5, 0]);
+  expect([...sgd.state[0]!]).toEqual([1.5, 0, 1.5, 0]);
 });
 
 test.each([Sgd, Nesterov])('momentum is cleared only for entries that were sent: %o', (Optimizer) => {

@@ -1,12 +1,8 @@
-// Native versions of the vector operations that src/kernels/float-vectors.ts documents. The compiler auto-vectorizes them.
+// Native versions of the vector operations in src/kernels/float-vectors.ts and trainer/optimizers/steps.ts. The compiler auto-vectorizes them.
 
 #define VECTOR_KERNEL(name) static void name
 
 namespace KERNEL_SET {
-
-VECTOR_KERNEL(lookAhead)(float* __restrict into, const int* __restrict sum, const float* __restrict ahead, float unit, float factor, int count) {
-  for (int i = 0; i < count; i++) into[i] = sum[i] * unit + factor * ahead[i];
-}
 
 VECTOR_KERNEL(addScaled)(float* __restrict into, const float* __restrict from, float factor, int count) {
   for (int i = 0; i < count; i++) into[i] += factor * from[i];
@@ -33,15 +29,14 @@ VECTOR_KERNEL(momentumStep)(float* __restrict into, float* __restrict velocity, 
   }
 }
 
-VECTOR_KERNEL(adamStep)(float* __restrict into, float* __restrict latest, float* __restrict mean, float* __restrict square,
+VECTOR_KERNEL(adamStep)(float* __restrict into, float* __restrict mean, float* __restrict square,
                         const float* __restrict gradient, const float* __restrict weights, float clip, float beta1, float beta2, float rate,
                         float root, float epsilon, float decay, int count) {
   for (int i = 0; i < count; i++) {
     const float g = clip * gradient[i];
     mean[i] = beta1 * mean[i] + (1 - beta1) * g;
     square[i] = beta2 * square[i] + (1 - beta2) * g * g;
-    latest[i] = rate * mean[i] / (__builtin_sqrtf(square[i]) * root + epsilon) + decay * weights[i];
-    into[i] -= latest[i];
+    into[i] -= rate * mean[i] / (__builtin_sqrtf(square[i]) * root + epsilon) + decay * weights[i];
   }
 }
 
@@ -53,11 +48,10 @@ VECTOR_KERNEL(meanAhead)(float* __restrict ahead, float* __restrict mean, const 
   }
 }
 
-VECTOR_KERNEL(directedStep)(float* __restrict into, float* __restrict latest, const float* __restrict direction, const float* __restrict weights,
+VECTOR_KERNEL(directedStep)(float* __restrict into, const float* __restrict direction, const float* __restrict weights,
                             float length, float decay, int count) {
   for (int i = 0; i < count; i++) {
-    latest[i] = length * direction[i] + decay * weights[i];
-    into[i] -= latest[i];
+    into[i] -= length * direction[i] + decay * weights[i];
   }
 }
 

@@ -1,8 +1,8 @@
-import { SHARE_ENV, Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { HostedLearnerComponents } from '../../../peer/learner/hosted-learner.ts';
 import { transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
-import { ThreadCalls } from '../../../src/system/thread-calls.ts';
+import { startWorker, ThreadCalls } from '../../../src/system/thread-calls.ts';
 import { type BackendName, computesInThreads } from '../../compute/compute.ts';
 import type { AddressedCall, LearnerThreadInit } from './learner-worker.ts';
 
@@ -18,12 +18,7 @@ export function prepareLearnerThread(): void {
 }
 
 function newWorker(): Worker {
-  return new Worker(new URL('./start-thread.js', import.meta.url), {
-    // The GPU is assigned after a prepared thread starts, and the backend probe must inherit that assignment.
-    env: SHARE_ENV,
-    // A worker would inherit --input-type, which Node rejects for a module loaded from a file.
-    ...(process.execArgv.some((flag) => flag.startsWith('--input-type')) && { execArgv: [] }),
-  });
+  return startWorker(new URL('./start-thread.js', import.meta.url));
 }
 
 /**
@@ -80,7 +75,6 @@ export class LearnerThreads {
 class LearnerThread {
   readonly #onWarning: OnWarning;
   #init: LearnerThreadInit;
-  #worker: Worker | null = null;
   #calls: ThreadCalls | null = null;
   #hasEnded = false;
 
@@ -101,8 +95,7 @@ class LearnerThread {
   call<T>(method: string, argument: unknown, transferred?: readonly ArrayBufferView[]): Promise<T> {
     if (this.#hasEnded) return Promise.reject(new Error('the learner thread has stopped'));
     if (this.#calls === null) {
-      this.#worker = prepared.pop() ?? newWorker();
-      this.#calls = new ThreadCalls(this.#worker, this.#onWarning);
+      this.#calls = new ThreadCalls(prepared.pop() ?? newWorker(), this.#onWarning);
       void this.#calls.call('begin', this.#init).catch(() => {});
     }
     return this.#calls.call(method, argument, transferred);
@@ -110,6 +103,6 @@ class LearnerThread {
 
   async stop(): Promise<void> {
     this.#hasEnded = true;
-    await this.#worker?.terminate();
+    await this.#calls?.stop();
   }
 }

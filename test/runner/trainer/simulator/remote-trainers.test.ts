@@ -3,13 +3,13 @@ import { existsSync } from 'node:fs';
 import { afterEach, describe, expect, test } from 'vitest';
 import { runVirtualPeers, type VirtualSwarmResult } from '../../../../runner/simulator/virtual-swarm.ts';
 import type { RemoteTrainers } from '../../../../runner/trainer/simulator/remote-trainers.ts';
-import { runVirtualSwarm } from '../../../../runner/trainer/simulator/trainer-swarm.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { digitsDataset } from '../../../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../../../trainer/learner/swarm-config-of.ts';
 import { fourPeers, prepared, samplesOf } from '../../../simulation/small-swarm.ts';
 import { testManifest } from '../../../support/manifest.ts';
+import { runVirtualSwarm } from '../../../support/trainer-swarm.ts';
 
 /** Worker threads need plain JavaScript, so the test uses the built file. */
 const built = new URL('../../../../dist/runner/trainer/simulator/remote-trainers.js', import.meta.url);
