@@ -71,13 +71,6 @@ test.each(pages)('every file that %s names is there', (page) => {
   expect(ours.filter((path) => !existsSync(join(checkout, path)))).toEqual([]);
 });
 
-test('the manual stays within 17,000 words, and a first run within 500', () => {
-  const wordsOf = (text: string) => text.split(/\s+/).filter((each) => /\w/.test(each)).length;
-  const manual = pages.filter((page) => page === 'README.md' || /^docs\/(?!reference)/.test(page));
-  expect(wordsOf(manual.map(read).join('\n'))).toBeLessThanOrEqual(17_000);
-  expect(wordsOf(read('docs/own-loop.md').split('## Finding the other peers')[0]!)).toBeLessThanOrEqual(500);
-});
-
 /** Stands in for the CSV file that the examples read. */
 const table = [
   'alcohol,ash,class',

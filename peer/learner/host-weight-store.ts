@@ -21,9 +21,11 @@ export class HostWeightStore implements WeightStore {
     this.#before = sampleEntries(this.#values);
   }
 
-  read(range: Range | null, momentumRows: readonly RowSample[]): StoredWeights {
+  read(range: Range | null, momentumRows: readonly RowSample[], into?: Float32Array): StoredWeights {
+    const values = this.#values.subarray(range?.low, range?.high ?? 0);
+    into?.set(values);
     return {
-      values: this.#values.slice(range?.low, range?.high ?? 0),
+      values: into ?? values.slice(),
       momentum: momentumRows.map((rows) => sampleRows(this.#learner.orthogonalizedMomentum!, rows)),
       stepSize: relativeStep(this.#before, sampleEntries(this.#values)),
     };

@@ -32,5 +32,5 @@ export function transferablesOf(method: LearnerMethod, value: unknown): ArrayBuf
   >;
   return [replaced?.values, upload?.values, method === 'readAll' ? values : undefined, sum, optimizer]
     .flat()
-    .filter((each) => each !== undefined);
+    .filter((each): each is Uint8Array => each?.buffer instanceof ArrayBuffer);
 }

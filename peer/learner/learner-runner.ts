@@ -48,6 +48,10 @@ export interface StepsRequest
   readonly correction: LowRankFactors | null;
   /** The range to read after the steps, if they end a round. */
   readonly synced: Range | null;
+  /** Memory that may receive the weights of that range. */
+  readonly into?: Float32Array;
+  /** See `Learner.maskMomentum`. It is called before the steps. */
+  readonly masked?: Delta | undefined;
 }
 
 export interface StepsResult {
@@ -140,7 +144,8 @@ export class LearnerRunner {
     return { info, hasLossProbe: lossProbe !== undefined, hasOnPublished, labelSkew, sharedRefreshes, replicaSize };
   }
 
-  async train({ replaced, added, scale, shared, correction, synced, ...round }: StepsRequest): Promise<StepsResult> {
+  async train(request: StepsRequest): Promise<StepsResult> {
+    const { replaced, added, scale, shared, correction, synced, into, masked, ...round } = request;
     const learner = this.#learner;
     const startMs = this.#clock.nowMs();
     await this.#store.change({ replaced, added });
@@ -149,11 +154,12 @@ export class LearnerRunner {
       this.#variates.setCorrection(correction);
       await this.#store.setCorrection?.(this.#variates.correction);
     }
+    if (masked !== undefined) learner.maskMomentum?.(masked);
     await learner.deviceResidual?.syncToDevice();
     const loss = await learner.train({ ...round, ...learningRateScalesOf(learner.stepScaling ?? 'linear', scale) });
     await learner.deviceResidual?.syncToHost();
     this.#drawn += round.steps * this.#batchSize;
-    const { stepSize, upload } = await this.#read(synced);
+    const { stepSize, upload } = await this.#read(synced, into);
     return { loss, stepSize: stepSize / Math.sqrt(round.steps), upload, tookMs: this.#clock.nowMs() - startMs };
   }
 
@@ -169,8 +175,7 @@ export class LearnerRunner {
   }
 
   /** Tells the learner about an update of a pinned plan. */
-  async published(update: { delta: Delta; isSparse: boolean; masksMomentum: boolean }): Promise<void> {
-    if (update.masksMomentum) this.#learner.maskMomentum?.(update.delta);
+  async published(update: { delta: Delta; isSparse: boolean }): Promise<void> {
     await this.#learner.onPublished?.(update.delta, update.isSparse);
   }
 
@@ -221,9 +226,9 @@ export class LearnerRunner {
     return { optimizer: await this.#store.readState(), drawn: this.#drawn };
   }
 
-  async #read(range: Range | null): Promise<Pick<StepsResult, 'stepSize' | 'upload'>> {
+  async #read(range: Range | null, into?: Float32Array): Promise<Pick<StepsResult, 'stepSize' | 'upload'>> {
     const rows = range === null || this.#learner.orthogonalizedMomentum === undefined ? [] : this.#matricesIn(range);
-    const { values, stepSize, ...stored } = await this.#store.read(range, rows);
+    const { values, stepSize, ...stored } = await this.#store.read(range, rows, into);
     if (range === null) return { stepSize, upload: null };
     const mask = this.#learner.pruningMask?.()?.slice(range.low, range.high) ?? null;
     const momentum = new Map(rows.map(({ low }, k) => [tensorIndexAt(this.#layout, low), stored.momentum[k]!]));

@@ -1,6 +1,6 @@
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
-import { writeFloats } from '../../src/kernels/elementwise.ts';
-import { addScaled, type UnprunedIndices } from '../../src/kernels/float-vectors.ts';
+import { addScaled, writeFloats } from '../../src/kernels/elementwise.ts';
+import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import { type Fingerprint, LinearHash } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';

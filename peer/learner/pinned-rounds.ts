@@ -1,5 +1,6 @@
 import { MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import { contributionFactor, peerRandom } from '../../src/config/swarm-config.ts';
+import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
@@ -41,6 +42,8 @@ export class PinnedRounds implements Rounds {
   #selector: ResidualSelector | undefined;
   /** Whether a snapshot has discarded the residual since the last round. */
   #hasLostResidual = false;
+  /** The last update, until the learner has masked its momentum. */
+  #masked: Delta | undefined;
 
   constructor({ learner, ...components }: PeerComponents, init: RoundsInit, strategy: Strategy) {
     const { host, pause } = learner;
@@ -161,9 +164,13 @@ export class PinnedRounds implements Rounds {
     const compressionProgress = compression.progress(swarmSamples);
     const steps = rule.factor === 0 ? 1 : localSteps;
     for (let taken = 0; taken < localSteps; taken += steps) {
+      const shared = await learner.sharedIfDue(compressionProgress);
+      const values = rule.handOut();
       const { loss, stepSize, tookMs, upload } = await learner.call('train', {
-        shared: await learner.sharedIfDue(compressionProgress),
-        replaced: { offset: 0, values: rule.handOut() },
+        shared,
+        replaced: { offset: 0, values },
+        into: values,
+        masked: this.#masked,
         added: [],
         steps,
         swarmSamples,
@@ -172,6 +179,7 @@ export class PinnedRounds implements Rounds {
         correction: null,
         synced: { low: 0, high: config.layout.size },
       });
+      this.#masked = undefined;
       round.loss += (loss * steps) / localSteps;
       round.computeMs += tookMs;
       round.mask = upload!.mask;
@@ -216,8 +224,7 @@ export class PinnedRounds implements Rounds {
     });
     this.#rule.published(delta);
     const isSparse = delta.positions !== null && rounds.plan.density <= SPARSE_DENSITY;
-    const masksMomentum = isSparse && this.#rule.masksMomentum;
-    if (masksMomentum || traits.hasOnPublished)
-      await this.#learner.call('published', { delta, isSparse, masksMomentum });
+    if (isSparse && this.#rule.masksMomentum) this.#masked = delta;
+    if (traits.hasOnPublished) await this.#learner.call('published', { delta, isSparse });
   }
 }

@@ -27,7 +27,7 @@ export interface WeightStore {
   /** The first change replaces all weights. */
   change(changes: WeightChanges): Awaitable<void>;
   /** Reads a range of the weights, if any, and samples of `Learner.orthogonalizedMomentum`. */
-  read(range: Range | null, momentumRows: readonly RowSample[]): Awaitable<StoredWeights>;
+  read(range: Range | null, momentumRows: readonly RowSample[], into?: Float32Array): Awaitable<StoredWeights>;
   /** See `Learner.optimizerState`. */
   readState(): Awaitable<Float32Array[]>;
   restoreState(fill: (vectors: readonly Float32Array[]) => void): Awaitable<void>;

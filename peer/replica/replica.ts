@@ -1,5 +1,4 @@
-import { writeFloats } from '../../src/kernels/elementwise.ts';
-import { addScaled } from '../../src/kernels/float-vectors.ts';
+import { addScaled, writeFloats } from '../../src/kernels/elementwise.ts';
 import { allocateFloats, inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
 import { adviseHugePages } from '../../src/kernels/workspace.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';

@@ -1,3 +1,4 @@
+import { l1Distance, l1Norm } from '../../src/kernels/elementwise.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
 import type { Replica } from './replica.ts';
@@ -47,7 +48,7 @@ export class ResidualAge {
     // A sparse update uses one magnitude per tensor, so subtracting its L1 norm only approximates what remains.
     const after =
       delta.positions === null
-        ? massWithout(residual.subarray(delta.offset), delta.values, unit)
+        ? l1Distance(residual.subarray(delta.offset), delta.values, unit)
         : Math.max(0, before - unit * delta.values.reduce((sum, value) => sum + Math.abs(value), 0));
     this.repartition(partitions);
     return {
@@ -98,15 +99,9 @@ export class ResidualAge {
 
 /** Returns the L1 norm of `values` from `low` up to `high`. Skips pruned entries, because they are never published. */
 export function mass(values: Float32Array, low: number, high: number, mask: Uint8Array | null = null): number {
+  if (mask === null) return l1Norm(values.subarray(low, high));
   let total = 0;
-  for (let i = low; i < high; i++) if (mask === null || mask[i] !== 0) total += Math.abs(values[i]!);
-  return total;
-}
-
-/** Returns the L1 norm of `entries - values * unit`. */
-function massWithout(entries: Float32Array, values: Int32Array, unit: number): number {
-  let total = 0;
-  for (let i = 0; i < values.length; i++) total += Math.abs(entries[i]! - values[i]! * unit);
+  for (let i = low; i < high; i++) if (mask[i] !== 0) total += Math.abs(values[i]!);
   return total;
 }
 

@@ -1,4 +1,4 @@
-import { addScaled } from '../../src/kernels/float-vectors.ts';
+import { addScaled, toCorrection } from '../../src/kernels/elementwise.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { areFinite, diverged } from '../../src/sum/fixed-point.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -19,6 +19,8 @@ export class PlainRule {
   readonly #replica: Replica;
   /** The weights that the round began with. */
   readonly #handedOut: Float32Array;
+  /** Shared with the learner's thread, because allocating a copy for each call would take longer than a small model's step. */
+  readonly #shared: Float32Array;
   /** A decaying sum of this peer's steps minus its updates. Null while the lookahead is a multiple of the residual. */
   #recent: Float32Array | null = null;
 
@@ -26,6 +28,7 @@ export class PlainRule {
     this.#form = form;
     this.#replica = replica;
     this.#handedOut = new Float32Array(replica.size);
+    this.#shared = new Float32Array(new SharedArrayBuffer(this.#handedOut.byteLength));
   }
 
   /** The factor on the learning rate. With `c = 0` it is 1, and each step has to start from the handed-out weights. */
@@ -53,19 +56,21 @@ export class PlainRule {
     if (this.#recent !== null) addScaled(this.#recent, this.#recent, -1 / conditions.delayRounds);
   }
 
-  /** Returns the weights to train on, in new memory. */
+  /** Returns the weights to train on. The learner may overwrite them with its result. */
   handOut(): Float32Array {
     this.#replica.readShared(this.#handedOut);
-    addScaled(this.#handedOut, this.#recent ?? this.#replica.residual, this.factor);
-    return this.#handedOut.slice();
+    if (this.factor !== 0) addScaled(this.#handedOut, this.#recent ?? this.#replica.residual, this.factor);
+    this.#shared.set(this.#handedOut);
+    return this.#shared;
   }
 
-  /** Adds the learner's change to the residual, and overwrites `weights` with it. Throws TRAINING_DIVERGED. */
+  /** Adds the learner's change to the residual. Throws TRAINING_DIVERGED. */
   accumulate(weights: Float32Array): void {
-    addScaled(weights, this.#handedOut, -1);
-    if (!areFinite(weights)) throw diverged('the weights are no longer finite');
-    this.#replica.accumulate(weights, 1 / this.stepScale);
-    if (this.#recent !== null) addScaled(this.#recent, weights, 1 / this.stepScale);
+    const change = this.#handedOut;
+    toCorrection(change, weights);
+    if (!areFinite(change)) throw diverged('the weights are no longer finite');
+    this.#replica.accumulate(change, 1 / this.stepScale);
+    if (this.#recent !== null) addScaled(this.#recent, change, 1 / this.stepScale);
   }
 
   /** Call after `delta` has moved from the residual to the shared sum. */

@@ -1,5 +1,4 @@
-import { roundTo, toCorrection } from '../../src/kernels/elementwise.ts';
-import { addScaled } from '../../src/kernels/float-vectors.ts';
+import { addScaled, roundTo, toCorrection } from '../../src/kernels/elementwise.ts';
 import type { Job } from '../../src/kernels/job-pool.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { nextWeights, type WeightParts } from '../../src/kernels/vectors.ts';

@@ -1,8 +1,7 @@
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
 import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
 import { magnitudeRange } from '../../src/kernels/dead-zone.ts';
-import { sharedWeights } from '../../src/kernels/elementwise.ts';
-import { addScaled } from '../../src/kernels/float-vectors.ts';
+import { addScaled, sharedWeights } from '../../src/kernels/elementwise.ts';
 import { allocateFloats, inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
 import type { RowScaling } from '../../src/kernels/vectors.ts';
 import { adviseHugePages } from '../../src/kernels/workspace.ts';

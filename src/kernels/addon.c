@@ -53,6 +53,9 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(addTo, A(0), A(1), I(2)) \
   PROCEDURE(subtractFrom, A(0), A(1), I(2)) \
   PROCEDURE(toCorrection, A(0), A(1), I(2)) \
+  PROCEDURE(l1Norm, A(0), A(1), I(2)) \
+  PROCEDURE(l1Distance, A(0), A(1), A(2), I(3), F(4)) \
+  PROCEDURE(addScaled, A(0), A(1), I(2), F(3)) \
   PROCEDURE(addUnits, A(0), A(1), I(2), F(3)) \
   PROCEDURE(writeFloats, A(0), A(1), I(2), F(3)) \
   PROCEDURE(writeFixedPoint, A(0), A(1), I(2), F(3)) \

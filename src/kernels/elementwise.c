@@ -7,7 +7,25 @@ void KERNEL(subtractFrom)(unsigned* into, const unsigned* values, int count) { E
 
 void KERNEL(toCorrection)(float* snapshot, const float* weights, int count) { EACH(i) snapshot[i] = weights[i] - snapshot[i]; }
 
-// These three use double precision, as JavaScript would.
+// The sums use four lanes, whatever the width of the processor's vectors.
+#define ADD_MAGNITUDES(total, value) \
+  double sums[4] = {0}; \
+  int k = 0; \
+  for (; k + 4 <= count; k += 4) UNROLLED(lane, 4) sums[lane] += __builtin_fabs(value(k + lane)); \
+  for (; k < count; k++) sums[0] += __builtin_fabs(value(k)); \
+  *total += (sums[0] + sums[2]) + (sums[1] + sums[3])
+#define VALUE(i) values[i]
+#define DIFFERENCE(i) values[i] - others[i] * unit
+
+void KERNEL(l1Norm)(double* total, const float* values, int count) { ADD_MAGNITUDES(total, VALUE); }
+
+void KERNEL(l1Distance)(double* total, const float* values, const int* others, int count, double unit) {
+  ADD_MAGNITUDES(total, DIFFERENCE);
+}
+
+// These four use double precision, as JavaScript would.
+void KERNEL(addScaled)(float* into, const float* values, int count, double factor) { EACH(i) into[i] += values[i] * factor; }
+
 void KERNEL(addUnits)(float* into, const int* values, int count, double unit) { EACH(i) into[i] += values[i] * unit; }
 
 void KERNEL(writeFloats)(float* into, const int* values, int count, double unit) { EACH(i) into[i] = values[i] * unit; }

@@ -1,5 +1,5 @@
-import { forEachStrip } from './vectors.ts';
-import { run, type Vector } from './workspace.ts';
+import { forEachStrip, total, totalWords } from './vectors.ts';
+import { run, sliceOf, type Vector } from './workspace.ts';
 
 /** Computes `into += values` modulo 2^32. */
 export function addTo(into: Int32Array, values: Int32Array): void {
@@ -14,6 +14,26 @@ export function subtractFrom(into: Int32Array, values: Int32Array): void {
 /** Replaces `snapshot` with `weights - snapshot`. */
 export function toCorrection(snapshot: Float32Array, weights: Float32Array): void {
   zip('toCorrection', snapshot, weights);
+}
+
+/** Computes `into += factor * values`. */
+export function addScaled(into: Float32Array, values: Float32Array, factor: number): void {
+  zip('addScaled', into, values, factor);
+}
+
+export function l1Norm(values: Float32Array): number {
+  total[0] = 0;
+  forEachStrip(values.length, (low, high) => run('l1Norm', [totalWords], [values.subarray(low, high)], high - low));
+  return total[0]!;
+}
+
+/** Returns the L1 norm of `values - others * unit`, up to the end of `others`. */
+export function l1Distance(values: Float32Array, others: Int32Array, unit: number): number {
+  total[0] = 0;
+  forEachStrip(others.length, (low, high) => {
+    run('l1Distance', [totalWords], [sliceOf(values, low, high), others.subarray(low, high)], high - low, unit);
+  });
+  return total[0]!;
 }
 
 /** Computes `into += values * unit` in double precision. */

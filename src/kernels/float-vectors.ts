@@ -7,7 +7,7 @@
 /** The exports of `kernels/vectors.cc`. Each takes vectors, then scalars, and finally the number of entries. */
 export type NativeVectors = Readonly<
   Record<
-    'addScaled' | 'squares' | 'momentumStep' | 'adamStep' | 'meanAhead' | 'directedStep',
+    'squares' | 'momentumStep' | 'adamStep' | 'meanAhead' | 'directedStep',
     (...given: (Float32Array | Float64Array | Int32Array | number)[]) => void
   >
 >;
@@ -26,12 +26,6 @@ export function useNativeVectors(kernels: NativeVectors | null): void {
 /** Returns the native implementations, if they are selected. */
 export function nativeVectors(): NativeVectors | null {
   return native;
-}
-
-/** Computes `into += factor * from`. */
-export function addScaled(into: Float32Array, from: Float32Array, factor: number): void {
-  if (native) native.addScaled(into, from, factor, into.length);
-  else for (let i = 0; i < into.length; i++) into[i]! += factor * from[i]!;
 }
 
 /** Returns the sum of squares. */

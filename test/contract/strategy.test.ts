@@ -60,7 +60,9 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
           const { range, code, encoded, delta } = round(n, n * 100);
           const positions = delta.positions ?? Uint32Array.from(delta.values, (_, k) => delta.offset + k);
           expect(positions.every((at) => at >= range.low && at < range.high)).toBe(true);
-          const received = updateCodecById(code).decode(structuredClone(encoded), { layout, range, unit });
+          const received = !strategy.isShared
+            ? delta
+            : updateCodecById(code).decode(structuredClone(encoded), { layout, range, unit });
           expect(receiver.apply({ origin, from: n, to: n + 1, delta: received })).toBe('next');
           expect(replica.publish(delta)).toBe(n + 1);
         }

@@ -45,6 +45,7 @@ export function declarationOf({ name, from }: ReExport): string {
 function publicMembersOf(code: string): string {
   return code
     .replaceAll(/ \{\n(?: {4}.*\n|\n)* {2}\}$/gm, ';')
-    .replaceAll(new RegExp(`^(?: {2}${DOC_COMMENT})? {2}(?:readonly |async )?(?:#|constructor).*\n`, 'gm'), '')
+    .replaceAll(new RegExp(`^(?: {2}${DOC_COMMENT})? {2}(?:readonly |async |get )?(?:#|constructor).*\n`, 'gm'), '')
+    .replaceAll(/^ {2}\/\*\* @deprecated .*\n.*\n/gm, '')
     .replaceAll(/\n{2,}/g, '\n');
 }

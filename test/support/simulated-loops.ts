@@ -19,7 +19,7 @@ import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { syncWorkMs } from '../../runner/simulator/coding-time.ts';
 import { type CompressionOptions, planCompression } from '../../src/compression/named/plan.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
-import { addScaled } from '../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../src/kernels/elementwise.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';

@@ -1,4 +1,4 @@
-import { addScaled } from '../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../src/kernels/elementwise.ts';
 import type { SimulatedLoop } from './simulated-loops.ts';
 
 /** A client's part of the control variates, for a model whose tensors are vectors. */

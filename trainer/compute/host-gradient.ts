@@ -9,7 +9,7 @@ import {
   valueAndGrads,
 } from '@tensorflow/tfjs-core';
 import { isTrainable } from '../../src/config/variable-layout.ts';
-import { addScaled } from '../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../src/kernels/elementwise.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import { withSoftTargets } from '../tasks/soft-targets.ts';

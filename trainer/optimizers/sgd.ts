@@ -1,5 +1,6 @@
 import type { Layout } from '../../src/config/variable-layout.ts';
-import { addScaled, type UnprunedIndices } from '../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../src/kernels/elementwise.ts';
+import type { UnprunedIndices } from '../../src/kernels/float-vectors.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { decays, type Optimizer, type OptimizerSettings, type StepInput } from './optimizer.ts';
 import { momentumStep } from './steps.ts';

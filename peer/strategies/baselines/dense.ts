@@ -1,5 +1,6 @@
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
+import { fixedPointValues } from '../../../src/sum/fixed-point.ts';
 import type { CodedDelta } from '../../replica/update-frames.ts';
 import type { PlannedPart, Strategy } from '../strategy.ts';
 import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
@@ -45,5 +46,10 @@ export const none: Strategy = {
     ({ exchange }) =>
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
   lookahead: 1,
-  encode: allEntries,
+  // The update is never sent, so it needs no payload.
+  encode: ({ replica: { residual, unit } }) => ({
+    code: denseFp32Codec.id,
+    encoded: { magnitudes: [], payload: new Uint8Array(0) },
+    delta: { positions: null, offset: 0, values: fixedPointValues(residual, unit) },
+  }),
 };

@@ -1,4 +1,4 @@
-import { addScaled } from '../../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import { type Difference, empty, sumOf } from '../../../src/kernels/matrices.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';

@@ -1,5 +1,5 @@
 import { factorsLength, type LowRankFactors, type Sides, sidesOf } from '../../../protocols/variates/messages.ts';
-import { addScaled } from '../../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import { empty, type Matrix, matmul, transpose } from '../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../src/kernels/workspace.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { correctionOf, measure, sampleOf } from '../../../peer/sync/variates/factors.ts';
 import { packTuple } from '../../../protocols/flat-tuple.ts';
 import { decodeAnnouncement, encodeAnnouncement, factorsLength } from '../../../protocols/variates/messages.ts';
-import { addScaled } from '../../../src/kernels/float-vectors.ts';
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';

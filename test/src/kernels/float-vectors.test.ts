@@ -9,7 +9,6 @@ import { presentBackends } from '../../support/backends.ts';
 
 /** Each case gets its own vectors to modify, and a function that draws another random vector. */
 const work: Readonly<Record<string, (into: Float32Array, next: () => Float32Array) => unknown>> = {
-  addScaled: (into, next) => vectors.addScaled(into, next(), -0.3),
   squares: (into) => vectors.squares(into, null),
   momentumStep(into, next) {
     steps.momentumStep(into, { velocity: next(), gradient: next() }, { momentum: 0.9, rate: 0.1 }, null);

@@ -132,7 +132,6 @@ napi_value exportKernels(napi_env env, napi_value exports) {
   EXPORT(attend, MEMORY)
   EXPORT(attendGradient, MEMORY)
   EXPORT(orthogonalise, MEMORY)
-  EXPORT(addScaled, ENTRIES)
   EXPORT(squares, VECTORS)
   EXPORT(momentumStep, ENTRIES)
   EXPORT(adamStep, ENTRIES)

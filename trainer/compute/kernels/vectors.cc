@@ -4,10 +4,6 @@
 
 namespace KERNEL_SET {
 
-VECTOR_KERNEL(addScaled)(float* __restrict into, const float* __restrict from, float factor, int count) {
-  for (int i = 0; i < count; i++) into[i] += factor * from[i];
-}
-
 /** Sums in blocks to limit rounding errors. */
 VECTOR_KERNEL(squares)(const float* __restrict of, double* __restrict total, int count) {
   constexpr int BLOCK = 1024;
