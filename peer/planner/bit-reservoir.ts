@@ -15,7 +15,7 @@ export class BitReservoir {
 
   /**
    * Records that a round with a budget of `own` bytes has sent `sent` bytes. Returns the bytes to charge to the upload
-   * budget: saved bytes are charged now, and not again when a later round spends them.
+   * budget. Bytes are charged when they enter the reservoir, and not again when a later round spends them.
    */
   settle(own: number, sent: number, passRounds: number): number {
     const drawn = Math.max(0, Math.min(this.bonus, sent - own));

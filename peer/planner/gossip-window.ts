@@ -14,16 +14,16 @@ const SLOW_START_MS = 50;
 const SLOW_START_DELIVERIES = 4;
 /** The longest round in slow start. The limit changes only between rounds, so long rounds would delay its growth. */
 const SLOW_START_ROUND_MS = 100;
-/** A slow-start round is still long enough to send this multiple of its header bytes. */
+/** Even in slow start, a round lasts long enough to send this many times the size of its headers. */
 const HEADER_MULTIPLE = 3;
-/** A longer queuing delay means that the uplink is congested. Batching alone causes less than half this delay. */
+/** The uplink counts as congested above this queuing delay. Batching alone causes less than half of it. */
 const QUEUE_MS = 600;
 const QUEUE_MS_PER_PEER = 4;
 /** After slow start, the limit grows by this factor per interval. */
 const GROWTH = 1.15;
 /** Congestion lowers the limit to this fraction of the measured throughput. */
 const DECREASE = 0.8;
-/** The largest factor for one change of the limit. A busy CPU also causes queues, and understates the throughput. */
+/** The limit changes by at most this factor at once, because a busy CPU can look like a very slow link. */
 const MAX_CHANGE = 2;
 const SMOOTHING = 0.25;
 
@@ -34,7 +34,7 @@ export interface GossipLoad {
   /** The bytes that this peer uploads per round, assuming that all peers publish as much as it does. */
   readonly bytes: number;
   readonly computeMs: number;
-  /** The total size of all updates that have arrived. */
+  /** The cumulative size of the updates that this peer has received. */
   readonly arrivedBytes: number;
 }
 
@@ -82,7 +82,7 @@ export class GossipWindow {
     const bytesPerSecond = (1000 * bytes) / computeMs / this.dilation;
     const elapsedMs = nowMs - this.#changed.atMs;
     if (isFull) {
-      // On congested links, the arrival rate shows their capacity, however far the limit has already fallen.
+      // Under congestion, the rate at which updates arrive measures the links' capacity, whatever the limit is.
       const achieved = (1000 * (arrivedBytes - this.#changed.arrivedBytes)) / elapsedMs;
       this.limit = Math.max(MIN_LIMIT, this.limit / MAX_CHANGE, Math.min(this.limit, DECREASE * achieved));
       this.#isStarting = false;

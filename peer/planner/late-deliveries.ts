@@ -2,9 +2,9 @@
 const MIN_DELIVERIES = 3;
 const MIN_NOISE_MULTIPLE = 4;
 const MIN_BUSY_MS = 250;
-/** A delay that repeats this often is latency. A queue that fills and drains shows the same delay only twice. */
+/** A delay measured this many times counts as latency. A queue passes a given delay only twice: filling and draining. */
 const MIN_REPEATS = 3;
-/** A busy CPU delays small updates as much as large ones, so small ones need this many times as much evidence. */
+/** Small rounds need this many times the evidence, because a busy CPU is more likely to be what delayed them. */
 const APP_LIMITED_FACTOR = 8;
 
 export interface LateDelivery {

@@ -16,20 +16,20 @@ const MAX_TRACKED_ROUNDS = 64;
 /** As in BBR, the growth of the estimate per round trip, before and after the link first saturates. */
 const STARTUP_GAIN = 2;
 const PROBE_GAIN = 1.25;
-/** A transfer that lasts this multiple of the timing noise measures the bandwidth to within a few percent. */
+/** A transfer that lasts this many times the timing noise measures the bandwidth to within a few percent. */
 const PRECISE_NOISE_MULTIPLE = 3;
 /** After a measurement, probing for more bandwidth pauses for this long. */
 const PROBE_AFTER_MS = 3_000;
 /** A measurement expires after this time. */
 const FORGET_AFTER_MS = 120_000;
 
-/** What a peer knows about the path to its subscribers. */
+/** What a peer knows about the path to its subscribers, the peers that it sends updates to. */
 export interface MeasuredLink {
   /** The round-trip time of a small update. */
   readonly latencyMs: number;
   /** The rate at which published bytes reach all subscribers. Each of them gets its own copy. */
   readonly bytesPerMs: number;
-  /** The largest round that the measurements so far justify. */
+  /** A cap on a round's bytes, so that one round is not far larger than those delivered so far. */
   readonly maxRoundBytes: number;
 }
 
@@ -67,7 +67,7 @@ export class LinkEstimate implements MeasuredLink {
   /** The moving average of the size of a delivered round. */
   #bytes: number | null = null;
   #lastTransferMs = 0;
-  /** The times of the latest round, receipt, measurement, probe, and decrease of the estimate. */
+  /** When the latest send, receipt, measurement, probe and decrease of the estimate happened. */
   #sentMs = Number.NEGATIVE_INFINITY;
   #receiptMs = Number.NEGATIVE_INFINITY;
   #measuredMs = Number.NEGATIVE_INFINITY;
@@ -117,7 +117,7 @@ export class LinkEstimate implements MeasuredLink {
   sent(sequence: number, bytes: number, atMs: number): void {
     const isAppLimited = 2 * bytes < Math.min(this.maxRoundBytes, this.bytesPerMs * (atMs - this.#sentMs));
     this.#sentMs = atMs;
-    // Sequence numbers restart when this peer gets a new origin, so drop any rounds of the old one.
+    // Sequence numbers restart when this peer gets a new origin (its ID as an author), so drop the old rounds.
     this.#rounds = this.#rounds.filter((round) => round.sequence < sequence).slice(-MAX_TRACKED_ROUNDS);
     this.#rounds.push({ sequence, bytes, atMs, isAppLimited });
     if (this.#components.receivedCounts().length === 0) this.#rounds = [];
@@ -161,12 +161,13 @@ export class LinkEstimate implements MeasuredLink {
     const busyMs = nowMs - Math.max(delivered[0]!.atMs + this.latencyMs, this.#receiptMs);
     if (transferMs <= explainedMs + noiseMs) {
       this.#late.clear();
-      // Subtract the first round's size, because its transmission time is already part of the latency.
+      // The latency includes the time to send `FIRST_ROUND_BYTES`, so do not count those bytes again.
       const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
       // A token bucket passes a short burst at any speed, so after a recent decrease the estimate at most doubles.
       const most = nowMs - this.#loweredMs < FORGET_AFTER_MS ? STARTUP_GAIN * this.bandwidth : proven;
       this.bandwidth = Math.max(this.bandwidth, Math.min(most, proven));
-      // A very low estimate allows only rounds too small for `proven`, so bound it by their whole delivery time.
+      // Tiny rounds make `proven` negative, and a low estimate keeps them tiny. Their whole delivery time still gives a
+      // lower bound on the bandwidth.
       if (proven <= 0) this.bandwidth = Math.max(this.bandwidth, round.bytes / (nowMs - round.atMs + noiseMs));
       if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;
@@ -196,7 +197,7 @@ export class LinkEstimate implements MeasuredLink {
     this.#loweredMs = nowMs;
   }
 
-  /** Raises the estimate on trial, because a round that is too short to time cannot prove a higher bandwidth. */
+  /** Raises the estimate speculatively, because rounds that are too short to time cannot show a faster link. */
   #probe(round: SentRound, nowMs: number): void {
     if (round.atMs < this.#probedMs || nowMs - this.#measuredMs < PROBE_AFTER_MS) return;
     const { isMeasured } = this;

@@ -16,13 +16,13 @@ export const MAX_ROUND_MS = 8_000;
 /** The bytes per round and receiver besides the payload: the frame header, a receipt and an acknowledgment. */
 export const ROUND_OVERHEAD_BYTES = 96;
 
-/** The time that a sidecar needs to stream the whole model, on one thread. */
+/** The time to stream the whole model on one thread of the sidecar, the process that syncs for a training loop. */
 export interface StreamCosts {
   /** The time to copy the whole model from the loop and back, one partition at a time. */
   readonly copyMs: number;
   /** The time to encode and publish the whole model as a dense update (a `streamCodingCost` of 1). */
   readonly encodingMs: number;
-  /** The fraction of `copyMs` and `encodingMs` during which the sidecar was running on a core. Defaults to 1. */
+  /** CPU time divided by wall time, for copying and encoding. Defaults to 1. */
   readonly cpuShare?: number;
   /** The number of pool threads that share the work. Defaults to 0. */
   readonly threads?: number;
@@ -65,7 +65,7 @@ export interface RoundPlan {
   readonly passRounds: number;
   /** The interval, in steps, at which a streaming loop applies received updates, even in the middle of a round. */
   readonly collectSteps?: number | undefined;
-  /** Whether the cost of syncing has made the planner choose fewer bits per step than it otherwise would. */
+  /** Whether the plan sends fewer bits per step than it would if syncing took no time. */
   readonly isRateReduced?: boolean | undefined;
   /** The factor by which each bottleneck lengthens a streamed run. */
   readonly slowdowns?: Readonly<Record<'sidecar' | 'device' | 'short run', number>> | undefined;

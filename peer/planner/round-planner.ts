@@ -27,10 +27,10 @@ import { WaitingLimit } from './waiting-limit.ts';
 
 /** Weight of the latest measurement in the moving averages. */
 const SMOOTHING = 0.25;
-/** A `tuned` event is emitted at most once per `EVENT_MS`, if the steps change or the rate moves by this factor. */
+/** The minimum time between `tuned` events. One is emitted if the steps change, or the rate by `NOTICED_FACTOR`. */
 const EVENT_MS = 1_000;
 const NOTICED_FACTOR = 1.25;
-/** A slower delivery on an unmeasured link suggests that the initial bandwidth guess is far too high. */
+/** If a delivery takes longer than this on an unmeasured link, the initial bandwidth guess is probably far too high. */
 const REFUTING_DELAY_MS = 500;
 /** The step time that is assumed until one has been measured. It is long, so that the first round has one step. */
 const FIRST_STEP_MS = 60_000;
@@ -50,7 +50,6 @@ export interface RoundPlannerComponents {
 export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isAccelerated'> {
   /** Returns a round's settings for the swarm's sample count. If set, it replaces planning from measurements. */
   readonly pinned?: (swarmSamples: number) => ExchangeSetting;
-  /** The samples in one step. */
   readonly batchSize: number;
   /** The number of updates that a planned round is split into. */
   readonly partitions: number;
@@ -70,9 +69,9 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
 export interface ExchangeSetting {
   /** The number of optimizer steps in the round (H in docs/algorithm.md). */
   readonly localSteps: number;
-  /** The number of equal slices of the parameter vector (p). Each round publishes one slice. */
+  /** The number of equal partitions of the model (P in docs/algorithm.md). Each round publishes one. */
   readonly partitions: number;
-  /** The fraction of the slice's entries that is sent (d). */
+  /** The fraction of the partition's entries that is sent. */
   readonly density: number;
   /** The size of the update in bits per parameter, or infinity to empty the residual. Omitted in a pinned plan. */
   readonly rate?: number | undefined;
@@ -102,11 +101,11 @@ export class RoundPlanner {
 
   /** The fraction of the residual that the latest update left unpublished, if the replica measures it. */
   residualShare: number | undefined;
-  /** The estimate for the latest plan, or null if there are no receivers or no measurements. */
+  /** The expected speed-up and bottleneck of the latest plan. Null without receivers or measurements. */
   estimate: ExchangeEstimate | null = null;
-  /** Whether the budget is so low that the estimate would be `isTooSlow` even on an unlimited link. */
+  /** Whether the budget alone may make the swarm slower than one machine, even on an unlimited link. */
   isBudgetTooLow = false;
-  /** Whether the shards are non-IID, as far as the client knows. */
+  /** Whether the shards have been found to be non-IID. */
   isSkewed = false;
   /** Whether most of the change in the weights is in sparse tables, such as embeddings. */
   trainsTables = false;
@@ -138,7 +137,7 @@ export class RoundPlanner {
     return this.#init.pinned !== undefined;
   }
 
-  /** Whether passes must have their planned length, so that even a loop on an accelerator waits for its sidecar. */
+  /** Whether the loop must wait for late syncs, even on an accelerator, so that no pass takes extra steps. */
   get needsPlannedPasses(): boolean {
     return this.isSkewed || this.#init.streaming === 'pinned';
   }
@@ -161,8 +160,8 @@ export class RoundPlanner {
   }
 
   /**
-   * The capacity to announce in the status message, or undefined if it is a doubtful guess. A small model takes long to
-   * measure a slow link, and an optimistic guess would make an equally slow peer choose this one as its forwarder.
+   * The capacity for the status message, or undefined if it is a guess that slow deliveries contradict. With a small
+   * model, measuring takes long, and a guess that is too high would make other peers choose this one as a forwarder.
    */
   get announcedCapacity(): number | undefined {
     const { isMeasured, latencyMs, queuedMs } = this.link;
@@ -204,7 +203,7 @@ export class RoundPlanner {
     if (this.estimate !== null) this.#loopWork.add(loopWorkOf(this.estimate.plan, this.#init.parameters));
   }
 
-  /** Records the wait for other peers as a fraction of the round's training time, or null if none was planned. */
+  /** Records the wait for others' updates as a fraction of the round's training time. Null if none was planned. */
   recordWait(waitedShare: number | null): void {
     this.#waitingLimit.recordRound(waitedShare);
   }
@@ -272,7 +271,7 @@ export class RoundPlanner {
       this.estimate?.plan,
     );
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
-    // IID shards can look non-IID for a few passes, so the budget warning uses the IID threshold.
+    // Assume IID shards here. They can look non-IID for a few passes, which would cause a false budget warning.
     const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };
     this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
@@ -291,7 +290,7 @@ export class RoundPlanner {
     return plan;
   }
 
-  /** Estimates from the full bandwidth, because a queue or a paused receiver lowers the rate only briefly. */
+  /** Estimates the speed-up at the full bandwidth, because a queue or a paused receiver lowers the rate only briefly. */
   #estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
     const at = (bytesPerMs: number) => estimateOf({ ...conditions, link: this.#pathAt(bytesPerMs) }, plan);
     const estimate = at(this.link.bandwidth);

@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/system/clock.ts';
 import { BUDGET_SHARE } from './round-plan.ts';
 
-/** A peer still counts as catching up this long after it was last seen behind, as it may briefly close its feeds. */
+/** A peer counts as catching up for this long after it was last seen behind, as it may briefly unsubscribe. */
 const CATCH_UP_GRACE_MS = 3_000;
 
 export interface SendAllowanceInit {
@@ -12,9 +12,9 @@ export interface SendAllowanceInit {
 }
 
 /**
- * A token bucket that limits how many bytes a peer publishes. Two rates apply: the user's budget, and a falling rate
- * while another peer catches up. That peer needs every update since its snapshot was taken, so the log must not wrap
- * around before its download ends.
+ * A token bucket that limits how many bytes a peer publishes. It refills at the user's budget, or more slowly while
+ * another peer downloads a snapshot to catch up. That peer will need every update since the snapshot, so the update log
+ * must not overwrite them before the download ends.
  */
 export class SendAllowance {
   readonly #clock: Clock;

@@ -9,7 +9,7 @@ const MAX_OUTLIER = 4;
 /** The first rounds are slow, because they run code before JIT compilation and touch new memory. */
 const WARM_UP_ROUNDS = 4;
 
-/** Measures the sidecar's time for copying and encoding. A `share` is the fraction of the model in a round. */
+/** Measures the time spent on copying and encoding. `share` is the fraction of the model that a round covers. */
 export class StreamCostMeter {
   /** Fixed costs that replace the measurements in a simulation, where coding takes no virtual time. */
   charged: StreamCosts | null = null;

@@ -1,4 +1,4 @@
-/** Waiting is suspended once it averages more than this fraction of a round, which means that some peer is slow. */
+/** A peer stops waiting for the others' updates once the mean wait exceeds this fraction of a round. */
 const MAX_WAITED_SHARE = 0.1;
 /** One wait counts as at most this fraction of a round, because peers need one long wait to align their rounds. */
 const MAX_COUNTED_SHARE = 0.5;
@@ -6,7 +6,7 @@ const SMOOTHING = 0.1;
 /** The first suspension lasts this many rounds, and each later one twice as long as the previous one. */
 const FIRST_PAUSE_ROUNDS = 32;
 
-/** Suspends the wait for other peers between rounds while it costs too much time. */
+/** Suspends the wait for other peers' updates between rounds while a slow peer makes it too long. */
 export class WaitingLimit {
   #waitedShare = 0;
   #pauseRounds = FIRST_PAUSE_ROUNDS;

@@ -11,7 +11,7 @@ import { type EntrySums, partOf, releaseAll, type SparseUpdate, sumEntries, type
 /** A job takes at least this many entries, unless its tensor has fewer. */
 const JOB_ENTRIES = 2 ** 16;
 
-/** A run of collected entries that belong to one tensor. Their indices are distinct. */
+/** Consecutive entries in the output of `collectEntries` that belong to one tensor. Their indices are distinct. */
 export interface SparsePiece {
   /** The index of the tensor among the trainable ones. */
   readonly tensor: number;
@@ -28,7 +28,7 @@ export function entryCountOf({ pieces }: Collected): number {
   return pieces.reduce((sum, { count }) => sum + count, 0);
 }
 
-/** The tensor that collected entries are added to. `handedOut` is this peer's copy of what the loop was given. */
+/** The tensor that received entries are added to. `handedOut` is this peer's copy of the loop's weights. */
 export interface CollectTarget {
   readonly offset: number;
   readonly precision: SyncedTensor['precision'];
@@ -63,7 +63,7 @@ export interface CollectSource {
 }
 
 /**
- * Moves as many queued entries of the ascending `ranges` as fit to `into`, for the loop to add to its weights. Also
+ * Moves queued entries in `ranges` (ascending) to `into` until it is full, for the loop to add to its weights. Also
  * adds them to this peer's copy of those weights, so that they are not mistaken for training steps.
  */
 export function* collectEntries(
@@ -81,7 +81,7 @@ export function* collectEntries(
       into: partOf(into, at, at + room),
     }),
     conclude: (count, { tensor, blocks, at }) => {
-      // Updates with common positions produce fewer sums than were reserved, so close the gap.
+      // Entries at the same position are summed, so an earlier job may not have filled its space. Close the gap.
       if (total < at) for (const array of [into.positions, into.values]) array.copyWithin(total, at, at + count);
       if (count > 0) counts.set(tensor, (counts.get(tensor) ?? 0) + count);
       total += count;
@@ -123,7 +123,7 @@ function handOutEntries(
   { positions, values: changes }: EntrySums,
   { handedOut, precision, mask, unit }: CollectTarget,
 ): void {
-  // Mask only weights that are zero, because pruned weights that the loop got in a dense phase still need updates.
+  // Mask only weights that are zero. While the loop trains the dense model, its pruned weights need updates too.
   if (mask)
     for (let k = 0; k < changes.length; k++) if (handedOut[positions[k]!] === 0) changes[k]! *= mask[positions[k]!]!;
   if (precision !== 'bfloat16' && precision !== 'float16') {

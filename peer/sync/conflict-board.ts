@@ -2,7 +2,7 @@ import { CONFLICT_LEVELS } from '../../protocols/status/messages.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes } from '../membership/member.ts';
 
-/** Even with IID shards, each peer beyond the first `peers` adds about `level` to the sum of the conflict levels. */
+/** With IID shards, false alarms add up to a conflict of about `level` for each peer beyond the first `peers`. */
 const CHANCE = { peers: 4, level: 1 / 16 };
 
 /** Whether the sum of the conflict `levels` exceeds what false alarms would produce in a swarm of this size. */
@@ -15,7 +15,7 @@ export function exceedsChance(levels: readonly number[], peers: number): boolean
  * updates oppose each other, from 0 for IID shards to 1 for non-IID shards.
  */
 export class ConflictBoard {
-  /** The level that this peer announces. */
+  /** The conflict level in this peer's status message. */
   own = 0;
   readonly #node: SwarmNode;
 
@@ -23,7 +23,7 @@ export class ConflictBoard {
     this.#node = node;
   }
 
-  /** The mean of the levels that all contributing peers have announced, or 0 if chance explains them. */
+  /** The mean conflict level of all contributing peers, or 0 if false alarms could explain it. */
   get mean(): number {
     const others = this.#node.members.live().filter(({ status }) => contributes(status));
     const levels = [this.own, ...others.map(({ status }) => status?.conflict ?? 0)];

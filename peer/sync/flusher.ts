@@ -5,15 +5,15 @@ import { Notifier, waitUntil } from '../../src/support/notifier.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { BackgroundWork } from '../engine/round-driver.ts';
 
-/** A jump counts as published once its updates total this many bits per parameter, which leaves under 1% of it. */
+/** A weight edit counts as published after this many bits per parameter, which leave under 1% of it unsent. */
 const JUMP_BITS = 8;
 
 /** Publishes one of the model's equal partitions at a rate in bits per entry. */
 type Flush = (partition: number, rate: number) => Promise<void>;
 
 /**
- * Publishes the parts of the residual that must arrive in full, however slow the link is. These are values that were too
- * large for an update, and jumps: edits of the weights, such as loading a checkpoint.
+ * Publishes the parts of the residual that must arrive in full, however slow the link is: values that were clipped to
+ * fit in an update, and "jumps", which are weight edits outside the optimizer, such as loading a checkpoint.
  */
 export class Flusher implements BackgroundWork {
   readonly added = new Notifier();
@@ -22,9 +22,9 @@ export class Flusher implements BackgroundWork {
   readonly #size: number;
   /** The number of updates that cover the model. */
   readonly #partitions: number;
-  /** For each partition with a jump, the bits per parameter that it still has to publish. */
+  /** For each partition with a weight edit, the bits per parameter that are still to be published. */
   readonly #jumpBits = new Map<number, number>();
-  /** The partitions whose last update could not carry their largest values. */
+  /** The partitions whose last update clipped its largest values. */
   readonly #clipped = new Set<number>();
   #hasChanged = false;
   #isClosing = false;
@@ -46,13 +46,13 @@ export class Flusher implements BackgroundWork {
     this.#isClosing = false;
   }
 
-  /** Records a jump. The rounds publish it as far as they can, and `close` publishes the rest. */
+  /** Records a weight edit. Ordinary rounds publish as much of it as they can, and `close` publishes the rest. */
   addJump(range: Range): void {
     for (const { partition } of this.#overlaps(range)) this.#jumpBits.set(partition, JUMP_BITS);
     this.#hasChanged = true;
   }
 
-  /** Whether a range of the residual holds a jump that has not been published yet. */
+  /** Whether a range of the residual holds a weight edit that has not been fully published. */
   hasJump(range: Range): boolean {
     return this.#overlaps(range).some(({ partition }) => this.#jumpBits.has(partition));
   }
@@ -67,17 +67,17 @@ export class Flusher implements BackgroundWork {
     }
   }
 
-  /** Records that an update could not carry the largest values of a range. */
+  /** Records that an update has clipped the largest values of a range. */
   addClipped(range: Range): void {
     for (const { partition } of this.#overlaps(range)) {
       this.#clipped.add(partition);
-      // No later round refines values this large, whose quantization error is large too.
+      // Large values leave a large quantization error, and no round follows to correct it, so send twice the bits.
       if (this.#isClosing) this.#jumpBits.set(partition, 2 * JUMP_BITS);
     }
     this.added.notify();
   }
 
-  /** Publishes all jumps, until `signal` aborts. A peer that is alone publishes its whole residual. */
+  /** Publishes all pending weight edits, until `signal` aborts. A peer that is alone publishes its whole residual. */
   async close(signal: AbortSignal): Promise<void> {
     const { node, rounds } = this.#engine;
     if (this.#hasChanged && node.members.live().length === 0) this.addJump({ low: 0, high: this.#size });

@@ -4,7 +4,7 @@ import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { nextWeights, type WeightParts } from '../../src/kernels/vectors.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 
-/** The client's memory for the next weights. */
+/** The buffer from which the training loop reads its next weights. */
 export interface Destination {
   readonly values: Float32Array;
   /** If true, `values` holds a snapshot of the loop's weights, and receives the new weights minus that snapshot. */
@@ -20,13 +20,13 @@ export interface Finishing {
 
 interface HandOutInput extends WeightParts, Finishing {
   readonly unit: number;
-  /** Whether `start` stays in memory. If only a few rows are read, remapping its pages would dominate the cost. */
+  /** Whether to keep the pages of `start` mapped. If only a few rows are read, remapping would dominate the cost. */
   readonly keepsPages: boolean;
   /** A temporary offset to subtract from the weights, or null for none. */
   readonly setback: Float32Array | null;
 }
 
-/** Computes the weights that the loop trains on next, for a part of one tensor. This is called handing them out. */
+/** Computes the weights that the loop trains on next ("hands them out"), for a part of one tensor. */
 export const handOutJob: Job<HandOutInput, void> = {
   name: 'handOut',
   run(input) {
@@ -39,7 +39,7 @@ export const handOutJob: Job<HandOutInput, void> = {
   },
 };
 
-/** Rounds weights to the loop's precision, and writes them for the client. */
+/** Rounds weights to the loop's precision, and writes them to `destination`. */
 export function deliver({ weights, precision, destination }: Finishing): void {
   if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, weights);
   if (destination?.isCorrection) toCorrection(destination.values, weights);

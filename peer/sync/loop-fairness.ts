@@ -14,21 +14,21 @@ import { isPrivate } from './replica-schedule.ts';
 import { LINEAR_PEERS } from './rule/factors.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
-/** A measurement window lasts at least this many steps per peer. Early ones are shorter, to detect non-IID shards. */
+/** Speeds and conflict are measured over windows of this many steps per peer. The first are shorter, to react early. */
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
-/** Up to this many bits per entry, updates mostly carry old steps. From twice as many, they carry the latest ones. */
+/** Below this many bits per entry, updates mostly carry a backlog of old steps. At twice as many, they are current. */
 const BACKLOG_RATE = 0.3;
 /**
- * A finished peer's weight in the final model shrinks by this factor with each step that this loop takes after applying
- * all of that peer's updates. Those steps remove what both peers had learned twice, so this replica gradually
- * represents both.
+ * Once this loop has applied all updates of a finished peer, each further step multiplies that peer's weight in the
+ * final average by this factor. Those steps undo what both peers had learned twice, so this replica gradually becomes
+ * their average by itself.
  */
 const FINISHED_RETENTION = 0.5;
 
 /** How a loop's training has ended. */
 export interface Ending {
-  /** The number of steps since the last sync, and in a full round. */
+  /** The number of steps since the last sync. `roundSteps` is the number in a full round. */
   readonly lastSteps: number;
   readonly roundSteps: number;
   /** Whether the other loops are ending too, because the swarm has been stopped or has completed its steps. */
@@ -43,7 +43,7 @@ export interface LoopFairnessComponents {
 
 export interface LoopFairnessInit {
   readonly config: SwarmConfig;
-  /** The samples in one of this loop's steps, if peers may differ in that. Otherwise null. */
+  /** This loop's batch size if the peers' batch sizes may differ. Otherwise null. */
   readonly batchSize: number | null;
 }
 
@@ -96,8 +96,8 @@ export class LoopFairness {
   }
 
   /**
-   * Returns the swing, from 0 to 1: how far the shared weights move toward whichever peer has published last. It is
-   * nonzero only with non-IID shards, and with updates that are dense enough to carry the latest steps.
+   * Returns how strongly the shared weights oscillate ("swing") toward whichever peer published last, from 0 to 1. It
+   * is nonzero only with non-IID shards, and with updates that are dense enough to carry the latest steps.
    */
   swing({ rate = 0, passRounds }: PlannedRound): number {
     return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
@@ -129,8 +129,8 @@ export class LoopFairness {
   }
 
   /**
-   * Returns the total weight of the other peers' replicas in the final model, relative to this peer's. Each is weighted
-   * by its recent steps, and at least as much as this peer's if it is still training.
+   * Returns the total weight of the other peers' replicas in the final model, relative to this peer's. A peer's weight
+   * follows its recent steps. A peer that is still training counts at least as much as this one.
    */
   weightOfOthers({ lastSteps, roundSteps, isRunOver }: Ending): number {
     const { conflict, skew } = this;
@@ -144,7 +144,7 @@ export class LoopFairness {
     }, 0);
   }
 
-  /** Returns the factor on this peer's contribution. It is 1 for equal peers with IID shards. */
+  /** Returns the factor by which this peer scales its change before publishing. It is 1 for equal, IID peers. */
   weight(scaling: StepScaling): number {
     const others = this.#work
       .speeds()
@@ -161,7 +161,7 @@ export class LoopFairness {
  * Returns the number of equally fast peers that the swarm is equivalent to (Kish's effective sample size). A slow peer
  * adds little to the sum, so it should hardly lower the gain of the others.
  *
- * @param speeds The speeds of the measured members, in any unit. Each unmeasured member counts as one full peer.
+ * @param speeds The speeds that have been measured, in any unit. Each other member counts as one full peer.
  */
 export function effectivePeers(members: number, speeds: readonly number[]): number {
   const sum = speeds.reduce((total, speed) => total + speed, 0);

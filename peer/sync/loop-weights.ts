@@ -21,15 +21,15 @@ import { type EntrySums, UpdateQueue } from './update-queue.ts';
 export const CHUNK_VALUES = 2 ** 18;
 
 /**
- * Allocates memory to read chunks into. It starts in the middle of a 4 KiB page, because on AMD processors the kernel
- * takes six times as long to copy to an address just past the page offset of the source.
+ * Allocates a buffer for chunks, offset by about half a 4 KiB page. On AMD processors, the OS copies six times more
+ * slowly if the destination's offset within its page is just above the source's.
  */
 export function createChunk(values = CHUNK_VALUES): Float32Array {
   const shift = 500;
   return new Float32Array(shift + Math.min(values, CHUNK_VALUES)).subarray(shift);
 }
 
-/** The most received entries in a chunk. Its first half holds their indices in their tensors, its second the values. */
+/** The most sparse entries that fit in a chunk: indices within their tensors in one half, values in the other. */
 export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
 
 /** The most weights that one job computes for the loop. */
@@ -101,7 +101,6 @@ export class LoopWeights {
     return this.#replica.unit;
   }
 
-  /** Returns a view of the residual. */
   residual({ low, high }: Range): Float32Array {
     return this.#replica.residual.subarray(low, high);
   }
@@ -112,8 +111,8 @@ export class LoopWeights {
   }
 
   /**
-   * Shrinks the residual, which holds a share of the loop's change, so that it and the queued updates together do not
-   * exceed the whole change. The loop has not seen those updates, so its own steps may duplicate them.
+   * For the last sync, where the residual is `shareAt` times the loop's change. Shrinks it so that it and the queued
+   * updates add up to at most that change. The loop has not seen those updates, so it may have learned the same thing.
    */
   limitByQueued(range: Range, shareAt: (position: number) => number): void {
     const { residual, unit } = this.#replica;
@@ -167,7 +166,7 @@ export class LoopWeights {
     }
   }
 
-  /** Reverts a change that was handed out, but that the loop did not add to its weights. */
+  /** Removes a change from this peer's copy of the loop's weights, because the loop did not apply it. */
   takeBack(change: Float32Array, offset: number): void {
     addScaled(this.#handedOut.subarray(offset, offset + change.length), change, -1);
   }
@@ -220,7 +219,7 @@ export class LoopWeights {
     });
   }
 
-  /** Like `handOut`, but for the initial weights. */
+  /** Like `handOut`, but gives the loop the initial weights. */
   handOutStart(range: Range, destination: Destination | null): void {
     this.queue.drop(range);
     for (const { part, finishing } of this.#partsOf(range, destination)) {
@@ -237,7 +236,7 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Returns the loop's final weights: the shared weights, with any private fine-tuning and compression applied. */
+  /** Returns the loop's final weights: the shared weights plus any unpublished fine-tuning, compressed if planned. */
   final(offset: number, count: number): Float32Array {
     const weights = this.#uncompressed(offset, count);
     this.compressor?.compress(weights, offset);
@@ -252,8 +251,8 @@ export class LoopWeights {
   }
 
   /**
-   * Throws TRAINING_DIVERGED for weights whose change, or its norm, is not finite. Clears the residual first, because a
-   * checkpoint that contained it could not be resumed.
+   * Call if the change in `weights`, or its norm, is not finite. Throws TRAINING_DIVERGED after clearing the residual,
+   * because a checkpoint with a non-finite residual could not be resumed.
    */
   reject(weights: Float32Array, offset: number): never {
     this.#replica.discardResidual();
@@ -265,7 +264,7 @@ export class LoopWeights {
     );
   }
 
-  /** Returns the shared weights with any private fine-tuning. */
+  /** Returns the shared weights, plus the residual if this peer is fine-tuning without publishing. */
   #uncompressed(offset: number, count: number): Float32Array {
     const weights = this.shared(offset, count);
     if (this.phase.isPrivate) addScaled(weights, this.residual({ low: offset, high: offset + count }), 1);

@@ -24,24 +24,23 @@ export class PartitionCursor {
     this.#size = size;
   }
 
-  /** Returns the next of `count` partitions. */
+  /** Returns the next partition if the model is split into `count`, without moving the cursor. */
   peek(count: number): Partition {
     const index = Math.round(this.#position * count) % count;
     return { index, count, ...partitionRange(index, count, this.#size) };
   }
 
   /**
-   * Moves the cursor past a partition.
+   * Moves the cursor past a partition. All peers start with the same one, so that their first steps can be compared.
    *
-   * @param phase Where this peer continues after its first partition, as a fraction of the model. All peers start with
-   *   the same partition, so that their first steps can be compared.
+   * @param phase The position of this peer's second partition, as a fraction of the model. It staggers the peers.
    */
   take({ high }: Partition, phase: number): void {
     this.#position = this.#isStaggered ? high / this.#size : phase;
     this.#isStaggered = true;
   }
 
-  /** Returns the steps from the last sync of a range's stalest part to the latest sync of any range. */
+  /** Returns how many steps the least recently synced part of a range is behind the latest sync. */
   stepsSince({ low, high }: Range): number {
     let earliest = this.#steps;
     for (let bucket = this.#bucketOf(low), last = this.#bucketOf(high - 1); bucket <= last; bucket++)

@@ -6,7 +6,7 @@ import { contributes, type Member } from '../membership/member.ts';
 /** A dense or compressed phase lasts at least this many steps per peer, and at least `MIN_PHASE_PASSES` passes. */
 const PHASE_STEPS = 48;
 const MIN_PHASE_PASSES = 2;
-/** Peers stop publishing only up to this skew (0 is IID). Above it, the shared model would forget their shards. */
+/** If the shards are more non-IID than this (0 to 1), peers keep publishing, or the model would forget their data. */
 const MAX_PRIVATE_SKEW = 0.25;
 
 /** Which weights a peer with a compressed (pruned or quantized) replica is currently training. */
@@ -29,7 +29,7 @@ export interface ReplicaSize {
 export interface ReplicaProgress {
   readonly steps: number;
   readonly maxSteps: number;
-  /** The steps by which the run was extended after its scheduled end. They postpone the private phase. */
+  /** The steps added to the run after its scheduled end. The peer keeps publishing for that much longer. */
   readonly extraSteps?: number;
   /** How far `steps` advances with each step of this peer. */
   readonly pace: number;
@@ -65,9 +65,9 @@ export class ReplicaSchedule implements ReplicaPhase {
   }
 
   /**
-   * The fraction of its fine-tuning that a peer publishes when its private phase ends. If its replica is now the
-   * largest, it averages with the peers of the same size. Otherwise it publishes nothing, because its fine-tuning would
-   * pull the dense weights toward its own replica.
+   * The fraction of its fine-tuning that a peer publishes when its private phase ends. If no peer has a larger replica
+   * now, it averages with the peers of its own size. Otherwise it publishes nothing, because its fine-tuning would pull
+   * the dense weights toward its compressed replica.
    */
   get fineTuningShare(): number {
     const equals = this.#partners().filter((member) => bitsOf(member) === this.size?.bitsPerWeight);
@@ -94,7 +94,7 @@ export class ReplicaSchedule implements ReplicaPhase {
     );
   }
 
-  /** The factor on this peer's steps if it is private or the only peer still publishing. Otherwise null. */
+  /** The factor on this peer's steps if it has stopped publishing, or all the others have. Otherwise null. */
   get soloFactor(): number | null {
     const peers = this.#node.split.contributing();
     // In an extended run, the replica has already recovered from pruning, so smaller steps reduce its noise.
@@ -122,7 +122,7 @@ export class ReplicaSchedule implements ReplicaPhase {
     this.#extraSteps = extraSteps;
     if (this.#stage !== before) this.#node.announce();
 
-    // Tripling keeps the multiple odd, so peers with different pass lengths stay in opposite phases most of the time.
+    // Peers alternate in opposite phases. Odd multiples of `PHASE_STEPS` mostly preserve that if their lengths differ.
     let phaseSteps = PHASE_STEPS;
     while (phaseSteps < MIN_PHASE_PASSES * passSteps * pace) phaseSteps *= 3;
     const hasCycle = 2 * phaseSteps <= (ALTERNATE_TO - ALTERNATE_FROM) * maxSteps;

@@ -12,7 +12,7 @@ const MIN_PREFERRED_PARAMETERS = 2 ** 15;
 /** Below this size, a model is never streamed, because its updates would be mostly headers. */
 const MIN_STREAMED_PARAMETERS = 2 ** 11;
 
-/** Returns the fewest updates that cover a model. */
+/** Returns the minimum number of updates needed to cover the model, given the size limit of one update. */
 export function updatesPerPass(layout: TensorLayout): number {
   return Math.ceil(layout.size / Math.min(PARTITION_PARAMETERS, sliceSizeOf(layout)));
 }
@@ -23,13 +23,13 @@ export function streamingOf(parameters: number): Streaming {
   return parameters < MIN_STREAMED_PARAMETERS ? 'never' : 'slow-link';
 }
 
-/** Returns the planner's settings that all clients of the default exchange share. */
+/** Returns the planner settings that are the same for the built-in trainer and for a user's own loop. */
 export function streamPlanningOf(
   { exchange, maxUpdateNorm }: SwarmConfig,
   streaming: Streaming,
 ): Pick<RoundPlannerInit, 'partitions' | 'maxRate' | 'streaming'> {
   const { partitions } = exchange;
-  // The limit on an untrusted update and the poisoning detector assume sparse rounds over the whole model.
+  // With untrusted peers, the norm limit and the poisoning detector need sparse updates of the whole model.
   return maxUpdateNorm === null
     ? { partitions, maxRate: MAX_RATE, streaming }
     : { partitions, maxRate: MAX_SPARSE_RATE, streaming: 'never' };

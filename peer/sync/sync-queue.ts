@@ -26,7 +26,7 @@ export class SyncQueue {
    * whole model, or if the next partition overlaps a queued one.
    *
    * @param partitions The number of partitions in a pass.
-   * @param phase Where this peer continues after its first partition, as a fraction of the model.
+   * @param phase The position of this peer's second partition, as a fraction of the model. See `PartitionCursor.take`.
    */
   advance({ partitions, depth, phase }: Record<'partitions' | 'depth' | 'phase', number>): void {
     const announced = this.#announced;

@@ -35,7 +35,7 @@ export interface UpdateEncoderComponents {
   readonly random: Random;
   /** Throws TRAINING_DIVERGED if an update must not be published. */
   readonly guard?: (delta: Delta) => Promise<void>;
-  /** If set, it measures the residual with each update, which takes two more passes over it. */
+  /** If set, each update also measures the residual's age and size, which reads the residual two more times. */
   readonly age?: ResidualAge;
 }
 
@@ -79,7 +79,7 @@ export class UpdateEncoder {
     const { residual, unit } = host.replica;
     const slice = sliceContextOf(this.#config.layout, range, unit);
     if (encoding !== null && this.#runsOnPool(encoding)) {
-      // An entry of a sparse update takes two words. An update with more than half of the entries gets new memory instead.
+      // One word per parameter holds a sparse update of up to half of the entries. A denser one allocates its own.
       const lease = host.memory?.lease(range.high - range.low);
       const context = { ...narrowed(slice), into: lease?.words };
       const job = { residual: residual.subarray(context.base, range.high), rate: encoding.rate, context };

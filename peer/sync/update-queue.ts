@@ -4,7 +4,7 @@ import { chunksOf, intersects, type Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
 import type { LeasedDelta } from '../replica/delta-memory.ts';
 
-/** The queue holds up to this fraction of the model's entries, or `MIN_CAPACITY` if that is more, at 8 bytes each. */
+/** The capacity in entries (8 bytes each) is this fraction of the parameter count, and at least `MIN_CAPACITY`. */
 const MAX_SHARE = 1 / 8;
 const MIN_CAPACITY = 2 ** 22;
 /** Entries are stored in blocks of this many positions. */
@@ -20,7 +20,7 @@ export interface SparseUpdate extends LeasedDelta {
   readonly positions: Uint32Array;
 }
 
-/** Memory for sums of entries, in fixed-point units. */
+/** Output buffers for queued updates that are summed by position. The values are in fixed-point units. */
 export interface EntrySums {
   readonly positions: Uint32Array;
   readonly values: Float32Array;
@@ -74,9 +74,7 @@ export class UpdateQueue {
     }
   }
 
-  /**
-   * Discards the entries of a range. Call when its weights were recomputed from the shared sum, which includes them.
-   */
+  /** Discards a range's entries. Call after recomputing its weights from the shared sum, which includes them. */
   drop(range: Range): void {
     for (const part of this.filledParts(range)) releaseAll(this.remove(part));
   }
@@ -92,7 +90,7 @@ export class UpdateQueue {
   }
 
   /**
-   * Removes the entries of a part from `filledParts`, writes their sums in order of position, and returns the count.
+   * Removes a part that `filledParts` has yielded, and writes its sums to `into` by position. Returns their count.
    *
    * @param origin The written positions are relative to this position.
    */
@@ -103,7 +101,7 @@ export class UpdateQueue {
     return count;
   }
 
-  /** Removes and returns the entries of a part from `filledParts`. The caller must pass them to `releaseAll`. */
+  /** Removes a part that `filledParts` has yielded, and returns its entries. Pass them to `releaseAll` afterward. */
   remove({ low, high }: Range): SparseUpdate[] {
     const kept: SparseUpdate[] = [];
     const removed: SparseUpdate[] = [];

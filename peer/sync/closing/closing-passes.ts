@@ -12,15 +12,15 @@ import type { PartitionSync } from '../partition-sync.ts';
 import { LINEAR_PEERS } from '../rule/factors.ts';
 import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
 
-/** An unpublished fraction below this one changes no score. */
+/** The passes stop once at most this fraction of the peer's training is unpublished. */
 const NEGLIGIBLE = 0.01;
-/** The peer warns if it leaves a larger fraction unpublished. */
+/** The peer warns if more than this fraction of its training is still unpublished at the end. */
 const NOTICEABLE = 0.15;
 /** The passes may always take this long, however short the run was. */
 const FREE_MS = 5_000;
-/** If the time runs out during a pass, the remaining partitions get the bit rate of a pass of this duration. */
+/** A pass that runs out of time still finishes, at the bit rate at which a whole pass would take this long. */
 const MIN_PASS_MS = 500;
-/** The highest bit rate of a pass. It leaves about a tenth of the residual, and another pass may follow. */
+/** The most bits per entry in a pass. About a tenth of the residual then remains, for a possible next pass. */
 const PASS_RATE = 4.125;
 /** A pass that leaves more than this fraction of the residual is the last one, unless the next can be denser. */
 const MAX_LEFT_BY_PASS = 0.9;
@@ -37,11 +37,11 @@ export interface ClosingPassesComponents {
 }
 
 /**
- * Publishes what is left in the residual when a loop finishes. The time limit is the time that it would take to learn
- * the same again: if 10% of the training is unpublished, the passes may take 10% of the training time.
+ * Publishes what is left in the residual when a loop finishes. Sending it may take as long as learning it again would:
+ * if 10% of the training is unpublished, the passes may take 10% of the training time.
  */
 export class ClosingPasses {
-  /** The fraction of this peer's training that is still in the residual, according to the latest survey. */
+  /** The fraction of this peer's training that is still in the residual, as last measured by `surveyResidual`. */
   unpublished = 0;
   readonly #components: ClosingPassesComponents;
   readonly #config: SwarmConfig;
@@ -56,7 +56,7 @@ export class ClosingPasses {
 
   /**
    * @param limitMs The most time that the passes may take on the link.
-   * @param limitHint How the user can raise that limit.
+   * @param limitHint Text for the warning, which tells the user how to raise that limit.
    */
   async run(limitMs: number, limitHint: string, signal: AbortSignal): Promise<void> {
     const { node, planner, rounds } = this.#components.engine;
@@ -68,9 +68,9 @@ export class ClosingPasses {
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
     for (; !isOver(); survey = await this.#survey()) {
       const untilMs = Math.min(limitMs, worthMs());
-      // The last pass may have achieved little only because the link estimate was too low, so compare the rates too.
+      // A pass may achieve little because the link estimate was too low, so continue if the next one gets more bits.
       const { rate } = planOf(survey.partitions, (untilMs - this.#spentMs) * this.#bytesPerMs);
-      // The norm counts as progress too, because a small tensor is quantized to zero until the large ones have shrunk.
+      // A falling norm is progress too, because small tensors are quantized to zero until the large ones have shrunk.
       const isStuck: boolean =
         before !== null &&
         rate <= before.rate &&
@@ -97,7 +97,7 @@ export class ClosingPasses {
     return survey;
   }
 
-  /** The link estimate improves as the pass goes on, so each partition is planned for the time that is left then. */
+  /** Publishes each partition once. Recomputes the bit rate before each, because the link estimate keeps improving. */
   async #pass({ partitions }: ResidualSurvey, untilMs: number, signal: AbortSignal): Promise<void> {
     const { engine, clock } = this.#components;
     const isOver = () => signal.aborted || engine.rounds.isStopped;
@@ -119,7 +119,7 @@ export class ClosingPasses {
         this.#sentBytes += await this.#publish(partition, rate);
       }
       await engine.uplink.awaitRoom(0, isOver, signal);
-      // If the link estimate is too low, the pass has taken less time than estimated.
+      // Cap the estimated time at the elapsed time, in case the link is faster than estimated.
       this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
     } finally {
       progress.stop();
@@ -132,7 +132,7 @@ export class ClosingPasses {
     const { exchange, layout, maxUpdateNorm } = this.#config;
     if (rate >= MAX_SPARSE_RATE || maxUpdateNorm !== null || engine.node.split.contributing() <= LINEAR_PEERS)
       return partitions.publishAt(index, { rate, isStreamed: false });
-    // That codec's rate counts all entries of the partition, including those of unchanged tensors.
+    // `rate` is per entry of the changed tensors, but the dead-zone codec's is per entry of the whole partition.
     const { low, high } = partitionRange(index, exchange.partitions, layout.size);
     return partitions.publishAt(index, { rate: (rate * tensorEntries) / (high - low), isStreamed: true });
   }

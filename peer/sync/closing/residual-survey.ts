@@ -13,7 +13,7 @@ export const surveyJob: Job<Parameters<typeof surveyBlocks>[0][], ReturnType<typ
 /** How much of one partition of the residual is left to publish. */
 export interface SurveyedPartition {
   readonly index: number;
-  /** The total size of the blocks that hold more than rounding error, and of the tensor parts with such a block. */
+  /** The entries in blocks that hold more than rounding error. `tensorEntries` counts those blocks' tensors. */
   readonly blockEntries: number;
   readonly tensorEntries: number;
 }
@@ -34,7 +34,7 @@ export interface SurveyInit {
   readonly layout: TensorLayout;
   readonly pool: JobPool;
   readonly partitions: number;
-  /** Returns the fraction of the replica's unpublished change to a tensor that the residual holds. */
+  /** Returns the factor by which the last sync scaled a tensor's unpublished change, to average it across peers. */
   readonly shareOf: (tensor: number) => number;
 }
 

@@ -26,7 +26,7 @@ export class AnnouncementRoutes {
   readonly #components: AnnouncementRoutesComponents;
   readonly #sides: readonly Sides[];
   readonly #channels: VariateChannels;
-  /** The time of each member's latest relayed announcement, to drop duplicates, which occur while routes change. */
+  /** The send time of each member's latest announcement. It detects duplicates, which occur while routes change. */
   readonly #latestMs = new WeakMap<Member, number>();
 
   constructor(components: AnnouncementRoutesComponents, sides: readonly Sides[]) {

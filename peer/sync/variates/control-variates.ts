@@ -23,7 +23,7 @@ import { ShardDifference } from './shard-difference.ts';
 
 /** The number of steps between two announcements of a peer's mean gradient. */
 const INTERVAL_STEPS = 8;
-/** An announcement expires after this many intervals. */
+/** An announcement expires after this many times `INTERVAL_STEPS`. */
 const LIFETIME = 6;
 /** In gossip, the correction is recomputed at most once in this many steps. */
 const GOSSIP_CORRECTION_STEPS = INTERVAL_STEPS / 2;
@@ -31,12 +31,12 @@ const GOSSIP_CORRECTION_STEPS = INTERVAL_STEPS / 2;
 const LINK_SHARE = 1 / 3;
 /** If the link allows only a lower rank, nothing is announced, because updates make better use of those bytes. */
 const MIN_RANK = 2;
-/** Larger factors could overflow in a client's arithmetic. */
+/** Low-rank factors with larger values are not announced, because they could overflow in the loop's arithmetic. */
 const MAX_MAGNITUDE = 1e18;
 
-/** What the loop has to do after a sync. Both lists have a rank for each trainable tensor. */
+/** What the loop has to do after a sync. Each list holds one low-rank approximation's rank per trainable tensor. */
 export interface VariateOrders {
-  /** Present if the loop should upload the factors of its mean gradient now. It tracks only the tensors with a rank. */
+  /** Present if the loop should upload its mean gradient's factors now. It need not track tensors of rank 0. */
   readonly announce?: readonly number[];
   /** Present if the correction has changed, and should be downloaded. */
   readonly correction?: readonly number[];
@@ -47,7 +47,7 @@ export interface ControlVariatesComponents {
   readonly clock: Clock;
   readonly engine: Engine;
   readonly conflicts: ConflictBoard;
-  /** See `LearningRule.isCommon`. */
+  /** Whether all peers train the tensor at a position, and it is not a sparse table such as an embedding. */
   readonly isCommon: (position: number) => boolean;
   readonly supervise: (task: Promise<void>) => void;
 }
@@ -57,7 +57,7 @@ type Held = Measured & { readonly step: number };
 
 /** Corrects each gradient by the difference between the swarm's mean gradient and this peer's. See README.md. */
 export class ControlVariates {
-  /** The factors of the latest correction. */
+  /** The low-rank factors of the latest gradient correction. */
   correction: Float32Array = new Float32Array(0);
   readonly #components: ControlVariatesComponents;
   readonly #layout: TensorLayout;
@@ -162,7 +162,7 @@ export class ControlVariates {
     const { engine, isCommon } = this.#components;
     const { sustainedBytesPerSecond, copies, stepMs } = engine.planner;
     const perReceiver = (sustainedBytesPerSecond * Math.min(1, copies / this.#routes.receivers.length)) / 1000;
-    // Skip long vectors, which low rank cannot compress, and tables, whose untrained rows the correction would move.
+    // Skip long vectors, which low rank cannot compress, and embeddings, whose unused rows a correction would move.
     const isWanted = this.#layout.tensors.map(({ offset, size }, tensor) => {
       const { rows, columns } = this.#sides[tensor]!;
       return size > 0 && rows + columns <= Math.max(MAX_SIDE, size) && isCommon(offset);

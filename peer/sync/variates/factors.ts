@@ -5,14 +5,14 @@ import {
   type Sides,
 } from '../../../protocols/variates/messages.ts';
 
-/** The approximate number of entries in a sample of a mean gradient, over all tensors. */
+/** `sampleOf` evaluates about this many entries, over all tensors together. */
 const SAMPLED_ENTRIES = 4096;
 /** Multiples of these irrational numbers spread the samples evenly over a matrix. */
 const SPREAD = { rows: 0.754877666, columns: 0.569840291 };
-/** A mean gradient with over this multiple of another peer's norm is an outlier, perhaps due to a bad batch. */
+/** A mean gradient is an outlier if its norm exceeds another peer's by this factor, perhaps due to a bad batch. */
 const MAX_RATIO = 4;
 
-/** An announcement with the norm of its sampled entries, and its site's weight relative to this peer's (default 1). */
+/** An announcement, the norm of a sample of it, and its author's data set size relative to ours (default 1). */
 export type Measured = Announcement & { readonly norm: number; readonly siteWeight?: number };
 
 export function measure(announcement: Announcement, sides: readonly Sides[]): Measured {

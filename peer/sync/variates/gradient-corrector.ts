@@ -8,7 +8,7 @@ import { BLOCK_ENTRIES, MAX_SIDE } from '../rule/blocks.ts';
 import { whitenRows } from '../rule/dominant-part.ts';
 import { byTensor } from './factors.ts';
 
-/** The weight of the latest gradient in the running mean. The Python clients use the same two constants. */
+/** The weight of the latest gradient in the running mean. Keep both constants equal to the Python clients'. */
 export const MEAN_RATE = 0.1;
 const POWER_ITERATIONS = 2;
 
@@ -45,7 +45,6 @@ export class GradientCorrector {
     return this.#correction;
   }
 
-  /** Forgets the recorded gradients. */
   reset(): void {
     this.#mean = null;
   }
@@ -72,7 +71,7 @@ export class GradientCorrector {
       for (const [, some] of stripsOf(vectors)) withWorkspace(() => addOuterProducts(correction, some));
   }
 
-  /** Yields each tensor with a nonzero rank that fits the kernels, and its factors: a left and right vector per row. */
+  /** Yields each tensor and its factors (per row, a left and a right vector). Skips rank 0 and oversized tensors. */
   *#tensors(flat: Float32Array, factors: LowRankFactors): Generator<[Matrix, Matrix]> {
     for (const [tensor, values] of byTensor(factors, this.#sides).entries()) {
       const { offset, size } = this.#layout.tensors[tensor]!;

@@ -1,9 +1,9 @@
 import { MovingAverage } from '../../../src/support/moving-average.ts';
 
-/** Compared differences are this many announcements apart, so that the running means share little noise. */
+/** A difference is compared with the one this many announcements ago, whose noise is nearly independent. */
 const LAG = 3;
 const SMOOTHING = 0.1;
-/** A difference counts as noise up to a correlation of `NOISE`, and is fully corrected from `FULL`. */
+/** The strength rises from 0 to 1 as the correlation of those two differences goes from `NOISE` to `FULL`. */
 const NOISE = 0.1;
 const FULL = 0.2;
 
