@@ -94,7 +94,7 @@ export async function shutDownGracefully(
     inbox.taken.get(last!.origin) >= last!.published;
   const covered = (member: Member) => {
     const { name, status, past } = member;
-    if (init.published() === 0 && inbox.arrived.isEmpty()) return true;
+    if (init.published() === 0 && inbox.arrived.isEmpty() && (init.alone || !status?.published)) return true;
     const applied = status?.applied;
     const before = applied ? undefined : past[0]?.applied?.digest;
     if (before !== undefined && announced.has(before)) return true;

@@ -8,7 +8,7 @@ import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
-import { testManifest } from '../support/manifest.ts';
+import { pinnedManifest } from '../support/manifest.ts';
 import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
@@ -17,7 +17,7 @@ import { perceptron } from './small-swarm.ts';
 await chooseBackend('wasm');
 const dataset = digitsDataset({ seed: 1, train: 400, test: 50 });
 const samples = evaluationSamples(dataset, 50, seededRandom(1));
-const pinned = testManifest({
+const pinned = pinnedManifest({
   peers: 4,
   model: { topology: { ...modelSpecOf(perceptron(4).toJSON(null, false)).topology } },
   training: { batchSize: 4 },

@@ -12,7 +12,7 @@ const STALENESS = 2;
 /** Each miss of the target gives every peer a new origin, so a feed then has more origins than the staleness bound. */
 const MISSES = STALENESS;
 
-const { dataset, samples } = digits({ train: 2_000, test: 200 }, 100);
+const { dataset, samples } = digits({ train: 2_000, test: 1_000 }, 100);
 
 test.each([1, 2])('no peer trains alone after the swarm has resumed under new origins (seed %i)', async (seed) => {
   const { manifest, compute } = await prepared({
