@@ -22,6 +22,7 @@ const PLANS = {
 /** An own loop of any size that trains until shortly after the file `stop` exists, and then prints its summary and its error. */
 const OWN_LOOP = `
 import { existsSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url).href}';
 
 const w = new Float32Array(Number(process.argv[3]));

@@ -13,6 +13,7 @@ const HOSTS = ['desktop', 'laptop', 'server'];
 
 /** Moves the weights to a target, until shortly after the file `stop` exists. */
 const LOOP = `
+import { existsSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url).href}';
 
