@@ -104,7 +104,6 @@ export class ReplayedSidecar {
         takenSteps: 1000,
         inFlight: 0,
         weight: 1,
-        scaling: 'adaptive',
         conflict: 0,
         swing: 0,
         receivedPasses: 0,

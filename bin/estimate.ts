@@ -9,7 +9,7 @@ import {
 import { estimateLoop, type SwarmAdvice, worthwhileSwarm } from '../runner/sidecar/estimate-loop.ts';
 import { formatBytes } from '../src/support/format.ts';
 import { BYTES_PER_MBIT } from '../src/support/units.ts';
-import { parseCores, parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
+import { parseCores, parseMaxSteps, parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';
 import { printNotice } from './output.ts';
 
 interface EstimateFlags {
@@ -18,6 +18,7 @@ interface EstimateFlags {
   uplink: number;
   peers: number;
   cores?: number;
+  maxSteps?: number;
 }
 
 export const estimateCommand = new Command('estimate')
@@ -34,9 +35,10 @@ export const estimateCommand = new Command('estimate')
       .default(12.5e6, '100mbit'),
   )
   .option('--peers <n>', 'number of peers', parseSwarmPeers, 4)
+  .option('--max-steps <n>', 'steps per peer in the whole run (default: thousands)', parseMaxSteps)
   .option('--cores <n>', "CPU cores of each peer's job (default: as many as the model needs)", parseCores)
-  .action(({ parameters, step, uplink, peers, cores }: EstimateFlags) => {
-    const loop = { parameters, stepMs: step, uplinkBytesPerSecond: uplink, cores };
+  .action(({ parameters, step, uplink, peers, cores, maxSteps }: EstimateFlags) => {
+    const loop = { parameters, stepMs: step, uplinkBytesPerSecond: uplink, cores, maxSteps };
     const estimate = estimateLoop({ ...loop, peers });
     const [direct, forwarded] = [worthwhileSwarm(loop), worthwhileSwarm({ ...loop, hasForwarder: true })];
     const { bits, plan, speedUp } = describeEstimate(estimate);

@@ -64,6 +64,7 @@ function quantity(
 
 const BIT_RATES = { kbit: 1e3 / 8, mbit: 1e6 / 8, gbit: 1e9 / 8 };
 export const parseCores = whole('--cores', 1, 4_096);
+export const parseMaxSteps = whole('--max-steps', 1, 10 ** 9);
 export const parseSwarmPeers = whole('--peers', 2, MAX_PEERS);
 export const parseParameters = quantity('--parameters', { '': 1, k: 1e3, m: 1e6, b: 1e9 }, '124M', '34B');
 /** Returns milliseconds. */

@@ -95,6 +95,7 @@ export function progressOf(metrics: Metrics, scores: FinalScores | null): Progre
     applied: members.contributing() > MAX_REPORTED_PEERS ? null : appliedOfOthers(network.self, inbox.taken.entries()),
     members: members.contributing(),
     lookahead: counters.lookahead,
+    ...(counters.gain !== null && { gain: Number(counters.gain.toPrecision(3)) }),
     footprint: footprintOf(metrics),
     clockLeadsMs: members.contributing() > MAX_REPORTED_PEERS ? null : clockLeads(members),
     ...(members.contributing() <= MAX_DIRECT_PEERS && { paths: pathsByName(metrics) }),

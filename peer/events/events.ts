@@ -72,6 +72,8 @@ export interface Progress {
   readonly members: number;
   /** The current lookahead, such as `2 x residual`. */
   readonly lookahead: string;
+  /** The default exchange's measured gain, as a mean over the weight matrices. It falls if a large swarm overshoots. */
+  readonly gain?: number | undefined;
   /** Null in events from older versions. */
   readonly footprint: Footprint | null;
   /**

@@ -2,7 +2,7 @@ import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
 import { formatPercent, formatQuantity } from '../../src/support/format.ts';
 import { lerp } from '../../src/support/lerp.ts';
 import { LINK_SHARE, type PlanningConditions, type RoundPlan } from './round-plan.ts';
-import { MEASURED_PEERS, sendersFactorOf, sensitivityOf } from './time-to-result.ts';
+import { MEASURED_PEERS, type StreamConditions, sendersFactorOf, sensitivityOf } from './time-to-result.ts';
 
 /** The speed-up in steps over one machine with all the data: the worst, mean and best over the workloads. */
 export interface SpeedUpRange {
@@ -17,12 +17,13 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.045, lowest: 1.1, mean: 2.2, highest: 3.3 },
   { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 4.5 },
 ];
-/** The speed-up of sixteen peers relative to four, rounded from the `many-peers` and `scaling` benchmarks. */
+/** The speed-up of sixteen peers relative to four, in short and in long runs. Rounded from the `many-peers` benchmark. */
 const OF_MANY_PEERS = [
-  { bits: 0.045, factor: 0.9 },
-  { bits: 0.3, factor: 1.5 },
-  { bits: 0.75, factor: 1.9 },
+  { bits: 0.045, short: 1, long: 2.1 },
+  { bits: 0.3, short: 1.6, long: 2.6 },
 ];
+/** The steps per peer in those runs. A run of unknown length counts as long. */
+const RUN_STEPS = { short: 600, long: 2400 };
 /** Larger swarms get the same estimated speed-up as a swarm of this size. */
 export const MANY_PEERS = 16;
 /** Below this many bits per parameter and step, some workloads are barely faster than one machine, or slower. */
@@ -40,6 +41,8 @@ export const LOOP_LIMITS = {
   'short run': 'joining and finishing take a large part of it, so train for longer',
 };
 
+export type EstimateConditions = PlanningConditions & Pick<StreamConditions, 'maxSteps'>;
+
 /** The traffic that a link allows, and the speed-up that the benchmarks predict for it. */
 export interface ExchangeEstimate {
   /** The bits that a peer may upload per parameter and step, summed over its receivers. */
@@ -54,7 +57,7 @@ export interface ExchangeEstimate {
   readonly limit: keyof typeof LOOP_LIMITS | null;
 }
 
-export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
+export function estimateOf(conditions: EstimateConditions, plan: RoundPlan): ExchangeEstimate {
   const { parameters, receivers, copies = receivers, link, budget, stepMs } = conditions;
   const bytesPerMs = Math.min(copies * link.bytesPerMs, (budget ?? Number.POSITIVE_INFINITY) / 1000);
   const bits = (8 * bytesPerMs * stepMs) / parameters;
@@ -64,15 +67,19 @@ export function estimateOf(conditions: PlanningConditions, plan: RoundPlan): Exc
   const comparable = (bits * senders) / copies;
   // A busy sidecar may send less than the link allows.
   const planned = (senders * plan.rate) / plan.steps / LINK_SHARE;
-  const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, receivers + 1);
+  const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, conditions);
   const isTooSlow = comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS * sendersFactorOf(conditions) : LEAST_BITS);
-  return { bits, plan, speedUp, isTooSlow, ...outlookOf(plan, comparable, receivers + 1) };
+  return { bits, plan, speedUp, isTooSlow, ...outlookOf(plan, comparable, conditions) };
 }
 
-function outlookOf({ slowdowns }: RoundPlan, bits: number, peers: number): Pick<ExchangeEstimate, 'byClock' | 'limit'> {
+function outlookOf(
+  { slowdowns }: RoundPlan,
+  bits: number,
+  conditions: EstimateConditions,
+): Pick<ExchangeEstimate, 'byClock' | 'limit'> {
   if (slowdowns === undefined) return { byClock: null, limit: null };
-  const best = speedUpAt(Number.POSITIVE_INFINITY, peers)!.mean;
-  const factors = { ...slowdowns, link: best / (speedUpAt(bits, peers)?.mean ?? 1) };
+  const best = speedUpAt(Number.POSITIVE_INFINITY, conditions)!.mean;
+  const factors = { ...slowdowns, link: best / (speedUpAt(bits, conditions)?.mean ?? 1) };
   const limits = (Object.keys(factors) as (keyof typeof factors)[]).sort((a, b) => factors[b] - factors[a]);
   const byClock = best / limits.reduce((product, limit) => product * factors[limit], 1);
   return { byClock, limit: byClock < 1 || factors[limits[0]!] >= NOTICEABLE_SLOWDOWN ? limits[0]! : null };
@@ -109,16 +116,18 @@ export function describeEstimate({
 
 /**
  * Interpolates the benchmarks with two power laws in the number of peers: one below four peers, capped at linear
- * scaling, and one from four to sixteen.
+ * scaling, and one from four to sixteen. A large swarm gains more in a longer run.
  */
-function speedUpAt(bits: number, peers: number): SpeedUpRange | null {
+function speedUpAt(bits: number, { receivers, maxSteps }: EstimateConditions): SpeedUpRange | null {
   if (!(bits >= MEASURED[0]!.bits)) return null;
+  const peers = receivers + 1;
+  const { short, long } = RUN_STEPS;
+  const length = Math.log(Math.min(long, Math.max(short, maxSteps ?? long)) / short) / Math.log(long / short);
+  const ofMany = lerp(interpolate(OF_MANY_PEERS, 'short', bits), interpolate(OF_MANY_PEERS, 'long', bits), length);
   const growth = Math.log(Math.min(peers, MANY_PEERS) / MEASURED_PEERS) / Math.log(MANY_PEERS / MEASURED_PEERS);
   const at = (end: keyof SpeedUpRange) => {
     const ofFour = interpolate(MEASURED, end, bits);
-    return peers < MEASURED_PEERS
-      ? Math.min(peers, ofFour ** sensitivityOf({ receivers: peers - 1 }))
-      : ofFour * interpolate(OF_MANY_PEERS, 'factor', bits) ** growth;
+    return peers < MEASURED_PEERS ? Math.min(peers, ofFour ** sensitivityOf({ receivers })) : ofFour * ofMany ** growth;
   };
   return { lowest: at('lowest'), mean: at('mean'), highest: at('highest') };
 }

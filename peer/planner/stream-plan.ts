@@ -29,9 +29,10 @@ const LEAST_PASS_RATE = 0.05;
 const PROMPT_RATE = 1.25;
 const SHORT_RUN_STEPS = 100;
 /**
- * Caps the bits per entry at `max(each, total / senders)`, because a large swarm learns better from sparser updates.
+ * Caps the bits per entry at `max(each, total / senders)`, because a large swarm learns better from sparser updates. A
+ * pass of more than `steps` steps changes more, so its cap is higher in proportion.
  */
-const RECEIVED_RATE = { total: 6, each: 0.4 };
+const RECEIVED_RATE = { total: 6, each: 0.4, steps: 16 };
 /** The fewest partitions of a model that is always streamed. */
 const MIN_STREAMED_PARTITIONS = 8;
 /** The most parameters in a partition, for models of up to 2^33. The loop holds one as float32, or two on a GPU. */
@@ -101,7 +102,8 @@ function mayReplace({ steps, passRounds }: RoundPlan, free: RoundPlan, condition
   // With non-IID shards, a peer with shorter passes pulls the model toward its own data.
   if (conditions.isSkewed) return passRounds === 1 && steps <= FEW_STEPS;
   if (passRounds === 1) return true;
-  // Larger partitions stall an accelerator for new buffers, so rounds get longer only if partitions cannot shrink.
+  // On a GPU, a larger partition needs new buffers, and allocating them stalls training. So a round gets more steps only
+  // once the partitions are as small as allowed.
   const finest = Math.min(PARTITION_COUNTS.at(-1)!, conditions.parameters / (2 * CALL_PARAMETERS));
   if (conditions.isAccelerated) return steps <= free.steps || 2 * passRounds > finest;
   const bound = conditions.trainsTables ? LONGEST_TABLE_PASS : LONGEST_PASS;
@@ -166,7 +168,9 @@ function entryRates(allowed: number, isWhole: boolean, passSteps: number, condit
   const { receivers, takenSteps, maxSteps, isSkewed, trainsTables, maxRate = MAX_RATE } = conditions;
   // A lone peer keeps its residual empty, so that a joining peer finds all of its training in the shared sum.
   if (receivers === 0) return [maxRate];
-  const useful = isWhole || isSkewed ? allowed : Math.max(RECEIVED_RATE.each, RECEIVED_RATE.total / receivers);
+  const cap =
+    Math.max(RECEIVED_RATE.each, RECEIVED_RATE.total / receivers) * Math.max(1, passSteps / RECEIVED_RATE.steps);
+  const useful = isWhole || isSkewed ? allowed : cap;
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, MAX_STREAMED_RATE);
   const isShort = (maxSteps ?? 2 * takenSteps) <= SHORT_RUN_STEPS;
   const isPrompt = isSkewed || isShort || trainsTables;

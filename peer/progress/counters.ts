@@ -10,6 +10,8 @@ export interface TrainedRound {
   readonly loss: number;
   /** A label for reports, such as `2 x residual`. */
   readonly lookahead: string;
+  /** Set by the default exchange after each pass. See `LearningRule.meanGain`. */
+  readonly gain?: number | null;
   readonly computeMs: number;
   /** The time for which training stopped apart from coding and waiting. Defaults to 0. */
   readonly pausedMs?: number;
@@ -32,6 +34,7 @@ export class Counters {
   longestBlockMs = 0;
   loss = 0;
   lookahead = '';
+  gain: number | null = null;
   readonly #marks: { atMs: number; samples: number }[] = [];
   #samples = 0;
 
@@ -41,6 +44,7 @@ export class Counters {
     this.computeMs += output.computeMs;
     this.loss = output.loss;
     this.lookahead = output.lookahead;
+    this.gain = output.gain ?? this.gain;
     this.#samples += output.samples;
 
     this.#marks.push({ atMs: nowMs, samples: this.#samples });

@@ -25,9 +25,9 @@ import type { SyncedTensor } from './synced-tensor.ts';
 import type { Encoding, UpdateEncoder } from './update-encoder.ts';
 import { ControlVariates } from './variates/control-variates.ts';
 
-/** IID shards may look different for a few passes, but not this much for this many steps. */
+/** Shards count as non-IID once the conflict stays at `level` for `steps`. IID shards reach it only briefly. */
 const LASTING_CONFLICT = { level: 0.5, steps: 64 };
-/** What a sync of the whole model counts as. */
+/** A sync of the whole model is treated as a pass with one partition. */
 const ONLY_PARTITION = { index: 0, count: 1 };
 
 export interface PartitionSyncComponents {
@@ -74,7 +74,7 @@ export interface UploadedSteps {
 }
 
 /** What a loop reports about the steps of a round. */
-export type RoundReport = Omit<TrainedRound, 'samples' | 'lookahead' | 'skew'>;
+export type RoundReport = Omit<TrainedRound, 'samples' | 'lookahead' | 'skew' | 'gain'>;
 
 export interface CommittedSync extends RoundConditions {
   /** If the sync has ended a pass, the squared norm of the changes in that pass. Otherwise null. */
@@ -86,7 +86,8 @@ export interface CommittedSync extends RoundConditions {
  * The default exchange, for any loop that keeps its own weights. A sync is three calls, which follow the formula in
  * docs/algorithm.md:
  *
- *     upload      residual = 0.95 * residual + gain * (change - dominant) + dominant / n
+ *     upload      change, dominant part (see `DampedSum`), and
+ *                 residual = 0.95 * residual + gain * (change - dominant) + dominant / n
  *     commit      publish the top-k of the residual, quantized
  *     download    weights = initial weights + S * unit + lookahead * residual
  */
@@ -104,11 +105,11 @@ export class PartitionSync {
   readonly #components: PartitionSyncComponents;
   readonly #init: PartitionSyncInit;
   readonly #syncs: SyncQueue;
-  /** Measures the updates for the rule, and queues the received ones for the loop. */
+  /** Passes all updates to the learning rule's statistics, and queues the received ones for the loop. */
   readonly #recorder: ReplicaListener;
-  /** The number of adopted snapshots when the loop last downloaded all weights. */
+  /** `host.adoptions` at the last full download. If it differs now, a snapshot has replaced the shared sum. */
   #adoptions = 0;
-  /** The sample count that the last published round has announced. */
+  /** This peer's sample count, as sent with its last published round. */
   #publishedSamples = 0;
   /** Set for the last sync: the total weight of the other replicas in the final model, relative to this one. */
   #finalOthers: number | null = null;
@@ -152,7 +153,7 @@ export class PartitionSync {
     this.#components.host.addListener(this.#recorder);
   }
 
-  /** Call after the last upload. Measuring the updates would take a third of the time of the closing passes. */
+  /** Stops collecting statistics on updates, which would slow the closing passes. Call after the last upload. */
   stop(): void {
     this.#components.host.removeListener(this.#recorder);
   }
@@ -201,7 +202,7 @@ export class PartitionSync {
   #publish(parts: readonly UpdatePart[], encoding: Encoding): Promise<{ bytes: number; tookMs: number }> {
     const { engine, clock, host, encoder } = this.#components;
     const rangeOf = ({ partition, partitions }: UpdatePart) => partitionRange(partition, partitions, host.replica.size);
-    // The parts are recorded first, because a jump may be added to one of them while it is encoded.
+    // Record the update before encoding it. Otherwise a weight edit that arrives meanwhile would count as sent.
     for (const part of parts) this.flusher.published(rangeOf(part), encoding.rate);
     return engine.rounds.exclusively(async () => {
       const startMs = clock.nowMs();
@@ -217,7 +218,7 @@ export class PartitionSync {
     });
   }
 
-  /** Publishes one of the fewest updates that cover the model, outside of any round. Returns its size. */
+  /** Publishes one of the `exchange.partitions` parts of the model, outside of any round. Returns the bytes sent. */
   async publishAt(partition: number, encoding: Encoding): Promise<number> {
     const { engine, clock } = this.#components;
     const part = {
@@ -253,7 +254,7 @@ export class PartitionSync {
     return this.partition ?? { low: 0, high: this.#init.layout.size };
   }
 
-  /** Whether the shards differ, but the loop's gradients are out of reach, or the peers do not trust each other. */
+  /** Whether the shards are non-IID, but control variates are off (no gradients from the loop, or untrusted peers). */
   get isUncorrected(): boolean {
     return this.#uncorrectedSteps >= LASTING_CONFLICT.steps;
   }
@@ -289,7 +290,7 @@ export class PartitionSync {
     this.planWholeModel();
   }
 
-  /** Counts the steps of an upload, and returns the `passEnergy`. For the last upload, call it instead of `commit`. */
+  /** Records an upload's steps, and returns `CommittedSync.passEnergy`. For the last upload, it replaces `commit`. */
   count(report: RoundReport): number | null {
     const { planner, rounds } = this.#components.engine;
     const { localSteps: steps } = report;
@@ -297,7 +298,7 @@ export class PartitionSync {
     if (this.partition !== null) this.fairness.advance(steps);
     const lacksVariates = (this.variates?.lacksGradients ?? true) && this.conflicts.mean >= LASTING_CONFLICT.level;
     this.#uncorrectedSteps = lacksVariates ? this.#uncorrectedSteps + steps : 0;
-    // A loop with short steps does not wait for its syncs, so its first pass may take a third of the run.
+    // Also update this during the first pass, which may take a third of the run if the loop outpaces its syncs.
     if (endsPass || this.#isFirstPass) planner.trainsTables = this.rule.trainsTables;
     if (endsPass) {
       this.#isFirstPass = false;
@@ -305,7 +306,14 @@ export class PartitionSync {
     }
     if (steps > 0) {
       const lookahead = `${Number(this.rule.lookaheadAt(this.range.low).toFixed(1))} x residual`;
-      rounds.end({ ...report, samples: steps * this.#init.config.batchSize, lookahead, skew: this.fairness.skew });
+      const gain = endsPass ? this.rule.meanGain() : null;
+      rounds.end({
+        ...report,
+        samples: steps * this.#init.config.batchSize,
+        lookahead,
+        gain,
+        skew: this.fairness.skew,
+      });
       this.flusher.addSteps();
     }
     return endsPass ? this.rule.takeEnergy() : null;
@@ -323,7 +331,6 @@ export class PartitionSync {
       effectivePeers: effectivePeers(this.schedule.publishers, this.fairness.speeds),
       soloFactor: this.schedule.soloFactor,
       weight: this.fairness.weight(scaling),
-      scaling,
       rate: rounds.plan.rate! * rounds.plan.passRounds,
       takenSteps: engine.steps + steps,
       conflict: this.fairness.conflict,

@@ -60,6 +60,7 @@ const progress = z.object({
   applied: counts.nullable(),
   members: total,
   lookahead: text,
+  gain: z.number().optional(),
   footprint,
   clockLeadsMs: z.record(text, z.number()).nullable().default(null),
   paths: z.record(text, z.enum(paths).nullable()).optional(),

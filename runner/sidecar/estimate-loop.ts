@@ -25,6 +25,8 @@ export interface LoopSetup {
   readonly peers: number;
   /** The cores of each peer's job. Defaults to as many as the model needs. */
   readonly cores?: number | undefined;
+  /** The steps per peer of the whole run. Defaults to a long run. */
+  readonly maxSteps?: number | undefined;
   /** Whether each peer uploads its updates only once. Defaults to false. */
   readonly hasForwarder?: boolean;
 }
@@ -75,7 +77,7 @@ export function worthwhileSwarm(setup: Omit<LoopSetup, 'peers'>): SwarmAdvice | 
 }
 
 function estimateWith(
-  { parameters, stepMs, uplinkBytesPerSecond, peers, hasForwarder }: LoopSetup,
+  { parameters, stepMs, uplinkBytesPerSecond, peers, hasForwarder, maxSteps }: LoopSetup,
   cores: number,
 ): { estimate: Omit<LoopEstimate, 'neededCores'>; time: number } {
   const threads = poolThreadsFor(parameters, cores);
@@ -101,6 +103,7 @@ function estimateWith(
     stepMs,
     ...costs,
     streaming,
+    maxSteps,
     takenSteps: Number.POSITIVE_INFINITY,
   };
   const plan = planStream(conditions);

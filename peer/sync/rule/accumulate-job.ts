@@ -6,6 +6,7 @@ import { isSame, isZero } from '../loop-weights.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import type { Block } from './blocks.ts';
 import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
+import type { Response } from './measured-gain.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 
 /** What has happened to a block since its last sync. */
@@ -21,11 +22,12 @@ export interface AccumulateInput {
   readonly unit: number;
   readonly state: TensorState;
   readonly gradient: Float32Array | null;
+  readonly gain: number;
   readonly conditions: SyncConditions;
   /** Consecutive blocks of the tensor. Each of the arrays below covers exactly these blocks. */
   readonly blocks: readonly (Block & BlockHistory)[];
   readonly weights: Float32Array;
-  /** The weights that the loop was last given. The final sync of a run overwrites them with `weights`. */
+  /** The weights that the loop was last given, plus the updates that it has collected since. The final sync of a run overwrites them with `weights`. */
   readonly handedOut: Float32Array;
   readonly residual: Float32Array;
   /** Receives the setback: a temporary offset that is subtracted from the loop's next weights. */
@@ -37,6 +39,7 @@ export interface Accumulated {
   measures: Measures | null;
   isFinite: boolean;
   readonly energy: { tables: number; total: number };
+  readonly response: Response;
   /** Filled only in the final sync: for each row, the fraction of the unpublished change that this peer publishes. */
   readonly concluded: { readonly block: Block & BlockHistory; readonly shares: Float32Array }[];
 }
@@ -46,7 +49,9 @@ export const accumulateJob: Job<AccumulateInput, Accumulated> = {
   name: 'accumulate',
   run(input) {
     const rule = new DampedSum(input.tensor, input.unit, input.state);
-    const result: Accumulated = { measures: null, isFinite: true, energy: { tables: 0, total: 0 }, concluded: [] };
+    const energy = { tables: 0, total: 0 };
+    const result: Accumulated = { measures: null, isFinite: true, energy, response: rule.response, concluded: [] };
+    rule.gain = input.gain;
     rule.gradient = input.gradient;
     input.setback?.fill(0);
     for (const block of input.blocks)

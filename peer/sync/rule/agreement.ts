@@ -1,6 +1,7 @@
 import { entriesBefore } from '../../../src/codecs/gaps.ts';
 import type { Delta, Range } from '../../../src/sum/delta.ts';
-import { type Measures, SAMPLED_RUNS, sampledRecord, type TensorState } from './tensor-state.ts';
+import type { Response } from './measured-gain.ts';
+import { type Measures, SAMPLED_RUNS, sampledRecords, type TensorState } from './tensor-state.ts';
 
 /** Independent steps correlate up to this value, through their common signal. Twice this value is full agreement. */
 const INDEPENDENT = 0.4;
@@ -21,13 +22,15 @@ export class Agreement {
   readonly #period: number;
   /** At each sampled entry, the sum of the updates that have arrived since that entry's last sync. */
   readonly #received: Float32Array;
+  /** The same for the pass before. */
+  readonly #moved: Float32Array;
   readonly #measures: Measures;
 
   constructor({ low, high }: Range, state: TensorState) {
     this.#measures = state.measures;
     this.#offset = low;
     this.#period = Math.max(SAMPLED_RUNS, Math.ceil((high - low) / SAMPLED_RUNS));
-    this.#received = sampledRecord(state);
+    [this.#received, this.#moved] = sampledRecords(state);
   }
 
   /** @param range The part of the tensor that the update covers. */
@@ -39,6 +42,17 @@ export class Agreement {
     }
   }
 
+  /** Adds a block's contribution, in fixed-point units, to a `Response`. Call it before `measure`. */
+  addResponse(into: Response, range: Range, contributionAt: (index: number) => number): void {
+    for (const { low, high, shift } of this.#runsIn(range)) {
+      for (let at = low; at < high; at++) {
+        const moved = this.#moved[shift + at]!;
+        into.along += moved * contributionAt(at - range.low);
+        into.energy += moved * moved;
+      }
+    }
+  }
+
   /**
    * Compares a block with the updates received since its last sync, and updates two measures. `correlation` is how
    * strongly the non-dominant part of the change repeats or undoes those updates. `consensus` is how closely the
@@ -47,7 +61,10 @@ export class Agreement {
   measure(range: Range, change: Float32Array, dominant: Float32Array, residual: Float32Array): void {
     const ofChange = this.#alignment(range, (at) => change[at]! - dominant[at]!);
     const ofResidual = this.#alignment(range, (at) => residual[at]!);
-    for (const { low, high, shift } of this.#runsIn(range)) this.#received.fill(0, shift + low, shift + high);
+    for (const { low, high, shift } of this.#runsIn(range)) {
+      this.#moved.set(this.#received.subarray(shift + low, shift + high), shift + low);
+      this.#received.fill(0, shift + low, shift + high);
+    }
     const measures = this.#measures;
     if (ofChange !== null)
       measures.correlation = Math.max(RETENTION * measures.correlation, ramp(Math.abs(ofChange) / INDEPENDENT));

@@ -13,7 +13,8 @@ import type { SyncedTensor } from '../synced-tensor.ts';
 import { Agreement } from './agreement.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
-import { type BlockKind, factorsOf, type Swarm, withEdit } from './factors.ts';
+import { type BlockKind, factorsOf, GAIN, LINEAR_PEERS, type Swarm, withEdit } from './factors.ts';
+import type { Response } from './measured-gain.ts';
 import { rowFactorsOf, type Similarity } from './row-factors.ts';
 import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
 import { createTensorState, rowRecord, type TensorState } from './tensor-state.ts';
@@ -21,7 +22,7 @@ import { createTensorState, rowRecord, type TensorState } from './tensor-state.t
 /** With non-IID shards, a replica starts each pass at the shared weights minus this fraction of its last change. */
 const SETBACK = 0.5;
 
-export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight' | 'scaling'> {
+export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight'> {
   /** See `effectivePeers`. */
   readonly effectivePeers: number;
   /** The planned bits per entry of an update. */
@@ -82,13 +83,18 @@ export class DampedSum {
   readonly lookahead: Float32Array;
   /** Rows of the gradient for the current sync, if the optimizer orthogonalizes its steps. */
   gradient: Float32Array | null = null;
+  /** The formula's `gain`, and the measurement that it is adapted to. See `MeasuredGain`. */
+  gain = GAIN;
+  readonly response: Response = { along: 0, energy: 0 };
   readonly state: TensorState;
+  readonly #unit: number;
   /** The energy in each row of the residual before it was last published. */
   readonly #offered: Float32Array;
 
   /** @param unit The value of one fixed-point step. */
   constructor(tensor: Placed<SyncedTensor>, unit: number, state = createTensorState(tensor)) {
     this.state = state;
+    this.#unit = unit;
     this.view = matrixViewOf(tensor);
     this.sharing = new RowSharing(tensor, unit, state);
     this.agreement = new Agreement(this.view, state);
@@ -104,8 +110,9 @@ export class DampedSum {
     const left = energyOf({ values: block.residual, columns: block.columns });
     const factors = withEdit(factorsOf(kind, this.#swarmOf(block, conditions, left)), block);
     const dominant = this.#dominantPartOf(block, kind, factors.knee);
+    if (dominant !== block.change && conditions.effectivePeers > LINEAR_PEERS)
+      this.#measureResponse(block, dominant, factors.gain, 1 / conditions.effectivePeers);
     const similarity = this.#measureSimilarity(block, conditions, dominant, left);
-    if (block.change.rows > 1) this.state.measures.extraLookahead = factors.extraLookahead * (1 - similarity.consensus);
     const lookaheads = this.lookahead.subarray(block.firstRow);
     const offered = addDamped(block.residual, block.change, dominant, (row) => {
       const rowFactors = rowFactorsOf(factors, similarity, {
@@ -132,9 +139,7 @@ export class DampedSum {
     const { shares } = this.#measureRows(block, conditions);
     const shareAmong = (peers: number) => 1 / (1 + (finalOthers! * (peers - 1)) / Math.max(1, members - 1));
     addDamped(residual, change, change, (row) => {
-      // The sparse closing passes of a large swarm deliver only a part, so its extra lookahead counts twice.
-      const extra = this.state.measures.extraLookahead * commonnessOf(shares[row]!, members);
-      const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]! + extra];
+      const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]!];
       shares[row] = shareAmong(peers);
       // A lookahead above 1 stands in for the residuals of that many peers, even if the row now seems private.
       return { decay: holdsEdit ? 1 : shareAmong(Math.max(peers, lookahead)) * lookahead, gain: shares[row]! };
@@ -168,16 +173,21 @@ export class DampedSum {
   }
 
   /** @param left The energy that the last update has left in the block's residual. */
-  #swarmOf({ firstRow, change, steps }: SyncedBlock, conditions: SyncConditions, left: number): Swarm {
+  #swarmOf({ firstRow, change }: SyncedBlock, conditions: SyncConditions, left: number): Swarm {
     const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
     const backlog = backlogOf(left / offered, conditions.rate);
-    return { ...conditions, peers: conditions.effectivePeers, steps, backlog };
+    return { ...conditions, peers: conditions.effectivePeers, gain: this.gain, backlog };
   }
 
   #dominantPartOf(block: SyncedBlock, kind: BlockKind, knee: number): Matrix {
     if (kind === 'table' || kind === 'vector') return block.change;
     const gradient = this.gradient && matrixOf(this.gradient, block.columns);
     return dominantPart(block, { knee, gradient, seed: this.state.measures.syncs++ });
+  }
+
+  #measureResponse(block: SyncedBlock, { values: dominant }: Matrix, gain: number, share: number): void {
+    const contributionAt = (at: number) => gain * (block.change.values[at]! - dominant[at]!) + share * dominant[at]!;
+    this.agreement.addResponse(this.response, block, (at) => contributionAt(at) / this.#unit);
   }
 
   #measureSimilarity(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, left: number): Similarity {

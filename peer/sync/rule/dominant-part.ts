@@ -41,6 +41,7 @@ export function dominantPart(
   const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
   // The factor has few rows, and about the same top singular values and right singular vectors as the change.
   const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
+  // Up to a rotation, this is `sqrt(damping) * V.T`, so the next line is `change @ V * damping @ V.T`.
   const directions = whitenRows(factor, knee * meanEnergy);
   const multiply = productFor(change);
   const dominant = multiply(multiply(change, transpose(directions)), directions);

@@ -1,20 +1,14 @@
 import { lerp } from '../../../src/support/lerp.ts';
-import type { StepScaling } from '../../replica/step-scaling.ts';
 
 /** Up to this many peers, each one adds as much to the sum as the first. */
 export const LINEAR_PEERS = 4;
-/** The knee falls with the number of peers, up to this many. */
-const MAX_DAMPED_PEERS = 16;
-/** The gain is halved if the peers beyond `LINEAR_PEERS` together take this many steps in a pass. */
-const HALVING_STEPS = { adaptive: 330, linear: 2000 };
-/** The gain is above 1 because the dominant part also absorbs some of the weak directions. */
-const GAIN = 1.3;
+/** The highest gain. It is above 1 because the dominant part also absorbs some of the weak directions. */
+export const GAIN = 1.3;
+/** The 3 in the formula's `knee`, and its replacement for Muon. */
 const KNEE = 3;
 const MUON_KNEE = 0.6;
 const DECAY = 0.95;
 const LOOKAHEAD = 0.5;
-/** The lookahead grows with this power of the number of peers. */
-const LOOKAHEAD_POWER = 0.6;
 
 /** The factors of the formula in docs/algorithm.md, for a row that all peers train. */
 export interface Factors {
@@ -28,8 +22,6 @@ export interface Factors {
   readonly knee: number;
   /** The multiple of the residual that the replica adds to the shared weights. */
   readonly lookahead: number;
-  /** A large swarm adds this to the lookahead, so that its replicas do not learn their unpublished steps again. */
-  readonly extraLookahead: number;
   /** Scales the whole change. See `fairWeight`. */
   readonly weight: number;
   /** Removes this fraction of the lookahead, from 0 to 1. */
@@ -40,14 +32,13 @@ export interface Factors {
 
 /** The state of the swarm, as far as the factors depend on it. */
 export interface Swarm {
-  /** The formula's `n`. See `effectivePeers`. */
+  /** The formula's `n`. Slow peers count less; see `effectivePeers`. */
   readonly peers: number;
-  /** The number of steps since the block's last sync. */
-  readonly steps: number;
+  /** See `MeasuredGain`. */
+  readonly gain: number;
   /** The formula's `1 / p`: the number of updates that it would take to publish the residual. */
   readonly backlog: number;
   readonly weight: number;
-  readonly scaling: StepScaling;
   /** See `SyncConditions` for these two, which are 0 for IID shards. */
   readonly conflict: number;
   readonly swing: number;
@@ -76,19 +67,19 @@ export function withEdit(factors: Factors, { isEdit, holdsEdit }: { isEdit: bool
   return { ...factors, hiding: 0, weight: isEdit ? 1 : factors.weight, decay: holdsEdit ? 1 : factors.decay };
 }
 
+/** Returns `sqrt(n / 4)`, and 1 for up to four peers. A larger swarm's lookahead is this much higher, and its first gain lower. */
+export function crowdingOf(peers: number): number {
+  return Math.sqrt(Math.max(1, peers / LINEAR_PEERS));
+}
+
 function ofMatrix(swarm: Swarm): Factors {
-  const { peers, steps, scaling, weight } = swarm;
-  const staleness = (Math.max(0, peers - LINEAR_PEERS) * steps) / HALVING_STEPS[scaling];
-  // With very long passes, the sum equals that of `LINEAR_PEERS` peers, and more peers only reduce its noise.
-  const most = Math.max(1, peers / LINEAR_PEERS);
-  const growth = Math.min(most, 1 + staleness) * (dampedPeers(swarm) / LINEAR_PEERS) ** LOOKAHEAD_POWER;
+  const { peers, gain, weight } = swarm;
   return {
     decay: DECAY,
-    gain: GAIN / Math.min(most, 1 + staleness ** 2),
+    gain,
     dominantGain: 1,
-    knee: KNEE / (dampedPeers(swarm) / sparsityOf(swarm)),
-    lookahead: LOOKAHEAD,
-    extraLookahead: LOOKAHEAD * Math.max(0, growth - 1),
+    knee: KNEE / (Math.min(peers, LINEAR_PEERS) / sparsityOf(swarm)),
+    lookahead: LOOKAHEAD * crowdingOf(peers),
     weight,
     hiding: 0,
     dominance: 0,
@@ -99,7 +90,7 @@ function ofMatrix(swarm: Swarm): Factors {
 function ofMuon(swarm: Swarm): Factors {
   const matrix = ofMatrix(swarm);
   const dominantGain = Math.sqrt(sparsityOf(swarm));
-  return { ...matrix, gain: matrix.gain / GAIN, knee: MUON_KNEE / dampedPeers(swarm), dominantGain };
+  return { ...matrix, gain: matrix.gain / GAIN, knee: MUON_KNEE / swarm.peers, dominantGain };
 }
 
 /** No other peer would learn a rarely trained row again, so the replica keeps its whole residual, without decay. */
@@ -108,9 +99,9 @@ function ofTable(swarm: Swarm): Factors {
   return { ...ofVector(swarm), decay: 1, lookahead: 1, hiding: 0, dominantGain };
 }
 
-/** The whole change of a vector is dominant, so it is averaged. */
+/** The whole change of a vector is dominant, so it is averaged. It does not decay, because it counts as full consensus. */
 function ofVector(swarm: Swarm): Factors {
-  return { ...withNonIidShards(ofMatrix(swarm), swarm), gain: 1, dominantGain: 1, extraLookahead: 0 };
+  return { ...withNonIidShards(ofMatrix(swarm), swarm), gain: 1, dominantGain: 1, lookahead: LOOKAHEAD };
 }
 
 /** With non-IID shards, a lookahead would let each replica fit its own shard, independently of the shared model. */
@@ -120,17 +111,12 @@ function withNonIidShards(factors: Factors, swarm: Swarm): Factors {
     ...factors,
     gain: lerp(factors.gain, 1, conflict),
     dominantGain: lerp(factors.dominantGain, Math.sqrt(sparsityOf(swarm)), conflict),
-    extraLookahead: factors.extraLookahead * (1 - conflict),
     hiding: conflict,
     dominance: conflict - swing,
   };
 }
 
-function dampedPeers({ peers }: Swarm): number {
-  return Math.min(peers, MAX_DAMPED_PEERS);
-}
-
 /** Sparse updates already damp the sum. Returns the factor by which the rule's own damping is weakened for that. */
-function sparsityOf(swarm: Swarm): number {
-  return Math.max(1, swarm.backlog * Math.min(1, LINEAR_PEERS / dampedPeers(swarm)));
+function sparsityOf({ peers, backlog }: Swarm): number {
+  return Math.max(1, backlog * Math.min(1, LINEAR_PEERS / peers));
 }

@@ -11,6 +11,7 @@ import type { SyncedTensor } from '../synced-tensor.ts';
 import { type Accumulated, accumulateJob, type BlockHistory } from './accumulate-job.ts';
 import { type Block, blocksOf, groupBlocks } from './blocks.ts';
 import { DampedSum, type SyncConditions } from './damped-sum.ts';
+import { MeasuredGain } from './measured-gain.ts';
 import { createTensorState, type Measures, mergeMeasures } from './tensor-state.ts';
 
 export interface Sync extends SyncConditions {
@@ -36,10 +37,11 @@ export class LearningRule {
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #weights: LoopWeights;
   readonly #tensors: readonly DampedSum[];
+  readonly #gains: readonly MeasuredGain[];
   /** Buffers the chunks of the loop's weights until there is enough for one job per thread. */
   readonly #assembly: Scratch;
   readonly #setbacks: Scratch;
-  /** The tensors of which this sync covers only some rows, each with its flags for the skipped rows. */
+  /** Maps the index of each tensor that is synced only in part to its row mask, in which 1 means skipped. */
   readonly #sparse = new Map<number, Float32Array>();
   /** The tensors whose measures a job has already updated in this sync. */
   readonly #measured = new Set<number>();
@@ -61,6 +63,7 @@ export class LearningRule {
     this.#tensors = layout.tensors.map(
       (tensor) => new DampedSum(tensor, weights.unit, createTensorState(tensor, weights.pool)),
     );
+    this.#gains = layout.tensors.map(() => new MeasuredGain());
     this.#assembly = new Scratch(weights.pool);
     this.#setbacks = new Scratch(weights.pool);
   }
@@ -133,7 +136,11 @@ export class LearningRule {
       if (high > end) return;
       yield* this.#accumulate(groups.splice(0, count), assembly);
     }
-    if (groups.length === 0) for (const { rule } of this.#slices(this.#sync!.range)) rule.gradient = null;
+    if (groups.length > 0) return;
+    for (const { rule, tensor, high } of this.#slices(this.#sync!.range)) {
+      rule.gradient = null;
+      if (high === rule.view.high) this.#gains[tensor]!.endPass(this.#sync!.effectivePeers);
+    }
   }
 
   /** Computes the loop's next weights for a range, and writes them to `destination` if there is one. */
@@ -153,6 +160,17 @@ export class LearningRule {
   lookaheadAt(position: number): number {
     const { lookahead, view } = this.#ruleAt(position);
     return lookahead[Math.floor((position - view.low) / view.columns)]!;
+  }
+
+  /** Returns the mean gain of the matrices that all peers train, weighted by size, or null if there are none. */
+  meanGain(): number | null {
+    let [sum, entries] = [0, 0];
+    for (const [index, { view, state }] of this.#tensors.entries()) {
+      if (view.isVector || state.measures.isTable) continue;
+      sum += (view.high - view.low) * this.#gains[index]!.of(this.#sync?.effectivePeers ?? 1);
+      entries += view.high - view.low;
+    }
+    return entries === 0 ? null : sum / entries;
   }
 
   /** Returns how much the other peers update the rows of a tensor that this peer trains, from 0 to 1. */
@@ -194,6 +212,7 @@ export class LearningRule {
         unit: weights.unit,
         state: { ...this.#tensors[group.tensor]!.state, measures: group.measures },
         gradient: this.#tensors[group.tensor]!.gradient,
+        gain: this.#gains[group.tensor]!.of(conditions.effectivePeers),
         conditions,
         blocks: group.blocks.map((block) => ({ ...block, ...historyOf(block) })),
         weights: valuesOf(group),
@@ -208,11 +227,13 @@ export class LearningRule {
     });
   }
 
-  #record(tensor: number, { measures, energy, concluded }: Accumulated): void {
+  #record(tensor: number, { measures, energy, response, concluded }: Accumulated): void {
     if (measures === null) return;
     const kept = this.#tensors[tensor]!.state.measures;
     Object.assign(kept, this.#measured.has(tensor) ? mergeMeasures(kept, measures) : measures);
     this.#measured.add(tensor);
+    this.#gains[tensor]!.response.along += response.along;
+    this.#gains[tensor]!.response.energy += response.energy;
     this.#energy.total += energy.total;
     this.#energy.tables += energy.tables;
     for (const { block, shares } of concluded) {

@@ -1,5 +1,5 @@
 import { lerp } from '../../../src/support/lerp.ts';
-import type { Factors } from './factors.ts';
+import { crowdingOf, type Factors } from './factors.ts';
 
 /** What is known about one row of a block. */
 export interface Row {
@@ -34,7 +34,7 @@ export type RowFactors = Pick<Factors, 'decay' | 'gain' | 'dominantGain' | 'look
 export function rowFactorsOf(block: Factors, similarity: Similarity, row: Row): RowFactors {
   const lookahead = lookaheadOf(block, similarity, row);
   // If this exceeds 1, the residual stands in for those of that many peers. It must then be averaged, without decay.
-  const copies = lookahead - block.extraLookahead * row.commonness;
+  const copies = lookahead / lerp(crowdingOf(row.peers), 1, similarity.consensus);
   const gain = row.isWeightDecay ? row.share : gainOf(block, similarity, row, copies);
   const dominantGain = Math.min(gain, block.dominantGain * row.share);
   return {
@@ -46,7 +46,7 @@ export function rowFactorsOf(block: Factors, similarity: Similarity, row: Row): 
 }
 
 function lookaheadOf(block: Factors, { consensus, renewal }: Similarity, row: Row): number {
-  const ordinary = lerp(1, block.lookahead, row.commonness) + block.extraLookahead * row.commonness;
+  const ordinary = lerp(1, block.lookahead, row.commonness);
   const ofAllPeers = 1 / (block.weight * row.share);
   const visible = 1 - block.hiding * Math.min(1, 2 * row.commonness);
   return lerp(row.lookahead, lerp(ordinary, ofAllPeers, consensus) * visible, renewal);

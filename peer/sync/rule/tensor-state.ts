@@ -32,8 +32,6 @@ export interface Measures {
   correlation: number;
   /** How closely the residual matches the received updates, from 0 to 1. */
   consensus: number;
-  /** The part of the latest lookahead that was added because the swarm has more than four peers. */
-  extraLookahead: number;
   /** The recent peak of a change's mean square. */
   peak: number;
   /** The relative norm that the latest change would have under a linear learning rate warm-up. */
@@ -49,7 +47,7 @@ export interface TensorState {
 
 export function createTensorState(tensor: Placed<SyncedTensor>, pool: JobPool = inlinePool): TensorState {
   const rows = Math.ceil(tensor.size / matrixViewOf(tensor).columns);
-  const records = allocateFloats(pool, ROW_RECORDS.length * rows + Math.min(SAMPLED_RUNS ** 2, tensor.size));
+  const records = allocateFloats(pool, ROW_RECORDS.length * rows + 2 * Math.min(SAMPLED_RUNS ** 2, tensor.size));
   const measures = {
     syncs: 0,
     surge: 0,
@@ -58,7 +56,6 @@ export function createTensorState(tensor: Placed<SyncedTensor>, pool: JobPool = 
     entryMass: 1,
     correlation: 0,
     consensus: 0,
-    extraLookahead: 0,
     peak: 0,
     length: 1,
   };
@@ -73,8 +70,10 @@ export function rowRecord({ records, rows }: TensorState, name: (typeof ROW_RECO
   return records.subarray(first, first + rows);
 }
 
-export function sampledRecord({ records, rows }: TensorState): Float32Array {
-  return records.subarray(ROW_RECORDS.length * rows);
+/** Returns two arrays with an element for each sampled entry. */
+export function sampledRecords({ records, rows }: TensorState): [Float32Array, Float32Array] {
+  const both = records.subarray(ROW_RECORDS.length * rows);
+  return [both.subarray(0, both.length / 2), both.subarray(both.length / 2)];
 }
 
 /** Merges the measures of two jobs of one sync. Evidence of a common change counts if either job has found it. */

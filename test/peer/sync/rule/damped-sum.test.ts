@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
 import { DampedSum, type SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
 import { dominantPart } from '../../../../peer/sync/rule/dominant-part.ts';
-import { factorsOf as factorsOfBlock } from '../../../../peer/sync/rule/factors.ts';
 import { matrixOf, rowEnergies } from '../../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../../src/kernels/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -163,7 +162,6 @@ function layerOf(side: number, conditions: Partial<SyncConditions>, steps = 1) {
   const steady = {
     inFlight: 0,
     weight: 1,
-    scaling: 'adaptive' as const,
     conflict: 0,
     swing: 0,
     isStalled: false,
@@ -195,8 +193,8 @@ describe('the factor on a direction', () => {
   const spike = Float32Array.from({ length: SIZE }, (_, at) => left[Math.floor(at / SIDE)]! * right[at % SIDE]!);
 
   /** Syncs noise and a spike, after an update that has published this fraction of the residual's energy. */
-  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false, steps = 1 }) {
-    const { rule, residual, sync } = layerOf(SIDE, { members }, steps);
+  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false }) {
+    const { rule, residual, sync } = layerOf(SIDE, { members });
     const noise = normals(SIZE);
     sync(
       normals(SIZE).map((value) => value * Math.hypot(1, strength)),
@@ -223,38 +221,23 @@ describe('the factor on a direction', () => {
     expect(factorsOf({ isOrthogonalized: true }).dominant).toBeCloseTo(1 / 4, 1);
     expect(factorsOf({ isOrthogonalized: true, published: 0.25 }).dominant).toBeCloseTo(1 / 2, 1);
   });
-
-  test.each([
-    { members: 16, steps: 8, ratio: 0.92 },
-    { members: 64, steps: 8, ratio: 0.32 },
-    { members: 16, steps: 200, ratio: 4 / 16 },
-  ])('that is not dominant falls to $ratio with $members peers and passes of $steps steps', ({ ratio, ...swarm }) => {
-    expect(factorsOf(swarm).flat / factorsOf({ ...swarm, steps: 0 }).flat).toBeCloseTo(ratio, 1);
-  });
 });
 
 test('the residual of a large swarm decays, although its replicas add more than all of it', () => {
-  const { rule, residual, sync } = layerOf(SIDE, { members: 16 }, 8);
+  const { rule, residual, sync } = layerOf(SIDE, { members: 64 }, 8);
   for (let pass = 0; pass < 3; pass++) {
     residual.fill(0);
     sync(normals(SIZE));
   }
   const before = residual.slice();
   sync(new Float32Array(SIZE));
-  expect(rule.lookahead[0]).toBeCloseTo(1.483);
+  expect(rule.lookahead[0]).toBeCloseTo(2);
   expect(multipleOf(before, residual)).toBeCloseTo(0.95);
-});
-
-test('with long passes, a large swarm sums far more of the steps of SGD than of those of Adam', () => {
-  const summed = (scaling: 'adaptive' | 'linear') =>
-    64 * factorsOfBlock('matrix', { peers: 64, steps: 32, backlog: 1, weight: 1, scaling, conflict: 0, swing: 0 }).gain;
-  expect(summed('adaptive')).toBeCloseTo(4 * 1.3);
-  expect(summed('linear')).toBeCloseTo(43.3, 1);
 });
 
 test.each([
   { members: 4, isEdit: false, multiple: 0.5 },
-  { members: 16, isEdit: false, multiple: 2.47 },
+  { members: 16, isEdit: false, multiple: 1 },
   { members: 16, isEdit: true, multiple: 16 },
 ])('the final model gets a multiple of the mean residual: %o', ({ members, isEdit, multiple }) => {
   const { residual, sync } = layerOf(SIDE, { members }, 8);
@@ -275,7 +258,6 @@ describe('a rare row of a table', () => {
     const steady = {
       inFlight: 0,
       weight: 1,
-      scaling: 'adaptive' as const,
       conflict: 0,
       swing: 0,
       isStalled: false,
