@@ -107,6 +107,14 @@ export class EventReporter {
     this.warn('SAME_BATCHES', `${problem}; use swarm.split, or a different seed for each swarm.shard`);
   }
 
+  /** Warns that another peer splits a different data set than this peer. */
+  otherData(member: Member, difference: string): void {
+    const problem = `${describeMember(member)} splits other data than this peer: ${difference}`;
+    const hint =
+      'seed random splits, sort file lists and sets of labels, or do not split data that is private to a peer';
+    this.warn('SPLIT_DATA_DIFFERS', `${problem}; ${hint}`);
+  }
+
   /** Warns that another peer's steps are `ratio` times as large as this peer's. */
   largerSteps(member: Member, ratio: number): void {
     const problem = `${describeMember(member)} takes steps about ${Math.round(ratio)} times as large as this peer's`;

@@ -11,8 +11,8 @@ import type { SiteShare } from '../membership/site-weights.ts';
 import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';
 import type { LearnerInfo } from '../replica/replica-client.ts';
 import type { StepScaling } from '../replica/step-scaling.ts';
+import { normalizedScaleOf } from '../sync/learning-rate-scale.ts';
 import type { ReplicaSize } from '../sync/replica-schedule.ts';
-import { LINEAR_PEERS } from '../sync/rule/factors.ts';
 import type { SyncedTensor } from '../sync/synced-tensor.ts';
 import { GradientCorrector } from '../sync/variates/gradient-corrector.ts';
 import { HostWeightStore } from './host-weight-store.ts';
@@ -247,10 +247,7 @@ export class LearnerRunner {
   }
 }
 
-/**
- * A scenario's learning rate is that of one optimizer on the batches of all peers. A normalized step on one peer's batch is
- * more noise and less signal than that, so it has to be longer. See README.md.
- */
+/** A scenario's learning rate is meant for the combined batch of all peers. See README.md. */
 function learningRateScalesOf(
   scaling: StepScaling,
   scale: StepsRequest['scale'],
@@ -258,6 +255,6 @@ function learningRateScalesOf(
   if (typeof scale === 'number') return { learningRateScale: scale };
   const { weight, peers } = scale;
   return scaling === 'adaptive'
-    ? { learningRateScale: weight * Math.min(peers, LINEAR_PEERS) ** (1 / 4) }
+    ? { learningRateScale: weight * normalizedScaleOf(peers) }
     : { learningRateScale: weight, minLearningRateScale: 1 / peers };
 }

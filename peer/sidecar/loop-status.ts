@@ -3,6 +3,8 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { BatchSketch } from './guards/batch-sketch.ts';
+import type { SplitData } from './guards/data-check.ts';
+import { differenceOf } from './guards/data-check.ts';
 import type { StepMonitor } from './guards/step-monitor.ts';
 import type { LoopSchedule } from './loop-schedule.ts';
 
@@ -25,6 +27,8 @@ export class LoopStatusBoard {
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();
   #hasWarned = false;
+  #data: SplitData | undefined;
+  #hasWarnedOfData = false;
   /** The steps since all other peers began to wait for this one. Null after the warning about it. */
   #loneSteps: number | null = 0;
 
@@ -46,6 +50,7 @@ export class LoopStatusBoard {
       batchSize,
       schedule: schedule?.terms ?? null,
       idle: schedule?.stalls.idle,
+      data: this.#data && { samples: this.#data.samples, fields: this.#data.fields },
     };
   }
 
@@ -82,6 +87,13 @@ export class LoopStatusBoard {
     for (const { name } of this.#node.members.live()) this.check(name);
   }
 
+  /** Announces the data that the loop has split, and compares it with that of the other peers. */
+  checkData(data: SplitData): void {
+    this.#data = data;
+    this.#node.announce();
+    for (const { name } of this.#node.members.live()) this.check(name);
+  }
+
   /** Call after each status message. */
   check(peer: PeerName): void {
     const member = this.#node.members.get(peer);
@@ -91,6 +103,11 @@ export class LoopStatusBoard {
     if (samples === 0 || state === 'joining' || state === 'ready') this.#seenWaiting.set(peer, samples);
     if (theirs.isDone) this.stop();
     this.#monitor.compareWith(member);
+    const difference = this.#data && theirs.data && !this.#hasWarnedOfData && differenceOf(this.#data, theirs.data);
+    if (difference) {
+      this.#hasWarnedOfData = true;
+      this.#node.reporter.otherData(member, difference);
+    }
     if (this.#hasWarned || theirs.sketch === null || !this.sketch.matches(theirs.sketch)) return;
     this.#hasWarned = true;
     this.#node.reporter.sameBatches(member);

@@ -58,6 +58,17 @@ export interface IdleSteps {
   readonly since: number | null;
 }
 
+export const MAX_DATA_FIELDS = 6;
+
+/** A summary of the data set that a loop splits among the peers, which all of them must have. */
+export interface DataSketch {
+  readonly samples: number;
+  /** Two random projections of each field of some samples, or null for a field with random augmentation. */
+  readonly fields: readonly (readonly [number, number] | null)[];
+}
+
+export const dataFieldsSchema = z.array(z.tuple([z.int32(), z.int32()]).nullable()).max(MAX_DATA_FIELDS);
+
 /** The fields that only the peer of a user's own loop sends. */
 export interface LoopStatus {
   /** Whether some peer has stopped the run for all. */
@@ -73,6 +84,8 @@ export interface LoopStatus {
   /** Null for a loop that counts only its own steps. */
   readonly schedule: ScheduleTerms | null;
   readonly idle?: IdleSteps | undefined;
+  /** Omitted unless the loop has split its data. */
+  readonly data?: DataSketch | undefined;
 }
 
 /** A replica is `common` while all peers train the same one. A `private` one publishes nothing. */
@@ -143,9 +156,10 @@ const loopField = z
     batchSizeField,
     scheduleField.nullable(),
     z.tuple([z.number(), countField]).nullable().optional(),
-    z.tuple([countField, countField.nullable()]).optional(),
+    z.tuple([countField, countField.nullable()]).nullable().optional(),
+    z.tuple([countField, dataFieldsSchema]).optional(),
   ])
-  .transform(([done, sketch, digests, flags, stepSize, batchSize, schedule, best = null, idle]): LoopStatus => {
+  .transform(([done, sketch, digests, flags, stepSize, batchSize, schedule, best = null, idle, data]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
     return {
       isDone: done === 1,
@@ -166,6 +180,7 @@ const loopField = z
       batchSize,
       schedule,
       ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
+      ...(data && { data: { samples: data[0], fields: data[1] } }),
     };
   });
 const schema = z.tuple([
@@ -242,14 +257,17 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, idle }: LoopStatus): unknown[] {
+function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, idle, data }: LoopStatus): unknown[] {
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { averages = false, isCompressed = false } = final ?? {};
   const flags =
     (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0) | (final?.hasLoadedModel ? LOADED_MODEL : 0);
-  const best = final?.best === undefined ? [] : [[final.best.loss, final.best.sites]];
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
-  const optional = idle ? [best[0] ?? null, [idle.earlier, idle.since]] : best;
+  const optional = [
+    final?.best ? [final.best.loss, final.best.sites] : null,
+    idle ? [idle.earlier, idle.since] : null,
+    data ? [data.samples, data.fields] : null,
+  ];
   return [
     Number(isDone),
     floats,
@@ -258,7 +276,7 @@ function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, idle
     stepSize,
     batchSize,
     terms,
-    ...optional,
+    ...optional.slice(0, 1 + optional.findLastIndex((field) => field !== null)),
   ];
 }
 

@@ -34,7 +34,9 @@ export function copyVariables({ name, peers, budget, seed }: SwarmSettings, shar
     PYTHONUNBUFFERED: '1',
     ...(name !== undefined && { MURMUR_NAME: name }),
     ...(budget !== null && { MURMUR_BUDGET: String(budget) }),
-    ...(seed !== undefined && { MURMUR_SEED: String(seed), PYTHONHASHSEED: String(seed) }),
+    ...(seed !== undefined && { MURMUR_SEED: String(seed) }),
+    // Otherwise the order of a set of strings, such as class names, would differ between the copies.
+    PYTHONHASHSEED: String(seed ?? 1),
   };
 }
 

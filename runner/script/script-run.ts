@@ -1,3 +1,4 @@
+import { existsSync, readFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -13,6 +14,8 @@ import type { TextOutput } from './prefix-lines.ts';
 /** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */
 export const REMIND_AFTER_MS = 60_000;
 export const JOIN_HINT = 'the script must call murmuration.join() in Python, or joinSwarm() in TypeScript';
+const DDP_HINT =
+  'this is a script for DDP, so start it with torchrun, and call murmuration.join_ddp(model, optimizer) in it';
 
 /** Where a run of a script reports, and how it is stopped. */
 export interface ScriptComponents {
@@ -74,8 +77,16 @@ export function exitedEarly({ index, exit, outputFile }: EndedCopy): MurmurError
     code: 'PEER_FAILED',
     peer: `[${index}]`,
     problem,
-    hint: `see ${outputFile}`,
+    hint: wantsProcessGroup(outputFile) ? DDP_HINT : `see ${outputFile}`,
   });
+}
+
+/** Whether a copy has failed because `init_process_group` did not find the variables of torchrun. */
+function wantsProcessGroup(outputFile: string): boolean {
+  return (
+    existsSync(outputFile) &&
+    /environment variable (RANK|WORLD_SIZE|MASTER_ADDR) expected/.test(readFileSync(outputFile, 'latin1'))
+  );
 }
 
 export function neverJoined(who: string): MurmurError {

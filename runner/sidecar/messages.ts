@@ -9,6 +9,7 @@ import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
+import { dataFieldsSchema, MAX_DATA_FIELDS } from '../../protocols/status/messages.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../scenarios/check.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
@@ -16,7 +17,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 13;
+export const SIDECAR_PROTOCOL_VERSION = 14;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -141,6 +142,24 @@ export const requestSchema = z.discriminatedUnion('op', [
   }),
   z.strictObject({ op: z.literal('stop') }),
   z.strictObject({
+    op: z.literal('data'),
+    samples: count,
+    fields: dataFieldsSchema,
+    names: z.array(z.string().max(128)).max(MAX_DATA_FIELDS),
+  }),
+  z.strictObject({
+    op: z.literal('scale'),
+    /** Null for a normalized optimizer. See `SgdMeasures`. */
+    sgd: z
+      .strictObject({
+        loss: z.number(),
+        squares: z.number().nullable(),
+        effectiveRate: z.number(),
+        hasBatchNorm: z.boolean(),
+      })
+      .nullable(),
+  }),
+  z.strictObject({
     op: z.literal('end'),
     steps: count,
     blockedMs: z.number().min(0).optional(),
@@ -232,6 +251,9 @@ export interface Responses {
   /** `next` is null after the last request. */
   readonly probe: { readonly next: ProbeRequest | null; readonly batches: number };
   readonly log: object;
+  readonly data: object;
+  /** The factor on a learning rate that is meant for the combined batch of all peers. */
+  readonly scale: { readonly scale: number };
   /** See `LoopEvaluation.prepare`. */
   readonly prepare: { readonly names: readonly string[]; readonly local: readonly string[] };
   /** After an interruption, there is no model to download. */

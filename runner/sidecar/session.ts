@@ -3,6 +3,7 @@ import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
+import { normalizedScaleOf, sgdScaleOf } from '../../peer/sync/learning-rate-scale.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
@@ -132,6 +133,14 @@ export class Session {
       case 'stop':
         sidecar.status.stop();
         return {};
+      case 'data':
+        sidecar.status.checkData(request);
+        return {};
+      case 'scale': {
+        const peers = sidecar.activity.peersInReach;
+        const scale = request.sgd === null ? normalizedScaleOf(peers) : sgdScaleOf(request.sgd, 1 / peers);
+        return { scale } satisfies Responses['scale'];
+      }
       case 'end':
         this.#stages.close();
         sidecar.blocked(request.blockedMs ?? 0);

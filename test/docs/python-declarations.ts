@@ -6,6 +6,7 @@ const PACKAGE = new URL('../../python/src/murmuration/', import.meta.url);
 const MODULES = {
   murmuration: {
     '_torch/join.py': ['join'],
+    '_torch/ddp.py': ['join_ddp'],
     '_core/membership.py': ['Membership', 'Summary'],
     '_core/evaluation.py': ['Scores'],
     '_torch/swarm.py': ['Swarm'],

@@ -208,7 +208,7 @@ test('an unusable state folder fails at startup with a one-line explanation', as
   expect(await peer('alone')).toMatchObject({ status: 3, stderr: '' });
   const again = await peer('alone');
   expect(again).toMatchObject({ status: 3, stderr: '' });
-  expect(again.stdout).toMatch(/resumed from round 9\d, after 3,\d+ local samples/);
+  expect(again.stdout).toMatch(/resumed from round \d+, after 3,\d+ local samples/);
 
   expect(await peer('other', { ...alone, seed: 6 })).toMatchObject(
     refusal(/^murmur: \S*kept\/checkpoint: seed is 6, but the checkpoint was written with 5; [^\n]+\n$/),

@@ -1,8 +1,7 @@
+import { sgdScaleOf } from '../../peer/sync/learning-rate-scale.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { Manifest } from '../manifest.ts';
 
-/** In least squares, the noise of SGD grows without bound beyond this multiple of `loss / |gradient|^2`. */
-const STABLE_MULTIPLE = 4;
 /** The averages span about ten steps. */
 const SMOOTHING = 0.1;
 
@@ -26,11 +25,8 @@ export class PolyakLimit {
 
   /** Returns the factor on the learning rate, from `least` to 1. */
   factor(least: number): number {
-    // With batch norm, large steps grow the weights and so shrink the gradient, which hides them from this measure.
-    const most = this.#hasBatchNorm ? Math.sqrt(least) : 1;
-    const squares = this.#squares.value;
-    const stable = squares ? (STABLE_MULTIPLE * this.#loss.value!) / (this.#effectiveRate * squares) : 1;
-    return Math.max(least, Math.min(most, stable));
+    const means = { loss: this.#loss.value ?? 0, squares: this.#squares.value };
+    return sgdScaleOf({ ...means, effectiveRate: this.#effectiveRate, hasBatchNorm: this.#hasBatchNorm }, least);
   }
 
   /** Records the loss of a step, and the dot product of its gradient with the clipped one. */

@@ -17,19 +17,25 @@ from ._core.evaluation import Scores
 from ._core.membership import Summary
 from ._core.scenario_seed import seed_from_environment as _seed_from_environment
 
-__all__ = ["MurmurationError", "Scores", "Summary", "Swarm", "join", "load"]
+__all__ = ["MurmurationError", "Scores", "Summary", "Swarm", "join", "join_ddp", "load"]
 
 _seed_from_environment()
 
 
 if TYPE_CHECKING:
+    from ._torch.ddp import join_ddp
     from ._torch.join import join
     from ._torch.model_file import load
     from ._torch.swarm import Swarm
 
     __version__: str
 else:
-    _MODULES = {"join": "._torch.join", "load": "._torch.model_file", "Swarm": "._torch.swarm"}
+    _MODULES = {
+        "join": "._torch.join",
+        "join_ddp": "._torch.ddp",
+        "load": "._torch.model_file",
+        "Swarm": "._torch.swarm",
+    }
 
     _FRAMEWORKS = ("jax", "keras", "lightning", "mlx", "mlx_lm", "transformers", "ultralytics")
 

@@ -121,3 +121,19 @@ def test_with_accelerate(tmp_path):
     assert 600 <= sum(summary["steps"] for summary in summaries) <= 1000
     assert [faults_in(summary) for summary in summaries] == [[], []]
     assert (tmp_path / "runs/accelerate/model.safetensors").exists()
+
+
+def test_ddp():
+    command = [
+        sys.executable,
+        "-m",
+        "torch.distributed.run",
+        "--standalone",
+        "--local-addr=127.0.0.1",
+        "--nproc-per-node=2",
+        EXAMPLES / "ddp.py",
+    ]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
+    ran = subprocess.run([*command, "--epochs=1"], env=environment, capture_output=True, text=True, check=True)
+    assert float(re.search(r"validation loss (\S+)", ran.stdout)[1]) < 1
+    assert "the replica of rank 0 differs from the shared model" in ran.stderr

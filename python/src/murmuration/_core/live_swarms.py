@@ -16,7 +16,7 @@ _PLACE = ("listen", "join", "relay", "invite", "shard")
 
 
 class _Member(Protocol):
-    peers: int
+    def _before_exit(self) -> None: ...
 
     def _leave(self, reason: str) -> None: ...
 
@@ -54,8 +54,8 @@ def _resources_of(parameters: Iterable[object], options: Mapping[str, Any]) -> f
 def _leave_all() -> None:
     for swarm in list(_live):
         # After an exception, its traceback is the better explanation.
-        if swarm.peers > 1 and not hasattr(sys, "last_value"):
-            warn("the script ended without swarm.finish(), so its model was not made equal to those of the other peers")
+        if not hasattr(sys, "last_value"):
+            swarm._before_exit()
         swarm._leave("the script has ended")
 
 

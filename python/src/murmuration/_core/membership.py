@@ -196,6 +196,11 @@ class Membership:
                 self._cleanup.close()
                 live_swarms.unregister(self)
 
+    def _before_exit(self) -> None:
+        """Runs if the script ends without an error while this peer is still a member."""
+        if self.peers > 1:
+            warn("the script ended without swarm.finish(), so its model was not made equal to those of the other peers")
+
     def _warn(self, code: str, message: str) -> None:
         """Gives a warning that only the client can know about. The summary lists its code."""
         (self._warnings if self._summary is None else self._summary["warnings"]).append(code)

@@ -66,19 +66,19 @@ class Peer:
         self._stream = Stream(
             self.sidecar, self._transfer, self._weights.stages, self._weights.prefetch, opening["isSimulated"]
         )
-        self._transfer.upload("start", self._trainable())
+        self._transfer.upload("start", self.trainable())
         self._transfer.upload("constants", constants)
         joined = self.sidecar.request("join")
         if joined["hasNewConstants"]:
             self._transfer.download("constants", constants)
-        self._transfer.download("weights", self._trainable())
+        self._transfer.download("weights", self.trainable())
         if joined["next"]["partition"] is not None:
             self._stream.reserve(joined["next"]["partition"])
         return {**joined, "order": self._order, "isSimulated": opening["isSimulated"]}
 
     def sync(self, steps: int, optimizer: str, step_size: float | None) -> dict[str, Any]:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
-        weights = self._trainable()
+        weights = self.trainable()
         self.stream.drain()
         gradient = self.first_gradient()()
         self._transfer.upload_gradients(self._weights.gradient_rows(0, None))
@@ -137,7 +137,7 @@ class Peer:
         ending = {"steps": steps, "blockedMs": 1000 * blocked_seconds, "best": candidate}
         ended = self.sidecar.request("end", **ending, tensors=tensors, changed=changed)
         offered = ended["buffers"]
-        self._transfer.upload("weights", self._trainable(), stepSize=step_size)
+        self._transfer.upload("weights", self.trainable(), stepSize=step_size)
         if ended["best"]:
             self.download("best", ended["best"])
         elif best is not None and best.load is not None:
@@ -146,11 +146,15 @@ class Peer:
         result = self.sidecar.request("finish", timeout=timeout)
         if result["hasShared"]:
             Peer._finished_runs += 1
-            self._transfer.download("shared", self._trainable())
+            self._transfer.download("shared", self.trainable())
         self._transfer.download("buffers", weights.region(result["buffers"]))
         return {**result, "buffers": sorted({*offered, *ended["best"], *result["buffers"]})}
 
-    def _trainable(self) -> Region:
+    def read_shared(self, into: Region) -> None:
+        self.stream.wait_until_idle()
+        self._transfer.download("shared", into)
+
+    def trainable(self) -> Region:
         return self._weights.region(self._order)
 
     def _test_updates(self, probe: LossProbe) -> None:
@@ -159,6 +163,6 @@ class Peer:
         while response["next"] is not None:
             if response["next"]["draws"]:
                 probe.draw(response["batches"])
-            self._transfer.download("probe", self._trainable())
+            self._transfer.download("probe", self.trainable())
             response = self.sidecar.request("probe", losses=probe.losses())
-        self._transfer.download("current", self._trainable())
+        self._transfer.download("current", self.trainable())

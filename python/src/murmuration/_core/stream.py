@@ -57,7 +57,7 @@ class Stream:
     """Runs the syncs that the sidecar plans, as background jobs. Each job has a stage: a buffer that the sidecar maps.
 
     Normally the loop itself collects the received updates, just before it adds them to the weights. The background
-    thread collects them in advance if there are two stages, as on a GPU, or if the sync of a large partition began late.
+    thread collects them in advance if there are two stages, as on a GPU, or if a large partition's sync began late.
     """
 
     def __init__(

@@ -27,29 +27,57 @@ class _Call(NamedTuple):
 
 
 class Group:
-    """The processes that share one peer. Rank 0 talks to the swarm. Without a process group, this process is alone."""
+    """The processes that share one peer. The first talks to the swarm. Without a process group, this one is alone."""
 
     def __init__(self) -> None:
-        self.is_distributed = dist.is_available() and dist.is_initialized() and dist.get_world_size() > 1
-        self.rank = dist.get_rank() if self.is_distributed else 0
-        self.size = dist.get_world_size() if self.is_distributed else 1
-        self.is_leader = self.rank == 0
+        is_initialized = dist.is_available() and dist.is_initialized()
+        self._use(range(dist.get_world_size()) if is_initialized else range(1), None, None)
         self._announced: list[Callable[..., object]] = []
+
+    @classmethod
+    def among(cls, sites: Sequence[Sequence[int]]) -> Group:
+        """Divides the ranks into sites, and returns that of this rank. All ranks call this."""
+        group = cls()
+        for ranks in sites:
+            on_device = dist.new_group(list(ranks)) if len(ranks) > 1 else None
+            is_gloo = on_device is None or "gloo" in dist.get_backend()
+            on_host = on_device if is_gloo else dist.new_group(list(ranks), backend="gloo")
+            if dist.get_rank() in ranks:
+                group._use(ranks, on_device, on_host)
+        return group
+
+    def _use(self, ranks: Sequence[int], on_device: Any, on_host: Any) -> None:
+        self.size = len(ranks)
+        self.is_distributed = self.size > 1
+        self.rank = ranks.index(dist.get_rank()) if self.is_distributed else 0
+        self.is_leader = self.rank == 0
+        self.process_group = on_device
+        """None stands for the default group."""
+        self._ranks = ranks
+        self._on_host = on_host
+
+    @property
+    def _host_group(self) -> Any:
+        return self._on_host or host_group(dist.group.WORLD)
+
+    def _group_for(self, values: Tensor) -> Any:
+        """A site of GPUs may keep its weights on the host."""
+        return self._host_group if values.is_cpu else self.process_group
 
     def lead(self, action: Callable[[], T]) -> T:
         """Runs `action` on rank 0, and gives every rank its result, which must not be None, or its error."""
         if not self.is_distributed:
             return action()
-        group = _host_group(dist.group.WORLD)
+        group = self._host_group
         outcome: list[Any] = [None]
         if self.is_leader:
             try:
                 outcome[0] = action()
             except MurmurationError as error:
                 outcome[0] = error
-            dist.broadcast_object_list(outcome, src=0, group=group)
+            dist.broadcast_object_list(outcome, src=self._ranks[0], group=group)
         while outcome[0] is None:
-            dist.broadcast_object_list(outcome, src=0, group=group)
+            dist.broadcast_object_list(outcome, src=self._ranks[0], group=group)
             if isinstance(call := outcome[0], _Call):
                 outcome[0] = None
                 self._announced[call.function](*call.arguments)
@@ -61,7 +89,7 @@ class Group:
     def keep_waiting(self) -> None:
         """Call periodically during a long `action`. It completes the other ranks' collective before that times out."""
         if self.is_distributed:
-            dist.broadcast_object_list([None], src=0, group=_host_group(dist.group.WORLD))
+            dist.broadcast_object_list([None], src=self._ranks[0], group=self._host_group)
 
     def announced(self, function: Callable[..., T]) -> Callable[..., T]:
         """Wraps a collective, so that rank 0 can call it within `lead`. The others get its positional arguments."""
@@ -70,7 +98,7 @@ class Group:
 
         def call(*arguments: object, **own: object) -> T:
             if self.is_distributed:
-                dist.broadcast_object_list([_Call(index, arguments)], src=0, group=_host_group(dist.group.WORLD))
+                dist.broadcast_object_list([_Call(index, arguments)], src=self._ranks[0], group=self._host_group)
             return function(*arguments, **own)
 
         return call
@@ -78,19 +106,19 @@ class Group:
     def all_gather(self, value: T) -> list[T]:
         values = [value] * self.size
         if self.is_distributed:
-            dist.all_gather_object(values, value, group=_host_group(dist.group.WORLD))
+            dist.all_gather_object(values, value, group=self._host_group)
         return values
 
     def share(self, values: Tensor) -> None:
         """Gives every rank a contiguous tensor of rank 0."""
         if self.is_distributed:
-            dist.broadcast(values, src=0, group=_group_for(values))
+            dist.broadcast(values, src=self._ranks[0], group=self._group_for(values))
 
     def send(self, values: Tensor, rank: int) -> None:
-        dist.send(values, rank, group=_group_for(values))
+        dist.send(values, self._ranks[rank], group=self._group_for(values))
 
     def receive(self, values: Tensor, rank: int) -> None:
-        dist.recv(values, rank, group=_group_for(values))
+        dist.recv(values, self._ranks[rank], group=self._group_for(values))
 
     def broadcast(self, tensors: Sequence[ModelTensor]) -> None:
         """Gives every rank the tensors of rank 0."""
@@ -100,19 +128,22 @@ class Group:
             each.data.copy_(values)
 
 
-def _group_for(values: Tensor) -> Any:
-    """A site of GPUs may keep its weights on the host."""
-    return _host_group(dist.group.WORLD) if values.is_cpu else None
-
-
 @functools.lru_cache(maxsize=1)
-def _host_group(world: Any) -> Any:
+def host_group(world: Any) -> Any:
     """Returns a group for objects. NCCL would send them through the current GPU, and wait for its queue."""
     if "gloo" in dist.get_backend():
         return world
     if sys.platform == "linux":
         _require_reachable_hosts()
     return dist.new_group(backend="gloo")
+
+
+def machine_id() -> str:
+    """Identifies this machine. Containers with separate networks count as separate machines."""
+    try:
+        return Path("/proc/sys/kernel/random/boot_id").read_text() + os.readlink("/proc/self/ns/net")
+    except OSError:
+        return socket.gethostname()
 
 
 def _require_reachable_hosts() -> None:
@@ -122,12 +153,8 @@ def _require_reachable_hosts() -> None:
     except OSError:
         is_loopback = True
     is_hidden = is_loopback and not os.environ.get("GLOO_SOCKET_IFNAME")
-    try:
-        machine = Path("/proc/sys/kernel/random/boot_id").read_text() + os.readlink("/proc/self/ns/net")
-    except OSError:
-        machine = socket.gethostname()
     store = dist.distributed_c10d._get_default_store()
-    store.set(f"murmuration/host/{dist.get_rank()}", f"{is_hidden:d}{machine}")
+    store.set(f"murmuration/host/{dist.get_rank()}", f"{is_hidden:d}{machine_id()}")
     hosts = [store.get(f"murmuration/host/{rank}").decode() for rank in range(dist.get_world_size())]
     if len({each[1:] for each in hosts}) > 1 and any(each[0] == "1" for each in hosts):
         problem = "a host name of this process group resolves to loopback, so its ranks cannot connect with Gloo"

@@ -1,25 +1,27 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Literal
 
 import torch
 from torch import nn
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import LRScheduler
-from torch.utils.data import DataLoader
 
 from .._core.arguments import checked, options_of
+from .._core.logging import info
 from .._core.loss_probe import LossProbe, Untrusted
 from .._core.seeds import own_seed
+from .._core.shared_folder import warn_if_shared
 from . import zero
 from .averages import MovingAverage
 from .group import Group
 from .model import evaluating, is_optimizer
 from .sampler import length_of, seed_host_generators
-from .schedulers import follow, warn_if_sized_for
-from .split import split_loader
+from .schedule_check import ScheduleCheck
+from .schedulers import follow
+from .split import inner_loader, split_loader
 from .swarm import Swarm
 
 Addresses = str | Sequence[str]
@@ -40,7 +42,7 @@ def join(
     step: int | None = None,
     max_steps: int | None = None,
     batch_size: int | None = None,
-    loader: DataLoader[Any] | None = None,
+    loader: Iterable[Any] | None = None,
     seed: int | None = None,
     scheduler: LRScheduler | Sequence[LRScheduler] | None = None,
     ema: Any = None,
@@ -68,8 +70,8 @@ def join(
     From then on, `optimizer.step()` also exchanges updates with the swarm. If `name`, `peers`, `shard`, `budget`,
     `metrics`, an address or a file is omitted, it comes from the variable `MURMUR_<ARGUMENT>`, which `murmur exec`
     sets, or else from the ranks of torchrun, Slurm or MPI. Inside a `torch.distributed` group, every rank must call
-    this function, and the group is one peer. An earlier peer of this process with the same model, address or state
-    folder leaves first.
+    this function, and the group is one peer; `join_ddp` makes it several. An earlier peer of this process with the
+    same model, address or state folder leaves first.
 
     Args:
         model: The model, or a DeepSpeed engine. Move it to its device, shard it and freeze layers first.
@@ -87,7 +89,7 @@ def join(
             until `Swarm.done`, and all peers end together.
         batch_size: The samples in one optimizer step, over all accumulated batches and ranks. If peers differ in it,
             pass it on all of them, so that every sample counts alike.
-        loader: A data loader to split in place, as `Swarm.split` would.
+        loader: A data loader to split in place, as `Swarm.split` would, or a wrapper around one, such as a prefetcher.
         seed: Reseeds PyTorch, NumPy and `random` differently on each peer, for a loop that draws its batches at random.
         scheduler: A scheduler that steps once per optimizer step, or several. With `max_steps`, it follows
             `Swarm.progress`. Otherwise it is advanced to the swarm if this peer joins late.
@@ -149,29 +151,45 @@ def join(
     )
     if not isinstance(model, nn.Module):
         raise TypeError(f"model must be a torch.nn.Module, but got {type(model).__name__}")
-    if loader is not None and not isinstance(loader, DataLoader):
-        raise TypeError(f"loader must be a DataLoader, but got {type(loader).__name__}; use swarm.split for other data")
+    if loader is not None and inner_loader(loader) is None:
+        hint = "pass the DataLoader that it wraps, before iterating over it, or use swarm.split for a dataset"
+        raise TypeError(f"loader must be a DataLoader, but got {type(loader).__name__}; {hint}")
+    loader = inner_loader(loader)
     seed = None if seed is None else checked("seed", seed)
-    optimizers = list(optimizer) if isinstance(optimizer, Sequence) else [] if optimizer is None else [optimizer]
     probe = None if untrusted is None else LossProbe(untrusted, lambda: evaluating(model))
     average = None if ema is None else MovingAverage(ema, model)
     options["untrusted"] = probe is not None
     partitioned = zero.optimizer_of(model)
-    optimizers = [_unwrap(each) for each in optimizers] if partitioned is None else [partitioned]
-    swarm = Swarm(model, optimizers, options, bool(broadcast_buffers), probe, average)
+    optimizers = optimizers_of(optimizer) if partitioned is None else [partitioned]
+    group = Group()
+    is_ddp_job = group.is_distributed and group.is_leader and isinstance(model, nn.parallel.DistributedDataParallel)
+    one_peer = f"the {group.size} ranks of this process group are one peer, and all-reduce their gradients as usual"
+    hint = "to train without the all-reduce, call murmuration.join_ddp(model, optimizer) instead of join"
+    if is_ddp_job:
+        info(f"{one_peer}; {hint}")
+    swarm = Swarm(model, optimizers, options, bool(broadcast_buffers), probe, average, group)
+    if is_ddp_job and swarm.peers == 1:
+        swarm._warn("GROUP_ALONE", f"this process group is the only peer, so nothing is exchanged; {hint}")
+    if swarm.peers > 1 and group.is_leader:
+        warn_if_shared(swarm._cleanup, swarm._warn)
     schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
     for each in schedulers:
         follow(swarm._schedule, each)
     if loader is not None:
         batches = length_of(loader)
         split_loader(loader, swarm.shard, swarm.peers, seed or 0)
-        for each in schedulers:
-            warn_if_sized_for(each, batches, length_of(loader))
+        swarm._check_data(loader)
+        if 0 < length_of(loader) < batches and max_steps is None:
+            swarm._schedule_check = ScheduleCheck(schedulers, batches, length_of(loader), swarm._warn)
     if seed is not None:
-        seed = own_seed(seed, swarm.shard, Group().rank, swarm.steps)
+        seed = own_seed(seed, swarm.shard, group.rank, swarm.steps)
         seed_host_generators(seed)
         torch.manual_seed(seed)
     return swarm
+
+
+def optimizers_of(given: Optimizer | Sequence[Optimizer] | None) -> list[Optimizer]:
+    return [_unwrap(each) for each in (given if isinstance(given, Sequence) else [] if given is None else [given])]
 
 
 def _unwrap(optimizer: Optimizer) -> Optimizer:

@@ -125,12 +125,12 @@ def is_builtin(sampler: object) -> bool:
 
 def _with_global_seed(sampler: Any, seed: int) -> Iterator[Any]:
     """Runs a sampler that may draw from the global generators on a state of its own."""
-    with _forked_generators():
+    with forked_generators():
         seed_host_generators(seed)
         iterator = iter(sampler)
         states = _generator_states()
     while True:
-        with _forked_generators():
+        with forked_generators():
             _set_generator_states(states)
             block = list(itertools.islice(iterator, BLOCK_INDICES))
             states = _generator_states()
@@ -146,7 +146,7 @@ def seed_host_generators(seed: int) -> None:
 
 
 @contextlib.contextmanager
-def _forked_generators() -> Iterator[None]:
+def forked_generators() -> Iterator[None]:
     states = _generator_states()
     try:
         yield

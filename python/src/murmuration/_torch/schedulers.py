@@ -8,13 +8,12 @@ from typing import Any
 
 from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
-from .._core.logging import warn
 from .._core.schedule import Schedule
 
 
 def follow(schedule: Schedule, scheduler: object, steps_per_interval: float = 1) -> None:
     """Advances a scheduler to the swarm. One that follows a metric instead is left alone."""
-    if (counting := _counting(scheduler)) is not None:
+    if (counting := counting_scheduler(scheduler)) is not None:
         schedule.add(_Follower(counting, steps_per_interval))
 
 
@@ -48,7 +47,7 @@ class _Follower:
         self._scheduler.__class__ = self._class
 
 
-def _counting(scheduler: object) -> Any:
+def counting_scheduler(scheduler: object) -> Any:
     """Returns the scheduler that counts steps, or None for one that follows a metric or is not PyTorch's."""
     # Accelerate wraps a scheduler in a class that steps only after its optimizer has.
     inner = getattr(scheduler, "scheduler", scheduler)
@@ -57,24 +56,13 @@ def _counting(scheduler: object) -> Any:
 
 def is_counting(scheduler: object) -> bool:
     """Returns whether a scheduler counts steps, so that its state records the swarm's progress."""
-    return _counting(scheduler) is not None
+    return counting_scheduler(scheduler) is not None
 
 
 def count_of(scheduler: Any, default: int = 0) -> int:
     """Returns the number of steps that a scheduler has taken, or `default` if it does not count them."""
-    if (scheduler := _counting(scheduler)) is None:
+    if (scheduler := counting_scheduler(scheduler)) is None:
         return default
     # ChainedScheduler leaves the counting to its parts.
     counter = scheduler if hasattr(scheduler, "last_epoch") else scheduler._schedulers[0]
     return int(counter.last_epoch)
-
-
-def warn_if_sized_for(scheduler: object, whole_epoch: int, own_epoch: int) -> None:
-    """Warns if a schedule lasts a number of epochs of the unsplit loader, because it would then never reach its end."""
-    scheduler = getattr(scheduler, "scheduler", scheduler)
-    total = getattr(scheduler, "total_steps", None) or getattr(scheduler, "T_max", None)
-    if isinstance(total, int) and own_epoch < whole_epoch and total % whole_epoch == 0:
-        warn(
-            f"the scheduler plans {total} steps, but an epoch now has {own_epoch} batches instead of {whole_epoch}; "
-            "if its length comes from len(loader), create it after join"
-        )

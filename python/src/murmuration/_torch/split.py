@@ -25,6 +25,7 @@ from .sampler import CyclingShardSampler, ShardSampler, is_builtin
 
 # Far more than any loader has. Each worker takes one counter.
 MAX_WORKERS = 1024
+MAX_WRAPPERS = 3
 
 
 def split(data: Any, shard: int, peers: int, seed: int) -> Any:
@@ -35,6 +36,10 @@ def split(data: Any, shard: int, peers: int, seed: int) -> Any:
             vars(loader)["base_dataloader"] = copy.copy(_base_of(loader))
         split_loader(loader, shard, peers, seed)
         return loader
+    if (name := _loader_attribute(data)) is not None:
+        wrapper = copy.copy(data)
+        vars(wrapper)[name] = split(vars(data)[name], shard, peers, seed)
+        return wrapper
     if isinstance(data, (str, bytes, Mapping)) or not (isinstance(data, Iterable) or hasattr(data, "__getitem__")):
         raise TypeError(f"data must be a DataLoader, a dataset or an iterable, but got {type(data).__name__}")
     if isinstance(data, Sized) and hasattr(data, "__getitem__") and not isinstance(data, IterableDataset):
@@ -42,6 +47,25 @@ def split(data: Any, shard: int, peers: int, seed: int) -> Any:
     if isinstance(data, Iterator) and not isinstance(data, IterableDataset):
         return itertools.islice(data, shard, None, peers)
     return _share_of_stream(data, shard, peers)
+
+
+def inner_loader(data: Any) -> DataLoader[Any] | None:
+    """Returns a `DataLoader`, or the one inside a wrapper such as a prefetcher. Returns None for any other data."""
+    while (name := _loader_attribute(data)) is not None:
+        data = vars(data)[name]
+    return data if isinstance(data, DataLoader) else None
+
+
+def _loader_attribute(data: Any, depth: int = MAX_WRAPPERS) -> str | None:
+    """Returns the attribute with the only loader of a wrapper that has not started iterating."""
+    if depth == 0 or isinstance(data, (DataLoader, Dataset)) or not isinstance(data, Iterable):
+        return None
+    attributes = getattr(data, "__dict__", {})
+    names = [
+        key for key, each in attributes.items() if isinstance(each, DataLoader) or _loader_attribute(each, depth - 1)
+    ]
+    has_started = any(isinstance(each, Iterator) for each in attributes.values())
+    return names[0] if len(names) == 1 and not has_started else None
 
 
 def split_loader(loader: Any, shard: int, peers: int, seed: int) -> None:

@@ -12,14 +12,17 @@ from torch.utils.data import DataLoader
 
 from .._core.errors import MurmurationError
 from .._core.loss_probe import LossProbe
-from .._core.membership import Membership
+from .._core.membership import Membership, Summary
+from .._core.peer import BestModel
 from .._core.share import Splitter
 from . import departures, model_file
 from .averages import MovingAverage
+from .data_sketch import sketch_of
 from .gradient_hook import GradientHook
 from .group import Group
 from .private_noise import PrivateNoise, shared_noise_error
 from .replicas import require_replicas
+from .schedule_check import ScheduleCheck
 from .split import split
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
@@ -46,14 +49,16 @@ class Swarm(Membership):
         broadcast_buffers: bool,
         probe: LossProbe | None,
         average: MovingAverage | None,
+        group: Group,
     ) -> None:
         self._module = model
         self._gradients: GradientHook | None = None
+        self._schedule_check: ScheduleCheck | None = None
+        self._has_checked_data = False
         self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
         if probe is not None and self._model.is_sharded:
             problem = "needs a rank that can run the whole model, so it does not work with a sharded one"
             raise MurmurationError("CONFIG_INVALID", f"untrusted: {problem}; use DistributedDataParallel instead")
-        group = Group()
         require_replicas(model, self._model.tensors.values(), group)
         self._weights = TorchWeights(self._model, group, optimizers, lambda: self._counter.take_kind())
         self._noise = PrivateNoise(optimizers)
@@ -87,7 +92,9 @@ class Swarm(Membership):
             *more: Arrays of the same length. `x, y = swarm.split(x, y)` returns one fixed share of each, in its type.
             seed: The seed of the shuffle, which must be the same on all peers.
         """
-        return self._splitter.split(data, more, seed)
+        share = self._splitter.split(data, more, seed)
+        self._check_data(data)
+        return share
 
     def step(self) -> None:
         """Counts a step of a loop that changes the weights without `optimizer.step()`, such as a CUDA graph's replay.
@@ -108,7 +115,23 @@ class Swarm(Membership):
         model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
         self._after_saving(path)
 
+    def _check_data(self, data: Any) -> None:
+        """Lets the peers compare the first data that they split."""
+        if self._has_checked_data or self.peers == 1 or self._syncs.peer is None or self._ended.is_set():
+            return
+        self._has_checked_data = True
+        if (sketch := sketch_of(data)) is not None:
+            with self._requesting():
+                self._syncs.peer.stream.post("data", **sketch)
+
+    def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
+        if self._summary is None and self._schedule_check is not None:
+            self._schedule_check.at_end()
+        return super()._finish(timeout, best)
+
     def _after_optimizer(self, optimizer: Optimizer) -> None:
+        if self._schedule_check is not None:
+            self._schedule_check.after_step(optimizer)
         if optimizer not in self._weights.copies.optimizers:
             with self._requesting():
                 self._require_scorable(optimizer)

@@ -1,0 +1,149 @@
+"""`join_ddp`, which replaces the all-reduce of a DDP job."""
+
+import contextlib
+import logging.handlers
+import os
+
+import pytest
+import torch
+import torch.distributed as dist
+from torch import nn
+from torch.distributed.algorithms.ddp_comm_hooks import default_hooks
+from torch.nn.parallel import DistributedDataParallel
+
+import murmuration
+from murmuration import MurmurationError
+from murmuration._core import live_swarms
+from murmuration._torch import ddp
+from support import assert_agree, in_process, loss_of, mlp, sgd, train, whole_and_streamed
+
+
+def run_rank(send, rank, size, store, function, *arguments):
+    dist.init_process_group("gloo", init_method=store.as_uri(), rank=rank, world_size=size)
+    send(function(rank, *arguments))
+
+
+@pytest.fixture
+def in_group(tmp_path):
+    def run(size, function, *arguments):
+        with contextlib.ExitStack() as stack:
+            store = tmp_path / "store"
+            ranks = [
+                stack.enter_context(in_process(run_rank, k, size, store, function, *arguments)) for k in range(size)
+            ]
+            return [receive() for _, receive in ranks]
+
+    return run
+
+
+def weights_of(model):
+    return [each.tolist() for each in model.parameters()]
+
+
+def train_and_finish(rank, ranks_per_machine):
+    if ranks_per_machine > 1:
+        ddp.machine_id = lambda: str(rank // ranks_per_machine)
+        os.environ["MASTER_ADDR"] = "127.0.0.1"
+    model = DistributedDataParallel(mlp(seed=rank))
+    optimizer = sgd(model, lr=0.01)
+    before = loss_of(model.module, 0).item()
+    swarm = murmuration.join_ddp(model, optimizer)
+    train(model, optimizer, 40, shard=rank)
+    ranks = torch.ones(())
+    dist.all_reduce(ranks)
+    replica, summary = weights_of(model), swarm.finish()
+    assert loss_of(model.module, 0) < before / 2
+    return (swarm.shard, swarm.peers, swarm.is_main, int(ranks)), replica, summary, weights_of(model)
+
+
+@whole_and_streamed
+def test_each_rank_of_one_machine_is_a_peer(in_group):
+    places, replicas, summaries, finals = zip(*in_group(2, train_and_finish, 1), strict=True)
+    assert places == ((0, 2, True, 2), (1, 2, False, 2))
+    assert replicas[0] != replicas[1]
+    assert finals[0] == finals[1]
+    assert_agree(summaries)
+    assert all(each["bytes_sent"] > 0 for each in summaries)
+
+
+@pytest.mark.usefixtures("pinned_plan")
+def test_the_ranks_of_a_machine_are_one_peer(in_group):
+    places, replicas, summaries, finals = zip(*in_group(4, train_and_finish, 2), strict=True)
+    assert places == ((0, 2, True, 4), (0, 2, False, 4), (1, 2, False, 4), (1, 2, False, 4))
+    assert replicas[0] == replicas[1] != replicas[2] == replicas[3]
+    assert all(each == finals[0] for each in finals)
+    assert_agree(summaries)
+
+
+def rate_factor(rank, create_optimizer, rate, has_batch_norm, loss_scale):
+    model = DistributedDataParallel(nn.Sequential(*mlp(), *([nn.BatchNorm1d(1)] if has_batch_norm else [])))
+    optimizer = create_optimizer(model.parameters(), lr=rate)
+    swarm = murmuration.join_ddp(model, optimizer)
+    used = []
+    optimizer.register_step_pre_hook(lambda *_: used.append(optimizer.param_groups[0]["lr"]))
+    (loss_scale * loss_of(model, rank)).backward()
+    for each in model.parameters():
+        each.grad /= loss_scale
+    optimizer.step()
+    swarm.leave()
+    assert optimizer.param_groups[0]["lr"] == rate
+    return used[0] / rate
+
+
+def rate_factors(rank):
+    adam, plain = torch.optim.AdamW, torch.optim.SGD
+    cases = [(adam, 0.01, False, 1), (plain, 0.01, False, 1), (plain, 0.01, True, 1), (plain, 5, False, 1024)]
+    return [rate_factor(rank, *each) for each in cases]
+
+
+def test_the_learning_rate_is_that_of_the_combined_batch(in_group):
+    assert in_group(2, rate_factors)[0] == pytest.approx([2**0.25, 1, 2**-0.5, 0.5])
+
+
+def end_without_finish(rank):
+    model = DistributedDataParallel(mlp())
+    optimizer = sgd(model)
+    murmuration.join_ddp(model, optimizer)
+    train(model, optimizer, 20, shard=rank)
+    dist.barrier()
+    dist.destroy_process_group()
+    records = logging.handlers.BufferingHandler(100)
+    logging.getLogger("murmuration").addHandler(records)
+    live_swarms._leave_all()
+    return [(each.levelname, each.getMessage()) for each in records.buffer]
+
+
+def test_without_finish_rank_0_reports_its_distance_from_the_shared_model(in_group):
+    first, second = in_group(2, end_without_finish)
+    assert sum("the replica of rank 0 differs from the shared model by" in text for _, text in first) == 1
+    assert not any("replica of rank 0" in text for _, text in second)
+    assert "WARNING" not in dict(first + second)
+
+
+def refusals(_):
+    def message_of(model):
+        with pytest.raises(MurmurationError) as raised:
+            murmuration.join_ddp(model, sgd(model))
+        return str(raised.value)
+
+    hooked, synced = DistributedDataParallel(mlp()), DistributedDataParallel(mlp())
+    hooked.register_comm_hook(None, default_hooks.fp16_compress_hook)
+    # DDP refuses to wrap this layer on a CPU.
+    synced.module.append(nn.SyncBatchNorm(1))
+    messages = [message_of(each) for each in (mlp(), hooked, synced)]
+    os.environ["MURMUR_SIMULATOR"] = "1"
+    return [*messages, message_of(synced)]
+
+
+def test_what_cannot_work_is_refused_with_the_fix(in_group):
+    fixes = ["wrap it first", "remove that hook", "use plain batch norm", "start the script with torchrun"]
+    for message, fix in zip(in_group(2, refusals)[0], fixes, strict=True):
+        assert fix in message
+
+
+def join_alone(_):
+    return murmuration.join(DistributedDataParallel(mlp())).finish()["warnings"]
+
+
+def test_a_lone_group_that_calls_join_is_warned(in_group):
+    assert "GROUP_ALONE" in in_group(2, join_alone)[0]

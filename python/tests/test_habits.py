@@ -1,0 +1,163 @@
+"""Habits of training scripts that are harmless on one machine, but not in a swarm."""
+
+import os
+import subprocess
+import sys
+
+import numpy as np
+import pytest
+import torch
+from torch.optim.lr_scheduler import ExponentialLR, LambdaLR, MultiStepLR
+from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
+
+import murmuration
+from murmuration._torch.data_sketch import sketch_of
+from murmuration._torch.schedule_check import ScheduleCheck
+from murmuration._torch.split import split
+from support import ROOT, TIMEOUT, finish_all, in_threads, mlp, places, sgd, train
+
+POINTS = torch.randn(64, 8, generator=torch.Generator().manual_seed(0))
+LABELS = torch.arange(64) % 10
+DATA = TensorDataset(POINTS, LABELS)
+
+
+class Augmented(Dataset):
+    def __init__(self, shard):
+        self.random, self.offset = np.random.default_rng(shard), 1e-4 * shard
+
+    def __len__(self):
+        return len(POINTS)
+
+    def __getitem__(self, index):
+        noisy = POINTS[index] * self.random.choice([1, -1])
+        return {"noisy": noisy, "resized": POINTS[index] + self.offset, "path": f"/{self.offset}/{index}"}
+
+
+@pytest.mark.parametrize(
+    ("loader_of", "difference"),
+    [
+        (lambda shard: DataLoader(TensorDataset(POINTS, (LABELS + shard) % 10)), "is in the labels;"),
+        (lambda shard: DataLoader(Subset(DATA, range(shard, shard + 40))), "the indices of its subset"),
+        (lambda shard: DataLoader(DATA, sampler=SubsetRandomSampler(range(shard, shard + 40))), "the indices"),
+        (lambda shard: DataLoader(Subset(DATA, range(40 + shard))), "samples, and this peer has"),
+        (lambda shard: DataLoader(Augmented(shard)), None),
+    ],
+    ids=["labels", "subset", "sampler", "length", "augmentation"],
+)
+def test_peers_compare_the_data_that_they_split(loader_of, difference, caplog, monkeypatch):
+    # The sketch seeds the global generators, which these peers share.
+    sketches = {}
+    monkeypatch.setattr("murmuration._torch.swarm.sketch_of", lambda data: sketches[id(data)])
+    loaders = [split(loader_of(shard), shard, 2, 0) for shard in range(2)]
+    sketches.update({id(each): sketch_of(each) for each in loaders})
+    swarms = in_threads(lambda loader, place: murmuration.join(mlp(), loader=loader, **place), loaders, places(2))
+    for summary in finish_all(swarms):
+        assert ("SPLIT_DATA_DIFFERS" in summary["warnings"]) == (difference is not None)
+    assert (difference or "") in caplog.text
+
+
+class OpensLazily(Dataset):
+    is_open = False
+
+    def __len__(self):
+        return 8
+
+    def __getitem__(self, index):
+        self.is_open = True
+        return index
+
+
+def test_the_sketch_reads_in_a_worker_if_the_loader_does_and_draws_no_random_numbers():
+    dataset, state = OpensLazily(), torch.get_rng_state()
+    assert sketch_of(DataLoader(dataset, num_workers=1))["fields"] != [None]
+    assert not dataset.is_open
+    assert torch.equal(torch.get_rng_state(), state)
+
+
+def warnings_of(create_scheduler, is_passed=True, per_epoch=False):
+    """Trains for four epochs of 25 batches, which had 50 before the split."""
+    optimizer, warned = sgd(mlp()), []
+    scheduler = create_scheduler(optimizer)
+    check = ScheduleCheck([scheduler] if is_passed else [], 50, 25, lambda _, message: warned.append(message))
+    for step in range(100):
+        optimizer.step()
+        check.after_step(optimizer)
+        if not per_epoch or step % 25 == 24:
+            scheduler.step()
+    check.at_end()
+    return "".join(warned)
+
+
+def linear(steps):
+    return lambda optimizer: LambdaLR(optimizer, lambda step: max(0, 1 - step / steps))
+
+
+def test_a_schedule_that_was_sized_before_the_split_is_reported():
+    assert "plans 200 steps" in warnings_of(linear(200))
+    assert "at 50% of the peak" in warnings_of(linear(199))
+    assert "of the peak" in warnings_of(linear(200), is_passed=False)
+    assert "at 100% of the peak" in warnings_of(lambda optimizer: MultiStepLR(optimizer, [120, 160]))
+
+
+def test_a_schedule_that_reaches_its_end_or_has_none_is_not_reported():
+    assert warnings_of(linear(100), is_passed=False) == ""
+    assert warnings_of(linear(4), per_epoch=True) == warnings_of(linear(4), is_passed=False, per_epoch=True) == ""
+    assert warnings_of(lambda optimizer: ExponentialLR(optimizer, 0.999)) == ""
+    assert warnings_of(lambda optimizer: LambdaLR(optimizer, lambda step: (step + 1) ** -0.5)) == ""
+
+
+def test_finish_lists_an_unfinished_schedule():
+    def peer(place):
+        model, loader = mlp(), DataLoader(DATA, 4)
+        optimizer = sgd(model)
+        scheduler = linear(17)(optimizer)
+        swarm = murmuration.join(model, optimizer, loader=loader, **place)
+        for _ in loader:
+            train(model, optimizer, 1)
+            scheduler.step()
+        return swarm
+
+    assert all("SCHEDULE_UNFINISHED" in each["warnings"] for each in finish_all(in_threads(peer, places(2))))
+
+
+class Prefetcher:
+    def __init__(self, loader):
+        self.loader, self.dataset = loader, loader.dataset
+
+    def __iter__(self):
+        yield from self.loader
+
+
+def test_a_wrapped_loader_is_split():
+    def peer(place):
+        wrapped = Prefetcher(Prefetcher(DataLoader(range(20), shuffle=True)))
+        return murmuration.join(mlp(), loader=wrapped, **place), [int(each) for each in wrapped]
+
+    swarms, shares = zip(*in_threads(peer, places(2)), strict=True)
+    assert sorted(shares[0] + shares[1]) == list(range(20))
+    whole = Prefetcher(DataLoader(range(20)))
+    share = swarms[0].split(whole)
+    assert (len(list(share)), len(list(whole)), share.dataset) == (10, 20, range(20))
+    finish_all(swarms)
+
+
+SAVING_SCRIPT = """
+import torch, murmuration
+swarm = murmuration.join(torch.nn.Linear(4, 4))
+print("hash", hash("label"), flush=True)
+swarm.finish()
+torch.save({}, "last.pt")
+"""
+
+
+def test_copies_share_their_hash_seed_and_are_warned_before_they_save_to_one_folder(tmp_path):
+    (tmp_path / "train.py").write_text(SAVING_SCRIPT)
+    command = [sys.executable, "-m", "murmuration", "exec", "--peers", "2", "--", sys.executable, "train.py"]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
+    ran = subprocess.run(
+        command, cwd=tmp_path, env=environment, timeout=TIMEOUT, capture_output=True, text=True, check=True
+    )
+    first, second = (line.split()[-1] for line in ran.stdout.splitlines() if " hash " in line)
+    assert first == second
+    assert (ran.stdout + ran.stderr).count("both may save to the same files") == 1
+    assert not list(tmp_path.glob(".murmuration*"))
