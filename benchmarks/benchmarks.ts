@@ -1,4 +1,5 @@
 import type { Benchmark } from './benchmark.ts';
+import { ddpHosts } from './ddp-hosts.ts';
 import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
@@ -23,6 +24,7 @@ export const benchmarks: readonly Benchmark[] = [
   swarmSize,
   suite,
   rivals,
+  ddpHosts,
   gpu,
   sidecarSpeed,
   homes,

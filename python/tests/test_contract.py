@@ -90,7 +90,7 @@ def test_the_fast_peer_does_more_of_the_work_and_both_reach_the_end_of_the_sched
     assert fast["steps"] > STEPS > slow["steps"]
     for peer in runs["shared"]:
         assert peer["progress"] == STEPS
-        assert peer["learning_rate"] == pytest.approx(task.LEARNING_RATE / 2, rel=0.6 if runs["is_detector"] else 0.05)
+        assert peer["learning_rate"] == pytest.approx(task.LEARNING_RATE / 2, rel=0.3 if runs["is_detector"] else 0.05)
 
 
 def test_a_bad_step_is_discarded(runs):

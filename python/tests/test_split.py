@@ -21,7 +21,7 @@ from torch.utils.data import (
 import murmuration
 from murmuration._torch.sampler import CyclingShardSampler
 from murmuration._torch.split import cycle_loader, split
-from support import finish_all, in_threads, mlp, places, sgd
+from support import finish_all, in_threads, mlp, places, sgd, train
 
 SIZE = 50
 
@@ -179,8 +179,11 @@ def test_an_iterator_and_data_that_cannot_be_split():
 def test_join_splits_a_loader_in_place_and_warns_of_a_schedule_for_all_of_it(caplog):
     def peer(place):
         model, loader = mlp(), DataLoader(range(SIZE), 4, shuffle=True)
-        scheduler = torch.optim.lr_scheduler.OneCycleLR(sgd(model), 0.1, epochs=2, steps_per_epoch=len(loader))
-        return murmuration.join(model, loader=loader, scheduler=scheduler, **place), samples_of(loader)
+        optimizer = sgd(model)
+        scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.1, epochs=2, steps_per_epoch=len(loader))
+        swarm = murmuration.join(model, optimizer, loader=loader, scheduler=scheduler, **place)
+        train(model, optimizer, 1)
+        return swarm, samples_of(loader)
 
     swarms, shares = zip(*in_threads(peer, places(2)), strict=True)
     assert sorted(shares[0] + shares[1]) == list(range(SIZE))

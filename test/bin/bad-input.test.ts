@@ -149,14 +149,15 @@ describe('murmur peer refuses', () => {
     await running.told('started');
 
     const join = ['--join', addresses[0]!];
+    const warnings = () => running.events().flatMap((event) => (event.type === 'warning' ? event.code : []));
     // In about half of the attempts, the joining peer exits before the running one can detect the mismatch.
-    for (let attempt = 0; attempt < 20 && running.event('warning') === undefined; attempt++) {
+    for (let attempt = 0; attempt < 20 && !warnings().includes('MANIFEST_MISMATCH'); attempt++) {
       await expectRefusal(
         ['peer', '--run', otherFile, ...listen, ...join],
         /manifest: .*differs in training; start all peers with the same manifest/,
       );
     }
-    expect(running.event('warning')).toMatchObject({ code: 'MANIFEST_MISMATCH' });
+    expect(warnings()).toContain('MANIFEST_MISMATCH');
     const rounds = () => running.events().flatMap((event) => (event.type === 'progress' ? event.progress.round : []));
     const before = rounds().at(-1)!;
     await expect.poll(() => rounds().at(-1), { timeout: 20_000 }).toBeGreaterThan(before);

@@ -76,7 +76,8 @@ test('evaluate refuses a folder without a data set', async () => {
 
 test('export writes what TensorFlow.js loads: model.json and the weights beside it', async () => {
   const args = ['export', 'small.mur', '--to', 'tfjs', '--out', 'web/model'];
-  expect(await murmur(args, folder)).toEqual({ status: 0, stdout: 'exported trained to web/model\n', stderr: '' });
+  const stdout = 'exported trained to web/model\nits outputs are logits; apply a softmax to get probabilities\n';
+  expect(await murmur(args, folder)).toEqual({ status: 0, stdout, stderr: '' });
   expect(await readdir(join(folder, 'web/model'))).toEqual(['model.json', 'weights.bin']);
   const { weightsManifest, userDefinedMetadata } = JSON.parse(
     await readFile(join(folder, 'web/model/model.json'), 'utf8'),

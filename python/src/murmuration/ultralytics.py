@@ -84,8 +84,7 @@ class SwarmCallback(JoiningCallback):
             cycle_loader(self._loader, swarm.shard, swarm.peers, trainer.args.seed, 0)
             trainer.train_loader.reset()
         self._close_mosaic = trainer.args.close_mosaic
-        if (max_steps := swarm._schedule.max_steps) is not None:
-            epoch = self._epoch_at(swarm.progress * self._epoch_starts[-1] // max_steps)
+        if (epoch := self._swarm_epoch()) is not None:
             trainer.scheduler.last_epoch = epoch - 1
             if self._close_mosaic:
                 trainer.args.close_mosaic += epoch - trainer.epoch
@@ -96,6 +95,10 @@ class SwarmCallback(JoiningCallback):
             self._updates = trainer.ema.updates
             self._swarm.step()
             trainer.stop = trainer.stop or self._swarm.done
+            # The swarm may pass several epochs during one epoch of a slow peer.
+            if (epoch := self._swarm_epoch()) is not None and epoch > trainer.scheduler.last_epoch:
+                trainer.scheduler.last_epoch = epoch - 1
+                trainer.scheduler.step()
 
     def on_train_epoch_end(self, trainer: Any) -> None:
         trainer.args.close_mosaic = self._close_mosaic
@@ -150,7 +153,11 @@ class SwarmCallback(JoiningCallback):
             del model.class_names_digest
         return swarm
 
-    def _epoch_at(self, step: int) -> int:
+    def _swarm_epoch(self) -> int | None:
+        """Returns the epoch that the swarm's progress has reached, if the peers share their work."""
+        if (max_steps := self._swarm._schedule.max_steps) is None:
+            return None
+        step = self._swarm.progress * self._epoch_starts[-1] // max_steps
         return bisect.bisect_right(self._epoch_starts[:-1], step) - 1
 
     @property
