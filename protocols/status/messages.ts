@@ -143,6 +143,14 @@ const batchSizeField = z.number().min(1).max(MAX_COUNT).nullable();
 const scheduleField = z
   .tuple([countField, z.int().min(1).max(MAX_PEERS), countField, batchSizeField])
   .transform(([maxSteps, peers, firstStep, batchSize]): ScheduleTerms => ({ maxSteps, peers, firstStep, batchSize }));
+// The pairs are flattened, because a message cannot nest its lists any deeper.
+const dataField = z
+  .tuple([countField], z.int32().nullable())
+  .transform(([samples, ...values]) => {
+    const pairs = Array.from({ length: Math.ceil(values.length / 2) }, (_, at) => values.slice(2 * at, 2 * at + 2));
+    return { samples, fields: pairs.map((pair) => (pair[0] === null ? null : pair)) };
+  })
+  .pipe(z.object({ samples: z.number(), fields: dataFieldsSchema }));
 const loopField = z
   .tuple([
     z.int().min(0).max(1),
@@ -157,7 +165,7 @@ const loopField = z
     scheduleField.nullable(),
     z.tuple([z.number(), countField]).nullable().optional(),
     z.tuple([countField, countField.nullable()]).nullable().optional(),
-    z.tuple([countField, dataFieldsSchema]).optional(),
+    dataField.optional(),
   ])
   .transform(([done, sketch, digests, flags, stepSize, batchSize, schedule, best = null, idle, data]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
@@ -180,7 +188,7 @@ const loopField = z
       batchSize,
       schedule,
       ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
-      ...(data && { data: { samples: data[0], fields: data[1] } }),
+      ...(data && { data }),
     };
   });
 const schema = z.tuple([
@@ -266,7 +274,7 @@ function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, idle
   const optional = [
     final?.best ? [final.best.loss, final.best.sites] : null,
     idle ? [idle.earlier, idle.since] : null,
-    data ? [data.samples, data.fields] : null,
+    data ? [data.samples, ...data.fields.flatMap((pair) => pair ?? [null, null])] : null,
   ];
   return [
     Number(isDone),

@@ -33,7 +33,8 @@ test('each process of a run sees one GPU, and trains on the next backend if the 
   const explanations = `${stdout}${stderr}`.match(
     /backend tensorflow-gpu failed a trial step \(it crashed with SIGKILL/g,
   );
-  expect(explanations).toHaveLength(1);
+  // The summary repeats the warning.
+  expect(explanations).toHaveLength(2);
 });
 
 test('an unsupported GPU is named before the download, and a run warns that it uses the CPU', async () => {

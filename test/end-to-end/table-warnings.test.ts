@@ -31,11 +31,11 @@ async function writePrivateRun(): Promise<void> {
   await workplace.write('private.mjs', `export default ${JSON.stringify(scenario)};`);
 }
 
-test('murmur run prints a warning about a private table once, and logs it', async () => {
+test('murmur run prints a warning about a private table once, repeats it in the summary, and logs it', async () => {
   await writePrivateRun();
   const { status, stdout, stderr } = await workplace.run('run', 'private.mjs', '--out', 'runs');
   expect(status).toBe(0);
-  expect((stdout + stderr).split('\n').filter((line) => WARNING.test(line))).toHaveLength(1);
+  expect((stdout + stderr).split('\n').filter((line) => WARNING.test(line))).toHaveLength(2);
   const [run] = await readdir(workplace.path('runs'));
   const lines = (await readFile(workplace.path(`runs/${run}/events.jsonl`), 'utf8')).trim().split('\n');
   expect(lines.map((line) => JSON.parse(line))).toContainEqual(

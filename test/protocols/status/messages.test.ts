@@ -44,6 +44,13 @@ describe('a status message', () => {
     );
   });
 
+  test("round-trips the sketch of a loop's data", () => {
+    const fields = [[-1000, 7] as const, null, [0, 0] as const];
+    const nothing = { sketch: null, final: null, stepSize: null, batchSize: null, schedule: null };
+    const loop = { ...nothing, isDone: false, data: { samples: 64, fields } };
+    expect(decodeStatus(encodeStatus({ ...statusOf('a'), loop }), 'a').loop).toEqual(loop);
+  });
+
   const refused = (fields: Partial<Record<keyof Status, unknown>>) =>
     failureOf(() => decodeStatus(encodeStatus({ ...statusOf('a'), ...fields } as Status), 'a'), 'MESSAGE_INVALID');
 
