@@ -1,5 +1,5 @@
 /** The pages that have a marked block for each benchmark. */
-export const MANUAL_PAGE = 'docs/benchmarks.md';
+export const MANUAL_PAGE = 'docs/reference/benchmarks.md';
 export const DETAILS_PAGE = 'benchmarks/README.md';
 
 /** The paths of the data sets. Peers download a data set that has no path. */

@@ -35,7 +35,7 @@ def build(target: str, **variables: str) -> None:
 
 
 def tutorial_script(language: str) -> str:
-    page = (ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/tutorials/pytorch.md").read_text(encoding="utf-8")
     return re.findall(rf"^```{language}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)[0]
 
 

@@ -11,7 +11,7 @@ export interface SpeedUpRange {
   readonly highest: number;
 }
 
-/** Speed-ups of four peers with IID shards, by bits sent per parameter and step. From docs/benchmarks.md. */
+/** Speed-ups of four peers with IID shards, by bits sent per parameter and step. From docs/reference/benchmarks.md. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.014, lowest: 0.5, mean: 1.4, highest: 2.2 },
   { bits: 0.045, lowest: 1.1, mean: 2.2, highest: 3.3 },

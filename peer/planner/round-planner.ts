@@ -67,9 +67,9 @@ export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' 
 
 /** The local steps, partitions and density of one round. */
 export interface ExchangeSetting {
-  /** The number of optimizer steps in the round (H in docs/algorithm.md). */
+  /** The number of optimizer steps in the round (H in docs/concepts/exchange.md). */
   readonly localSteps: number;
-  /** The number of equal partitions of the model (P in docs/algorithm.md). Each round publishes one. */
+  /** The number of equal partitions of the model (P in docs/concepts/exchange.md). Each round publishes one. */
   readonly partitions: number;
   /** The fraction of the partition's entries that is sent. */
   readonly density: number;
@@ -85,7 +85,7 @@ export interface ForwarderOffer {
   readonly bytesPerSecond: number;
 }
 
-/** Measures the link, the step time and the coding cost, and plans each round from them. See docs/algorithm.md. */
+/** Measures the link, the step time and the coding cost, and plans each round from them. See docs/concepts/exchange.md. */
 export class RoundPlanner {
   readonly link: LinkEstimate;
   readonly streamCosts: StreamCostMeter;

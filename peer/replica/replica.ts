@@ -41,7 +41,7 @@ const NO_HISTORY = { restored: false, abandoned: [], returned: [] };
  * Publishing moves values from the residual to the shared sum, so `sum * unit + residual` stays constant up to float
  * rounding. Anything that an update omits (other partitions, entries below the top-k threshold, quantization error)
  * stays in the residual for a later update. One buffer thus provides both error feedback and Ako's gradient
- * accumulation. See docs/algorithm.md.
+ * accumulation. See docs/concepts/exchange.md.
  */
 export class Replica {
   readonly sum: ReplicatedSum;

@@ -84,7 +84,7 @@ export interface CommittedSync extends RoundConditions {
 
 /**
  * The default exchange, for any loop that keeps its own weights. A sync is three calls, which follow the formula in
- * docs/algorithm.md:
+ * docs/concepts/exchange.md:
  *
  *     upload      change, dominant part (see `DampedSum`), and
  *                 residual = 0.95 * residual + gain * (change - dominant) + dominant / n

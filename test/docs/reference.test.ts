@@ -5,7 +5,7 @@ import { generateReference, REFERENCE_PAGE, scenarioFields } from './reference.t
 
 const page = readFileSync(REFERENCE_PAGE, 'utf8');
 
-test('docs/reference.md is current; `npm run docs:reference` updates it', async () => {
+test('docs/reference/typescript.md is current; `npm run docs:reference` updates it', async () => {
   expect(page).toBe(await generateReference());
 });
 

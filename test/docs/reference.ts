@@ -12,7 +12,7 @@ import { zooNames } from '../../trainer/models/zoo.ts';
 import { declarationOf, reExportsOf } from './declarations.ts';
 import { pythonSections } from './python-declarations.ts';
 
-export const REFERENCE_PAGE = new URL('../../docs/reference.md', import.meta.url);
+export const REFERENCE_PAGE = new URL('../../docs/reference/typescript.md', import.meta.url);
 
 const ENTRY_POINTS = {
   murmuration: new URL('../../api/index.ts', import.meta.url),

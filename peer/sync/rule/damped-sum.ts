@@ -72,7 +72,7 @@ function addDamped(
   return combineRows(residual, change, dominant, coefficients);
 }
 
-/** The learning rule for one tensor: sum the peers' steps, but average their dominant part. See docs/algorithm.md. */
+/** The learning rule for one tensor: sum the peers' steps, but average their dominant part. See docs/concepts/exchange.md. */
 export class DampedSum {
   readonly view: MatrixView;
   /** Nonzero for the rows that are not part of the current upload. */

@@ -10,7 +10,7 @@ const MUON_KNEE = 0.6;
 const DECAY = 0.95;
 const LOOKAHEAD = 0.5;
 
-/** The factors of the formula in docs/algorithm.md, for a row that all peers train. */
+/** The factors of the formula in docs/concepts/exchange.md, for a row that all peers train. */
 export interface Factors {
   /** The fraction of the residual that a sync keeps. */
   readonly decay: number;

@@ -30,7 +30,7 @@ test('there is no figure below the measured range', () => {
 });
 
 test("the ranges are those of the manual's table, without the classes that are split by peer", () => {
-  const page = readFileSync(new URL('../../../docs/benchmarks.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/reference/benchmarks.md', import.meta.url), 'utf8');
   const table = page.slice(page.indexOf('<!-- speed-up -->'), page.indexOf('| classes split by peer | 5'));
   const rows = table.trim().split('\n').slice(3);
   expect(rows).toHaveLength(7);

@@ -68,7 +68,7 @@ export function maxAllowedLoss({ compression: { enabled, goal = [] } }: Pick<Man
 }
 
 /**
- * Returns the pruner and quantizer that were most accurate at equal file size (docs/compression.md). For color images
+ * Returns the pruner and quantizer that were most accurate at equal file size (docs/guides/compression.md). For color images
  * the defaults were best, so the result is empty.
  */
 function bestMethod({ topology }: Manifest['model']): Pick<CompressionBudget, 'pruner' | 'quantizer'> {
