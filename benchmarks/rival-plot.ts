@@ -1,6 +1,6 @@
 import * as Plot from '@observablehq/plot';
 import { TITLES, type Trial } from './rival-table.ts';
-import { COLORS, svgOf } from './svg.ts';
+import { colorOf, svgOf } from './svg.ts';
 
 /** Draws the validation loss of each trial against the clock. */
 export function rivalPlot(trials: readonly Trial[]): string {
@@ -15,14 +15,18 @@ export function rivalPlot(trials: readonly Trial[]): string {
     marginTop: 32,
     marginBottom: 44,
     ariaLabel: 'Validation loss against the clock',
-    x: { label: 'seconds', labelAnchor: 'center', labelArrow: 'none' },
+    x: {
+      label: 'seconds (each line is a single run, and each dot an evaluation)',
+      labelAnchor: 'center',
+      labelArrow: 'none',
+    },
     y: { label: 'validation loss', labelArrow: 'none', grid: true, nice: true },
-    color: { domain: titles, range: COLORS },
+    color: { domain: titles, range: titles.map(colorOf) },
     marks: [
       Plot.line(points, { ...at, stroke: 'title', strokeWidth: 2 }),
-      Plot.dot(points, Plot.selectLast({ ...at, fill: 'title', r: 5 })),
+      Plot.dot(points, { ...at, fill: 'title', r: 3.5 }),
       titles.map((title, line) =>
-        Plot.text([title], { frameAnchor: 'top-right', dy: 6 + 16 * line, fill: COLORS[line]! }),
+        Plot.text([title], { frameAnchor: 'top-right', dy: 6 + 16 * line, fill: colorOf(title) }),
       ),
     ],
   });

@@ -4,6 +4,25 @@ import { parseHTML } from 'linkedom';
 /** These colors are readable on white and distinguishable with color blindness. */
 export const COLORS = ['#0072b2', '#d55e00', '#009e73', '#cc79a7', '#555555'];
 
+/** A system has the same color in every plot. `all-reduce` is the built-in trainer's version of DDP. */
+const SYSTEM_COLORS: Readonly<Record<string, string>> = {
+  Murmuration: '#0072b2',
+  'one machine': '#555555',
+  DDP: '#d55e00',
+  'all-reduce': '#d55e00',
+  SparseLoCo: '#009e73',
+  DiLoCo: '#cc79a7',
+  DGC: '#e69f00',
+  hivemind: '#7b3294',
+  PowerSGD: '#8c6d31',
+};
+
+export function colorOf(title: string): string {
+  const color = SYSTEM_COLORS[title];
+  if (color === undefined) throw new Error(`the system ${title} has no color`);
+  return color;
+}
+
 /** Renders a plot with a white background, so that it is readable on dark pages. */
 export function svgOf(options: Plot.PlotOptions): string {
   const { document } = parseHTML('<!doctype html><html><body></body></html>');

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import * as Plot from '@observablehq/plot';
 import type { ComparisonResult } from '../api/index.ts';
 import type { RowResult } from '../runner/compare/findings.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
@@ -9,11 +8,13 @@ import { formatBytes } from '../src/support/format.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { outputOf, readCachedOutput } from './commands.ts';
-import { COLORS, svgOf } from './svg.ts';
+import { timeText, timeToTargetPlot } from './time-to-target-plot.ts';
 
 const RATE = 'training.learningRate';
 const BATCH = 'training.batchSize';
-/** The settings of the README's scenario. */
+/** The page whose first script is the scenario. */
+const SCENARIO_PAGE = 'docs/guides/scenarios.md';
+/** The settings of that scenario. */
 const SCENARIO = { batchSize: 32, samples: 180_000 };
 /** A smaller batch would not make the step of a GPU any faster. */
 const MINIMA: Settings = { [BATCH]: SCENARIO.batchSize };
@@ -38,7 +39,7 @@ const SYSTEMS: Readonly<Record<string, readonly [string, Settings]>> = {
   'all-reduce': ['all-reduce', { [RATE]: 0.4, [BATCH]: 128 }],
 };
 
-/** Runs `murmur compare` on the README's scenario, with the default exchange and tuned baselines. */
+/** Runs `murmur compare` on the manual's MNIST scenario, with the default exchange and tuned baselines. */
 export const timeToTarget: Benchmark = {
   name: 'time-to-target',
   minutes: 40,
@@ -68,13 +69,14 @@ export const timeToTarget: Benchmark = {
       (await Promise.all(names.map((name) => readCachedOutput<Result>(fileOf(name, mode))))).flat();
     const [simulated, real] = [await rowsIn('simulated'), await rowsIn('real')];
     if (simulated.length < names.length || real.length < REAL.length) return NOT_MEASURED;
-    await writeFile('docs/time-to-target.svg', plotOf(simulated, real));
+    const timeOf = (row: RowResult) => ({ title: titleOf(row), seconds: row.seconds });
+    await writeFile('docs/time-to-target.svg', timeToTargetPlot(simulated.map(timeOf), real.map(timeOf)));
     const rows = simulated.map((row) => [
       titleOf(row),
       row.settings,
       timeText(row),
       formatBytes(row.bytes),
-      timeText(real.find(({ name }) => name === row.name)),
+      real.filter(({ name }) => name === row.name).map(timeText)[0] ?? '',
     ]);
     return markdownTable([['system', 'settings', 'simulated', 'sent', 'real processes'], ...rows]);
   },
@@ -82,7 +84,7 @@ export const timeToTarget: Benchmark = {
 
 async function compareCommand({ out, datasets }: BenchmarkOptions): Promise<string[]> {
   const scenario = join(out, 'mnist.ts');
-  await writeFile(scenario, /```ts\n(.*?)```/s.exec(await readFile('README.md', 'utf8'))![1]!);
+  await writeFile(scenario, /```ts\n(.*?)```/s.exec(await readFile(SCENARIO_PAGE, 'utf8'))![1]!);
   const { module, execArgv } = ownPeerCommand();
   const data = datasets.mnist ? [`--set=data.path=${datasets.mnist}`] : [];
   return [
@@ -141,35 +143,4 @@ function settingsText(settings: Settings): string {
 
 function titleOf({ name }: RowResult): string {
   return SYSTEMS[name]![0];
-}
-
-function timeText(row: RowResult | undefined): string {
-  if (row === undefined) return '';
-  return row.seconds === null ? 'missed' : `${row.seconds.mean.toFixed(row.seconds.mean < 10 ? 1 : 0)} s`;
-}
-
-function plotOf(simulated: readonly RowResult[], real: readonly RowResult[]): string {
-  const panels = { 'simulated, 50 ms per step': simulated, 'real processes that share two cores': real };
-  const bars = Object.entries(panels).flatMap(([panel, rows]) =>
-    rows.map((row) => ({ panel, title: titleOf(row), seconds: row.seconds?.mean ?? 0, row })),
-  );
-  const at = { fx: 'panel', x: 'seconds', y: 'title' };
-  const order = simulated.toSorted(
-    (a, b) => (a.seconds?.mean ?? Number.MAX_VALUE) - (b.seconds?.mean ?? Number.MAX_VALUE),
-  );
-  return svgOf({
-    width: 860,
-    height: 260,
-    marginLeft: 110,
-    marginTop: 30,
-    marginBottom: 44,
-    ariaLabel: 'Time to target',
-    x: { label: 'seconds to 97% accuracy', labelAnchor: 'center', labelArrow: 'none', insetRight: 40 },
-    y: { label: null, tickSize: 0, domain: order.map(titleOf) },
-    fx: { label: null, domain: Object.keys(panels) },
-    marks: [
-      Plot.barX(bars, { ...at, fill: ({ row }) => COLORS.at(row.name === 'adaptive' ? 0 : -1) }),
-      Plot.text(bars, { ...at, text: ({ row }) => timeText(row), textAnchor: 'start', dx: 6 }),
-    ],
-  });
 }

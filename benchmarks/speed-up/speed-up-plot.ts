@@ -1,12 +1,15 @@
 import * as Plot from '@observablehq/plot';
-import { COLORS, svgOf } from '../svg.ts';
+import { colorOf, svgOf } from '../svg.ts';
 import { type Comparisons, meanBits, SYSTEM_TITLES } from './results.ts';
 
-/**
- * Draws the geometric mean of each system, and the swarm's range over the workloads, in one panel per comparison.
- */
+/** One machine runs for up to this many times the swarm's steps, so a larger speed-up is extrapolated. */
+const LARGEST_MEASURED = 4;
+/** The systems share their budgets, so each is shifted by this many pixels to keep the bars apart. */
+const SHIFT = 6;
+
+/** Draws each system's geometric mean and its range over the workloads, in one panel per comparison. */
 export function speedUpPlot({ all, withRivals }: Comparisons): string {
-  const panels = ['all IID workloads', `the ${withRivals[0]!.results.length} workloads with rivals`];
+  const panels = ['all IID workloads', `the ${withRivals[0]!.results.length} workloads with baselines`];
   const series = [all, withRivals].flatMap((each, index) => each.map((one) => ({ ...one, panel: panels[index]! })));
   const points = series
     .filter(({ system }) => system !== 'ddp' && system !== 'unchanged')
@@ -19,7 +22,8 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
       { panel, label: 'one machine', y: 1 },
       { panel, label: 'DDP', y: geometricMean },
     ]);
-  const top = 1 + Math.ceil(Math.max(...references.map(({ y }) => y), ...ours.map(({ highest }) => highest)));
+  const top = 0.5 + Math.ceil(Math.max(...references.map(({ y }) => y), ...ours.map(({ highest }) => highest)));
+  const colored = [...titles, 'one machine', 'DDP'];
   const at = { fx: 'panel', x: 'bits' };
   return svgOf({
     width: 900,
@@ -46,15 +50,29 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
       ticks: 4,
     },
     fx: { domain: panels, label: null },
-    color: { domain: titles, range: COLORS },
+    color: { domain: colored, range: colored.map(colorOf) },
     marks: [
-      Plot.areaY(ours, { ...at, y1: 'lowest', y2: 'highest', fill: 'title', fillOpacity: 0.15 }),
-      Plot.ruleY(references, { fx: 'panel', y: 'y', strokeDasharray: '5 4', strokeOpacity: 0.7 }),
-      Plot.text(references, { fx: 'panel', y: 'y', text: 'label', frameAnchor: 'right', dy: -9 }),
-      Plot.line(points, { ...at, y: 'geometricMean', stroke: 'title', strokeWidth: 1.5 }),
-      Plot.dot(points, { ...at, y: 'geometricMean', fill: 'title', r: 5 }),
+      Plot.rect([0], { y1: LARGEST_MEASURED, y2: top, fillOpacity: 0.05 }),
+      Plot.text(['extrapolated'], { frameAnchor: 'top-right', dx: -4, dy: 4, fillOpacity: 0.7 }),
+      Plot.ruleY(references, { fx: 'panel', y: 'y', stroke: 'label', strokeDasharray: '5 4' }),
+      Plot.text(references, { fx: 'panel', y: 'y', text: 'label', fill: 'label', frameAnchor: 'right', dy: 9 }),
+      titles.map((title, index) => {
+        const own = points.filter((each) => each.title === title);
+        const mark = { ...at, stroke: 'title', dx: SHIFT * index };
+        return [
+          Plot.ruleX(own, { ...mark, y1: 'lowest', y2: 'highest', marker: 'tick' }),
+          Plot.line(own, { ...mark, y: 'geometricMean', strokeWidth: 1.5 }),
+          Plot.dot(own, { ...mark, y: 'geometricMean', fill: 'title', r: 4 }),
+        ];
+      }),
       titles.map((title, line) =>
-        Plot.text([title], { fx: () => panels[1], frameAnchor: 'top-left', dx: 8, dy: 16 * line, fill: COLORS[line]! }),
+        Plot.text([title], {
+          fx: () => panels[1],
+          frameAnchor: 'top-left',
+          dx: 8,
+          dy: 4 + 16 * line,
+          fill: colorOf(title),
+        }),
       ),
     ],
   });

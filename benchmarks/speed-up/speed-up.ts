@@ -10,7 +10,7 @@ import { realPeersTable, rivalTable, speedUpTable } from './speed-up-table.ts';
 /** The workloads that are repeated with real peers. */
 const REAL_WORKLOADS = ['gpt', 'diffusion', 'recommender'];
 
-/** Measures how many times fewer steps four peers need than one machine with all the data. It also draws the README's plot. */
+/** Measures how many times fewer steps four peers need than one machine with all the data. It also draws the manual's plot. */
 export const speedUp: Benchmark = {
   name: 'speed-up',
   minutes: 40,
