@@ -1,4 +1,4 @@
-// Simulates two exchange strategies over slow links, and prints the time and bytes that each needs to reach the target.
+// Measures the time to convergence of two simulated peers on slow links, and of one machine with all the data.
 import { compare } from 'murmuration';
 
 const [result] = await compare(
@@ -11,9 +11,9 @@ const [result] = await compare(
     limits: { epochs: 10 },
   },
   // Use more seeds to get confidence intervals.
-  { strategies: ['partial', 'dense'], links: ['10mbit'], seeds: 1 },
+  { strategies: ['adaptive', 'one-machine'], links: ['10mbit'], steps: ['50ms'], seeds: 1 },
 );
 
-for (const { name, timeToTargetSeconds, bytesToTarget } of result.systems) {
-  console.log(`${name}: ${timeToTargetSeconds?.mean.toFixed(1)} s, ${bytesToTarget?.mean} bytes`);
+for (const { name, seconds } of result.rows) {
+  console.log(`${name}: ${seconds?.mean.toFixed(1)} s`);
 }

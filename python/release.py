@@ -34,8 +34,8 @@ def build(target: str, **variables: str) -> None:
     run(ROOT / "python", sys.executable, "-m", "hatchling", "build", "-t", target, "-d", OUTPUT, **variables)
 
 
-def tutorial_script(language: str) -> str:
-    page = (ROOT / "docs/tutorials/pytorch.md").read_text(encoding="utf-8")
+def tutorial_script(name: str, language: str) -> str:
+    page = (ROOT / f"docs/tutorials/{name}.md").read_text(encoding="utf-8")
     return re.findall(rf"^```{language}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)[0]
 
 
@@ -56,13 +56,13 @@ def try_wheel(folder: Path) -> None:
     # Installing PyTorch again would take minutes.
     Path(paths["purelib"], "pytorch.pth").write_text("\n".join(site.getsitepackages()), encoding="utf-8")
     check = f"assert murmuration.__version__ == {VERSION!r}\n"
-    (folder / "train.py").write_text(tutorial_script("python") + check, encoding="utf-8")
+    (folder / "train.py").write_text(tutorial_script("pytorch", "python") + check, encoding="utf-8")
     require_training(folder, python.parent, "exec", "--peers=2", "--json", "--", python, "train.py")
 
 
 def try_archive(folder: Path) -> None:
     npm(folder, "install", "--prefix=.", "--silent", str(OUTPUT / f"murmuration-{VERSION}.tgz"))
-    (folder / "digits.ts").write_text(tutorial_script("ts"), encoding="utf-8")
+    (folder / "digits.ts").write_text(tutorial_script("first-scenario", "ts"), encoding="utf-8")
     require_training(folder, folder / "node_modules/.bin", "run", "digits.ts", "--json")
 
 

@@ -5,7 +5,7 @@ const RESIDUAL_PEERS = 8;
 
 /**
  * Returns a warning if the exchange settings can end far below training alone, or else null. A trellis sketch adds an
- * error to every shared weight, which only a lookahead on the residual cancels. See peer/strategies/README.md.
+ * error to every shared weight, which only a lookahead on the residual cancels. See docs/reference/strategies.md.
  */
 export function exchangeWarning({ exchange, peers, data }: Manifest): string | null {
   const { strategy, lookahead } = exchange;

@@ -132,7 +132,7 @@ export const scenarioSchema = z.strictObject({
       batchSize: training.shape.batchSize.default(32).meta({ doc: 'Samples per step on each peer.' }),
       learningRate: training.shape.learningRate
         .default(0.1)
-        .meta({ doc: "Peak learning rate. The peers' steps are averaged." }),
+        .meta({ doc: 'Peak learning rate. As in DDP, it refers to the combined batch of all peers.' }),
       momentum: training.shape.momentum
         .default(0.9)
         .meta({ doc: 'SGD momentum, or beta1 for `adam`, `adamw` and `muon`.' }),
@@ -163,13 +163,13 @@ export const scenarioSchema = z.strictObject({
   exchange: z
     .strictObject({
       strategy: nameOf<StrategyName>(exchange.shape.strategy).default('adaptive').meta({
-        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with `untrusted`, and if `control` or any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
+        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with `untrusted`, and if any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
       }),
       control: exchange.shape.control.default(defaultExchange.control).meta({
-        doc: 'With `partial` and `trellis`, `auto` selects the default exchange, and `fixed` keeps the plan as set.',
+        doc: 'With `partial` and `trellis`, `auto` selects the `adaptive` strategy, and `fixed` keeps the plan as set.',
       }),
       budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond.default(defaultExchange.budgetBytesPerSecond).meta({
-        doc: "Caps each peer's average upload rate, with the `adaptive` strategy or when `control` is `auto`.",
+        doc: "Caps each peer's average upload rate, with the `adaptive` strategy.",
       }),
       localSteps: exchange.shape.localSteps
         .default(defaultExchange.localSteps)

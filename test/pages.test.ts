@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import ignore from 'ignore';
 import { expect, test } from 'vitest';
 
 const checkout = fileURLToPath(new URL('..', import.meta.url));
@@ -42,6 +43,19 @@ function anchorsOf(page: string): string[] {
   );
 }
 
+/** Returns a page's links to files of this project, with paths from the root. */
+function linksOf(page: string): { target: string; anchor: string | undefined }[] {
+  const links = [...prose(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, link]) => link!.split('#'));
+  return links.map(([path, anchor]) => ({ target: path === '' ? page : join(dirname(page), path!), anchor }));
+}
+
+/** npm reads `files` as patterns in the syntax of .gitignore, and adds the README by itself. */
+const packageFiles: string[] = JSON.parse(read('package.json')).files;
+const shipped = ignore().add([...packageFiles, 'README.md'].map((pattern) => pattern.replace(/^!?/, '$&/')));
+const isShipped = (path: string) => shipped.ignores(path);
+
+const isForUsers = (page: string) => /^(README\.md|docs\W|examples\W)/.test(page);
+
 test('no command to copy from a page, and no text of the product, runs another package called murmur', () => {
   const files = [...pages, ...folders.flatMap(below).filter((path) => /\.(ts|sh|ya?ml)$/.test(path))];
   const offenders = files.filter((path) => {
@@ -54,15 +68,27 @@ test('no command to copy from a page, and no text of the product, runs another p
 });
 
 test.each(pages)('every link of %s leads to a page and a heading', (page) => {
-  const links = [...prose(page).matchAll(/\]\(([^)\s]+)\)/g)].map(([, link]) => link!);
-  const dead = links.filter((link) => {
-    if (/^https?:/.test(link)) return false;
-    const [path, anchor] = link.split('#');
-    const target = path === '' ? page : join(dirname(page), path!);
-    if (!existsSync(join(checkout, target))) return true;
-    return anchor !== undefined && !anchorsOf(target).includes(anchor);
-  });
+  const dead = linksOf(page).filter(
+    ({ target, anchor }) =>
+      !existsSync(join(checkout, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor)),
+  );
   expect(dead).toEqual([]);
+});
+
+test.each(pages.filter(isShipped))('every link of %s works in the installed package', (page) => {
+  expect(linksOf(page).filter(({ target }) => !isShipped(target))).toEqual([]);
+});
+
+test.each(pages.filter(isForUsers))('%s links to no README of a source folder', (page) => {
+  const readmes = linksOf(page).filter(({ target }) => target.endsWith('README.md') && !isForUsers(target));
+  // The benchmarks' README is no description of code: it has further measurements.
+  expect(readmes.filter(({ target }) => dirname(target) !== 'benchmarks')).toEqual([]);
+});
+
+test('the index lists every page of the manual', () => {
+  const index = join('docs', 'README.md');
+  const listed = [index, ...linksOf(index).map(({ target }) => target)];
+  expect(pages.filter((page) => page.startsWith('docs') && !listed.includes(page))).toEqual([]);
 });
 
 test.each(pages)('every file that %s names is there', (page) => {
@@ -121,7 +147,7 @@ test('every TypeScript example passes a strict type check against the built pack
       script: asScript(block!),
     })),
   );
-  expect(examples.map(({ file }) => file)).toContain('docs-api-md-1.ts');
+  expect(examples.map(({ file }) => file)).toContain('docs-guides-typescript-md-1.ts');
   const folder = await mkdtemp(join(tmpdir(), 'murmur-examples-'));
   try {
     await mkdir(join(folder, 'node_modules'));

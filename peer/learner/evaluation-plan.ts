@@ -37,7 +37,7 @@ const MAX_MISSES = 8;
  * Peers evaluate a subset of the test set at intervals of swarm samples, staggered unless the peers run in
  * lockstep. If the subset comes close to the target, the whole test set is evaluated to confirm it. Training stops once
  * a majority of peers have recently confirmed. Each peer then evaluates its final model, and the run ends if a majority
- * of those models meet the target. Compressed models differ, so each of them has to. See trainer/learner/README.md.
+ * of those models meet the target. Compressed models differ, so each of them has to. See docs/concepts/time-to-target.md.
  */
 export class EvaluationPlan {
   readonly #config: SwarmConfig;

@@ -41,7 +41,7 @@ export function lookaheadOf(form: LookaheadForm, conditions: LookaheadConditions
 
 /**
  * Returns the factor c of a lookahead of `c * residual`. It errs on the high side: too small a factor ruins training,
- * while too large a factor costs only a few tenths of a point of accuracy. See peer/strategies/README.md.
+ * while too large a factor costs only a few tenths of a point of accuracy. See docs/reference/strategies.md.
  */
 export function residualFactor({ members: n, localSteps, delayRounds }: LookaheadConditions): number {
   return Math.min(n, Math.max(Math.sqrt(n), n / 4, (n * Math.sqrt(localSteps * delayRounds)) / 8));

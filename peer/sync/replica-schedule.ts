@@ -45,7 +45,7 @@ const bitsOf = ({ status }: Member): number => status?.replica?.bitsPerWeight ??
 
 /**
  * Decides when a compressed peer trains the dense weights, and when it stops publishing to fine-tune its own replica
- * (the private phase). See src/compression/README.md.
+ * (private fine-tuning). See docs/concepts/compressed-replicas.md.
  */
 export class ReplicaSchedule implements ReplicaPhase {
   /** Null for a dense peer. */

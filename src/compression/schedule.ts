@@ -14,7 +14,7 @@ export const RESTORE_ABOVE = 1.1;
 /**
  * At this density or higher, pruned weights keep training (straight-through) so that they can regrow. This uses no more
  * bandwidth than an unpruned run. At lower densities their gradients, which never shrink, would dominate the updates.
- * See src/compression/README.md.
+ * See docs/concepts/compressed-replicas.md.
  */
 const REGROWS_FROM = 0.2;
 

@@ -9,20 +9,23 @@ const SHARDS = ['0', '1'];
 
 /** Returns the files that the reference lists for this mode, with K replaced by each shard. */
 async function documentedFiles(mode: string): Promise<string[]> {
-  const page = await readFile(new URL('../../docs/reference/typescript.md', import.meta.url), 'utf8');
+  const page = await readFile(new URL('../../docs/reference/files.md', import.meta.url), 'utf8');
   const section = page.split('## Run files')[1]!.split('## ')[0]!;
   return [...section.matchAll(/^\| `(.+?)` \| (.+?) \|/gm)]
     .filter(([, , runs]) => runs === 'all' || runs === mode)
     .flatMap(([, name]) => (name!.includes('K') ? SHARDS.map((shard) => name!.replace('K', shard)) : [name!]));
 }
 
-test.each(['real', 'simulated'])('a %s run writes exactly the files that docs/reference/typescript.md lists', async (mode) => {
-  const flags = ['--peers', `${SHARDS.length}`, '--mode', mode, '--set', 'limits.samples=3000', '--out', mode];
-  await workplace.run('run', 'small.mjs', ...flags);
-  const [run] = await readdir(workplace.path(mode));
-  const folder = join(workplace.path(mode), run!);
-  const written = (await readdir(folder, { recursive: true, withFileTypes: true }))
-    .filter((entry) => entry.isFile())
-    .map((entry) => relative(folder, join(entry.parentPath, entry.name)).replace(/(?<=tfevents\.).*/, '*'));
-  expect(written.sort()).toEqual((await documentedFiles(mode)).sort());
-});
+test.each(['real', 'simulated'])(
+  'a %s run writes exactly the files that docs/reference/files.md lists',
+  async (mode) => {
+    const flags = ['--peers', `${SHARDS.length}`, '--mode', mode, '--set', 'limits.samples=3000', '--out', mode];
+    await workplace.run('run', 'small.mjs', ...flags);
+    const [run] = await readdir(workplace.path(mode));
+    const folder = join(workplace.path(mode), run!);
+    const written = (await readdir(folder, { recursive: true, withFileTypes: true }))
+      .filter((entry) => entry.isFile())
+      .map((entry) => relative(folder, join(entry.parentPath, entry.name)).replace(/(?<=tfevents\.).*/, '*'));
+    expect(written.sort()).toEqual((await documentedFiles(mode)).sort());
+  },
+);

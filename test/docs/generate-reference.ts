@@ -1,6 +1,6 @@
-// Rewrites the generated blocks of docs/reference/typescript.md. Run it with `npm run docs:reference`.
+// Rewrites the generated blocks of docs/reference/. Run it with `npm run docs:reference`.
 import '../../src/system/polyfill.ts';
 import { writeFile } from 'node:fs/promises';
-import { generateReference, REFERENCE_PAGE } from './reference.ts';
+import { generateReference, REFERENCE_FOLDER } from './reference.ts';
 
-await writeFile(REFERENCE_PAGE, await generateReference());
+for (const [file, page] of await generateReference()) await writeFile(new URL(file, REFERENCE_FOLDER), page);

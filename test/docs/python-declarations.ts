@@ -36,7 +36,7 @@ export function pythonSections(): string {
     const declarations = Object.entries<string[]>(files).flatMap(([file, names]) =>
       names.map((name) => declarationOf(readFileSync(new URL(file, PACKAGE), 'utf8'), name)),
     );
-    return `### Module ${module}\n\n\`\`\`python\n${declarations.join('\n\n\n')}\n\`\`\``;
+    return `## Module ${module}\n\n\`\`\`python\n${declarations.join('\n\n\n')}\n\`\`\``;
   });
   return sections.join('\n\n');
 }

@@ -1,12 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
-import { generateReference, REFERENCE_PAGE, scenarioFields } from './reference.ts';
+import { generateReference, readReference, scenarioFields } from './reference.ts';
 
-const page = readFileSync(REFERENCE_PAGE, 'utf8');
-
-test('docs/reference/typescript.md is current; `npm run docs:reference` updates it', async () => {
-  expect(page).toBe(await generateReference());
+test('the reference is current; `npm run docs:reference` updates it', async () => {
+  for (const [file, page] of await generateReference()) expect(readReference(file), file).toBe(page);
 });
 
 test('every scenario field has a description', () => {
@@ -27,5 +25,6 @@ test('every error code is documented', () => {
   const source = readFileSync(new URL('../../src/support/errors.ts', import.meta.url), 'utf8');
   const codes = [...source.matchAll(/code: '(\w+)'/g)].map(([, code]) => code);
   expect(codes.length).toBeGreaterThan(10);
+  const page = readReference('events.md');
   for (const code of codes) expect(page).toMatch(new RegExp(`^\\| \`${code}\` \\| [12] \\|`, 'm'));
 });

@@ -12,7 +12,7 @@ import { zooNames } from '../../trainer/models/zoo.ts';
 import { declarationOf, reExportsOf } from './declarations.ts';
 import { pythonSections } from './python-declarations.ts';
 
-export const REFERENCE_PAGE = new URL('../../docs/reference/typescript.md', import.meta.url);
+export const REFERENCE_FOLDER = new URL('../../docs/reference/', import.meta.url);
 
 const ENTRY_POINTS = {
   murmuration: new URL('../../api/index.ts', import.meta.url),
@@ -20,6 +20,8 @@ const ENTRY_POINTS = {
 };
 /** The tables of scenario fields document these types. */
 const OMITTED_TYPES = ['ScenarioDefinition', 'ScriptScenarioDefinition'];
+/** Scenarios may still set this field, but `exchange.strategy` replaces it. */
+const OMITTED_FIELDS = ['exchange.control'];
 const ERRORS_MODULE = new URL('../../src/support/errors.ts', import.meta.url);
 
 /** A scenario field by its dotted path. */
@@ -29,20 +31,27 @@ export interface Field {
   readonly default?: unknown;
 }
 
-/** Returns the reference page with its generated blocks rebuilt from the code. */
-export async function generateReference(): Promise<string> {
+/** Returns the pages of the reference that have generated blocks, by file name, with those blocks rebuilt from the code. */
+export async function generateReference(): Promise<Map<string, string>> {
   const { commands } = await programFor([], cli.commands, cli.examples);
-  const blocks = {
-    commands: commands.map(commandSection).join('\n\n'),
-    'scenario-fields': scenarioSection(),
-    'script-fields': scriptSection(),
-    errors: errorTable(),
-    python: pythonSections(),
-    api: apiSections(),
+  const blocksByPage = {
+    'commands.md': { commands: commands.map(commandSection).join('\n\n') },
+    'scenario-fields.md': { 'scenario-fields': scenarioSection(), 'script-fields': scriptSection() },
+    'events.md': { errors: errorTable() },
+    'python.md': { python: pythonSections() },
+    'typescript.md': { api: apiSections() },
   };
-  let page = readFileSync(REFERENCE_PAGE, 'utf8');
-  for (const [name, text] of Object.entries(blocks)) page = withBlock(page, name, text);
-  return page;
+  const pages = new Map<string, string>();
+  for (const [file, blocks] of Object.entries(blocksByPage)) {
+    let page = readReference(file);
+    for (const [name, text] of Object.entries(blocks)) page = withBlock(page, name, text);
+    pages.set(file, page);
+  }
+  return pages;
+}
+
+export function readReference(file: string): string {
+  return readFileSync(new URL(file, REFERENCE_FOLDER), 'utf8');
 }
 
 export function scenarioFields(node: SchemaNode = schemaNode(scenarioSchema), prefix = ''): Field[] {
@@ -65,7 +74,7 @@ function commandSection(command: Command): string {
     ...options.map((option) => [code(option.flags), describe(option)]),
   ].map(([name, text]) => [escapePipes(name!), escapePipes(escapeTags(text!))]);
   const usage = code(`murmur ${command.name()} ${command.usage()}`);
-  const parts = [`### ${command.name()}`, `${usage}: ${escapeTags(command.description())}`];
+  const parts = [`## ${command.name()}`, `${usage}: ${escapeTags(command.description())}`];
   if (rows.length > 0) parts.push(markdownTable([['argument', 'meaning'], ...rows]));
   return parts.join('\n\n');
 }
@@ -85,7 +94,8 @@ function scriptSection(): string {
 }
 
 function scenarioSection(): string {
-  return `${fieldTable(scenarioFields())}\n\nThe built-in models are ${zooNames.map(code).join(', ')}.`;
+  const fields = scenarioFields().filter(({ path }) => !OMITTED_FIELDS.includes(path));
+  return `${fieldTable(fields)}\n\nThe built-in models are ${zooNames.map(code).join(', ')}.`;
 }
 
 function errorTable(): string {
@@ -109,7 +119,7 @@ function apiSections(): string {
     for (const declaration of declarations) printed.add(declaration);
     const names = exports.map(({ name }) => code(name)).join(', ');
     // The extra word after `ts` keeps test/pages.test.ts from compiling the block as a program.
-    return `### ${specifier}\n\nExports ${names}.\n\n\`\`\`ts declarations\n${declarations.join('\n\n')}\n\`\`\``;
+    return `## ${specifier}\n\nExports ${names}.\n\n\`\`\`ts declarations\n${declarations.join('\n\n')}\n\`\`\``;
   });
   return sections.join('\n\n');
 }

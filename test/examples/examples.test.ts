@@ -18,7 +18,8 @@ const outputs: Record<string, RegExp> = {
   'text.ts': /^(\d+ samples: loss [\d.]+\n)+the quick brown fox jumps over the lazy dog\.\n$/,
   'two-peers.ts': /^converged: true\naccuracy: 0\.[7-9]\d*\n$/,
   'own-loop.ts': /^2\.0 -3\.0 0\.5 1\.0 -1\.0 4\.0 1\.5\n$/,
-  'compare.ts': /^partial: [\d.]+ s, \d+ bytes\ndense: [\d.]+ s, \d+ bytes\n$/,
+  'compare.ts': /^one-machine: [\d.]+ s\nadaptive: [\d.]+ s\n$/,
+  'compressed-replicas.ts': /^dense: accuracy 0\.[89].*\n(density .*: accuracy 0\.[89]\d*, \d{4,5} bytes\n){2}$/,
 };
 
 for (const [name, output] of Object.entries(outputs)) {

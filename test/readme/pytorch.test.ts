@@ -1,5 +1,5 @@
 /** @module-tag registries */
-import { symlink } from 'node:fs/promises';
+import { readFile, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { Hosts } from '../../runner/local/hosts.ts';
@@ -10,7 +10,7 @@ import { CHECKOUT, copySources } from '../support/checkout.ts';
 import { Homes } from '../support/homes.ts';
 import { describeOnHosts } from '../support/hosts.ts';
 import { type Place, shell, startShell } from '../support/shell.ts';
-import { blocksOf, COMMANDS } from './readme.ts';
+import { blocksOf, COMMANDS, TUTORIAL_COMMANDS } from './readme.ts';
 
 /** The README's lines, after the definitions that they leave to the user. */
 const SCRIPT = `
@@ -31,7 +31,6 @@ def train(model, loader, optimizer):
         optimizer.zero_grad()
         torch.nn.functional.cross_entropy(model(inputs), targets).backward()
         optimizer.step()
-        swarm.log(loss=torch.nn.functional.cross_entropy(model(points), labels))
 
 ${blocksOf('diff')[0]!.replaceAll(/^[+ ] /gm, '')}
 print(f"final loss {torch.nn.functional.cross_entropy(model(points), labels).item()}")
@@ -51,7 +50,7 @@ beforeAll(async () => {
   const packages = "-c 'import site; print(site.getsitepackages()[0])'";
   await shell(`"${PYTHON}" ${packages} > "$(python ${packages})/pytorch.pth"`, place);
   await shell(COMMANDS.pip, place);
-  await shell(COMMANDS.key, place);
+  await shell(TUTORIAL_COMMANDS.key, place);
 });
 
 function expectOneTrainedModel(output: string, peers: number): void {
@@ -65,32 +64,32 @@ test('four copies of the script train one model', async () => {
   expectOneTrainedModel(await shell(COMMANDS.exec, place), 4);
 });
 
-test('the script is compared on both links', async () => {
-  const output = await shell(COMMANDS.compare, place);
-  for (const link of ['5mbit', '50mbit']) expect(output).toMatch(new RegExp(`\\b${link}.* [\\d.]+ s`));
+test('the tutorial has the commands that these tests run on several machines', async () => {
+  const tutorial = await readFile(join(CHECKOUT, 'docs/tutorials/pytorch.md'), 'utf8');
+  expect(tutorial.split('\n')).toEqual(expect.arrayContaining(Object.values(TUTORIAL_COMMANDS)));
 });
 
 describeOnHosts('the script trains one model', () => {
   const onEach = async (hosts: Hosts, names: readonly string[], command: string) =>
     (await Promise.all(names.map((name) => shell(command, { ...place, prefix: hosts.on(name) })))).join('');
 
-  test('on three machines of a local network', async () => {
-    const hosts = await Hosts.start({ a: [], b: [], c: [] });
+  test('on two machines of a local network', async () => {
+    const hosts = await Hosts.start({ a: [], b: [] });
     onTestFinished(() => hosts.close());
     for (const [index, name] of hosts.names.entries()) {
       hosts.run(name, 'ip', 'address', 'add', `192.168.1.${10 + index}/24`, 'dev', 'eth0');
       hosts.run(name, 'ip', 'route', 'add', '224.0.0.0/4', 'dev', 'eth0');
     }
-    expectOneTrainedModel(await onEach(hosts, hosts.names, COMMANDS.lan), 3);
+    expectOneTrainedModel(await onEach(hosts, hosts.names, TUTORIAL_COMMANDS.lan), 2);
   });
 
   test('in two homes that have only an invitation', async () => {
     const homes = await Homes.start(2, 'port-preserving');
     onTestFinished(() => homes.close());
     const server = { ...place, prefix: homes.hosts.on('public0') };
-    const relay = startShell(COMMANDS.relay, server);
+    const relay = startShell(TUTORIAL_COMMANDS.relay, server);
     await until(() => relay.output.includes('listening'));
-    await shell(COMMANDS.invite.replace('HOST', Homes.PUBLIC[0]), server);
-    expectOneTrainedModel(await onEach(homes.hosts, ['home0', 'home1'], COMMANDS.invited), 2);
+    await shell(TUTORIAL_COMMANDS.invite.replace('relay.example.org', Homes.PUBLIC[0]), server);
+    expectOneTrainedModel(await onEach(homes.hosts, ['home0', 'home1'], TUTORIAL_COMMANDS.invited), 2);
   });
 });

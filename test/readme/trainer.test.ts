@@ -1,14 +1,13 @@
-import { copyFile, cp, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { copyFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { datasetPath } from '../../benchmarks/local-datasets.ts';
 import { Hosts } from '../../runner/local/hosts.ts';
 import { createSshKeys, LOGIN, sshCommand, startSshd } from '../end-to-end/sshd.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { CHECKOUT } from '../support/checkout.ts';
 import { describeOnHosts } from '../support/hosts.ts';
 import { shell } from '../support/shell.ts';
-import { blocksOf, COMMANDS } from './readme.ts';
+import { blocksOf, COMMANDS, README } from './readme.ts';
 
 const workplace = new Workplace();
 
@@ -17,14 +16,19 @@ beforeAll(async () => {
   await copyFile(join(CHECKOUT, 'package.json'), workplace.path('package.json'));
   await symlink(join(CHECKOUT, 'dist'), workplace.path('dist'), 'junction');
   await symlink(join(CHECKOUT, 'node_modules'), workplace.path('node_modules'), 'junction');
-  await workplace.write('mnist.ts', blocksOf('ts')[0]!);
+  await workplace.write('mixed.ts', blocksOf('ts')[0]!);
 });
 
-/** Returns a cache folder in which MNIST has been downloaded. */
-async function cacheWithMnist(name: string): Promise<string> {
-  await mkdir(workplace.path(`${name}/murmuration/mnist`), { recursive: true });
-  await cp(datasetPath('mnist'), workplace.path(`${name}/murmuration/mnist`), { recursive: true });
-  return workplace.path(name);
+const prefix = () => workplace.path('prefix');
+const path = `${dirname(process.execPath)}:${process.env['PATH']}`;
+let installation: Promise<unknown> | undefined;
+
+/** Runs a command after the README's command that installs `murmur`. */
+async function withMurmur(command: string): Promise<string> {
+  const cwd = workplace.folder;
+  installation ??= shell(COMMANDS.install, { cwd, env: { npm_config_prefix: prefix() } });
+  await installation;
+  return shell(command, { cwd, env: { PATH: `${prefix()}/bin:${path}` } });
 }
 
 function expectTargetReached(output: string, percent: number): void {
@@ -44,9 +48,23 @@ test('npm start reaches its target, and prints the lines that the README shows',
   expect(labelsOf(output)).toEqual(expect.arrayContaining(labelsOf(blocksOf('text')[0]!)));
 });
 
-test('the scenario reaches its target on one machine', { tags: 'datasets' }, async () => {
-  const env = { XDG_CACHE_HOME: await cacheWithMnist('local') };
-  expectTargetReached(await shell(COMMANDS.run, { cwd: workplace.folder, env }), 97);
+test('the scenario prints the scores and sizes that the README shows, and repeats to the bit', {
+  tags: 'slow',
+}, async () => {
+  const output = await withMurmur(COMMANDS.run);
+  expectTargetReached(output, 90);
+  expect(output).toContain(blocksOf('text')[1]);
+  await withMurmur(COMMANDS.repeat);
+  expect(await withMurmur(COMMANDS.cmp)).toBe('');
+});
+
+test('the comparison prints the times that the README quotes', { tags: 'slow' }, async () => {
+  const output = await withMurmur(COMMANDS.compare);
+  const secondsOf = (system: string) =>
+    Number(new RegExp(`^${system} \\(dense\\) +([\\d.]+) s`, 'm').exec(output)?.[1]).toFixed(1);
+  expect(README).toContain(
+    `in ${secondsOf('adaptive')} s on three peers, and in ${secondsOf('one-machine')} s on one machine`,
+  );
 });
 
 describeOnHosts('with the installed command', () => {
@@ -54,22 +72,19 @@ describeOnHosts('with the installed command', () => {
     const addresses = { a: ['10.0.0.2'], b: ['10.0.0.3'], c: ['10.0.0.4'] };
     const hosts = await Hosts.start({ launcher: ['10.0.0.1'], ...addresses });
     onTestFinished(() => hosts.close());
-    const prefix = workplace.path('prefix');
-    await shell(COMMANDS.install, { cwd: workplace.folder, env: { npm_config_prefix: prefix } });
+    await withMurmur('murmur --version');
 
-    const cache = await cacheWithMnist('hosts-cache');
-    const path = `${dirname(process.execPath)}:${process.env['PATH']}`;
+    const cache = workplace.path('hosts-cache');
     await createSshKeys(workplace);
     const login = `export PATH='${path}' XDG_CACHE_HOME=${cache}; ${LOGIN}`;
     for (const host of Object.keys(addresses)) await startSshd(workplace, hosts, host, workplace.folder, login);
     // This stands in for the user's ~/.ssh/config.
     const ssh = `#!/bin/sh\nPATH='${path}' exec ${sshCommand(workplace, hosts)} -p 2222 "$@"\n`;
-    await writeFile(`${prefix}/bin/ssh`, ssh, { mode: 0o755 });
+    await writeFile(`${prefix()}/bin/ssh`, ssh, { mode: 0o755 });
     await workplace.write('hosts', Object.values(addresses).join('\n'));
 
-    const place = { cwd: workplace.folder, env: { PATH: `${prefix}/bin:${path}`, XDG_CACHE_HOME: cache } };
-    const output = await shell(COMMANDS.launch, place);
+    const output = await withMurmur(COMMANDS.launch);
     expect(output).toContain('installing this version of murmur');
-    expectTargetReached(output, 97);
+    expectTargetReached(output, 90);
   });
 });

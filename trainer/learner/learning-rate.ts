@@ -9,7 +9,7 @@ const RATE_FLOOR = 0.01;
 
 /**
  * The learning rate schedule. It depends on the samples that the whole swarm has trained on, not on a peer's own
- * rounds, so a peer that joins late uses the same rate as the others. See trainer/learner/README.md.
+ * rounds, so a peer that joins late uses the same rate as the others. See docs/reference/training.md.
  */
 export class Schedule {
   readonly #manifest: Manifest;

@@ -7,7 +7,7 @@ const SMOOTHING = 0.1;
 
 /**
  * Limits the learning rate of SGD to a multiple of the Polyak step size. A scenario's rate suits the batches of all peers
- * together, and may be unstable for the batch of one peer. See README.md.
+ * together, and may be unstable for the batch of one peer. See docs/reference/training.md.
  */
 export class PolyakLimit {
   readonly #effectiveRate: number;

@@ -37,7 +37,7 @@ interface PeerRecord {
 
 /**
  * Detects peers whose updates harm the model, by testing the updates on local samples that an attacker cannot choose.
- * See peer/replica/guards/README.md.
+ * See docs/concepts/security.md.
  */
 export class PoisoningDetector {
   readonly #replica: Replica;

@@ -18,7 +18,7 @@ const VARIABLES = /^(MURMUR_|OMP_|CUDA_|PYTHON|KERAS_|XLA_)/;
 const OUTSIDE_PATH = /^((\.\.|~|[A-Z]:)[/\\]\w|\/(?!(proc|sys|dev)\b|(tmp|usr|bin|lib|etc|var|run|home)\/?$)\w)/;
 const PYTHON_TIMEOUT_MS = 30_000;
 
-/** Tracks what a script's results may depend on. See runner/compare/README.md. */
+/** Tracks what a script's results may depend on. See docs/concepts/time-to-target.md. */
 export class ScriptInputs {
   /** Whether the run has written any file. */
   hasOutputs = false;

@@ -46,7 +46,7 @@ export interface ScriptSimulatorInit extends Pick<ScriptScenario, 'name' | 'comm
   readonly onStep?: (ms: number) => void;
 }
 
-/** Runs real processes of a user's script on simulated machines. See README.md. */
+/** Runs real processes of a user's script on simulated machines. See docs/concepts/simulator.md. */
 export class ScriptSimulator {
   /** Those of the first copy by step, if its client knows them. */
   readonly learningRates = new Series<Point>();
