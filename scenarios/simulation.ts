@@ -33,7 +33,7 @@ const linksSchema = z.strictObject({
     .union([ms, z.array(z.array(ms).min(1).max(MAX_PLACES)).min(1).max(MAX_PLACES)])
     .default(0.5)
     .meta({
-      doc: 'One-way latency, or a matrix of latencies from row to column between sites, which are assigned to the peers round-robin.',
+      doc: 'One-way latency, or a matrix of latencies from row to column between locations, which are assigned to the peers round-robin.',
     }),
   jitterMs: ms.default(0).meta({ doc: 'Maximum of a uniform random delay that is added to each message.' }),
   overtakingMs: ms
