@@ -6,13 +6,13 @@ import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, readCachedOutput } from './commands.ts';
 import { type ScalingResult, TITLES } from './scaling.ts';
 import { slowLinkCommand } from './speed-up/speed-up.ts';
-import { COLORS, svgOf } from './svg.ts';
+import { colorOf, svgOf } from './svg.ts';
 
 /** Measures the speed-up against the number of peers whose uplinks stay the same, and draws the manual's plot. */
 export const manyPeers: Benchmark = {
   name: 'many-peers',
   page: DETAILS_PAGE,
-  minutes: 45,
+  minutes: 40,
   isOptional: true,
   async run(options) {
     const file = join(options.out, 'many.jsonl');
@@ -26,45 +26,53 @@ export const manyPeers: Benchmark = {
 };
 
 function tableOf(results: readonly ScalingResult[]): string {
-  const workloads = [...new Set(results.map(({ workload }) => workload))];
-  const columns = workloads.map((name) => results.filter(({ workload }) => workload === name));
+  const isSameRun = (a: ScalingResult, b: ScalingResult) => a.workload === b.workload && a.steps === b.steps;
+  const rows = results
+    .filter((result, index) => results.findIndex((other) => isSameRun(result, other)) === index)
+    .map((first) => results.filter((other) => isSameRun(first, other)));
   return markdownTable([
-    ['peers', 'bits for all receivers', ...workloads.map((name) => TITLES[name])],
-    ...columns[0]!.map(({ peers, bits }, row) => [
-      `${peers}`,
-      `${bits}`,
-      ...columns.map((each) => each[row]!.swarm.toFixed(1)),
-    ]),
+    ['workload', 'steps', ...rows[0]!.map(({ peers, bits }) => `${peers} peers, ${bits} bits`)],
+    ...rows.map((row) => [TITLES[row[0]!.workload], `${row[0]!.steps}`, ...row.map(({ swarm }) => swarm.toFixed(1))]),
   ]);
 }
 
 function plotOf(results: readonly ScalingResult[]): string {
-  const points = results.flatMap(({ workload, peers, bits, swarm, ddp }) => [
-    { panel: TITLES[workload], peers, system: `${bits} bits`, speedUp: swarm },
-    ...(ddp === null ? [] : [{ panel: TITLES[workload], peers, system: 'DDP', speedUp: ddp }]),
-  ]);
-  const at = { fx: 'panel', x: 'peers', y: 'speedUp', z: 'system', sort: 'peers' };
+  const points = results.flatMap(({ workload, steps, peers, bits, swarm, ddp }) => {
+    const place = { panel: TITLES[workload], budget: `${bits} bits`, peers };
+    const isLong = results.some((other) => other.workload === workload && other.steps < steps);
+    const point = (system: string, label: string, speedUp: number) => ({ ...place, isLong, system, label, speedUp });
+    return [
+      point('Murmuration', `${steps} steps`, swarm),
+      ...(ddp === null ? [] : [point('DDP', `DDP, ${steps} steps`, ddp)]),
+    ];
+  });
+  const at = { fx: 'panel', fy: 'budget', x: 'peers', y: 'speedUp', z: 'label', sort: 'peers' };
+  const color = ({ system }: { system: string }) => colorOf(system);
+  const [long, short] = [points.filter(({ isLong }) => isLong), points.filter(({ isLong }) => !isLong)];
   return svgOf({
     width: 900,
-    height: 320,
+    height: 560,
     marginTop: 36,
+    marginRight: 70,
     marginBottom: 44,
-    ariaLabel: 'Speed-up against the number of peers at fixed uplinks',
+    ariaLabel: 'Speed-up against the number of peers at fixed uplinks, in short and long runs',
     x: {
       type: 'log',
-      domain: [3.5, 28],
-      ticks: [4, 8, 16],
+      domain: [3.5, 32],
+      ticks: [4, 16],
       tickFormat: String,
       labelAnchor: 'center',
       labelArrow: 'none',
     },
     y: { zero: true, nice: true, label: 'speed-up', labelArrow: 'none', grid: true },
     fx: { label: null },
-    color: { range: COLORS },
+    fy: { label: null, reverse: true },
+    color: { type: 'identity' },
     marks: [
-      Plot.line(points, { ...at, stroke: 'system' }),
-      Plot.dot(points, { ...at, fill: 'system', r: 4 }),
-      Plot.text(points, Plot.selectMaxX({ ...at, text: 'system', fill: 'system', textAnchor: 'start', dx: 8 })),
+      Plot.line(long, { ...at, stroke: color }),
+      Plot.line(short, { ...at, stroke: color, strokeDasharray: '5 4' }),
+      Plot.dot(points, { ...at, fill: color, r: 4 }),
+      Plot.text(points, Plot.selectMaxX({ ...at, text: 'label', fill: color, textAnchor: 'start', dx: 8 })),
     ],
   });
 }

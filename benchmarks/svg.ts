@@ -1,10 +1,10 @@
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
 
-/** These colors are readable on white and distinguishable with color blindness. */
-export const COLORS = ['#0072b2', '#d55e00', '#009e73', '#cc79a7', '#555555'];
-
-/** A system has the same color in every plot. `all-reduce` is the built-in trainer's version of DDP. */
+/**
+ * A system has the same color in every plot. The colors are readable on white and distinguishable with color blindness.
+ * `all-reduce` is the built-in trainer's version of DDP.
+ */
 const SYSTEM_COLORS: Readonly<Record<string, string>> = {
   Murmuration: '#0072b2',
   'one machine': '#555555',

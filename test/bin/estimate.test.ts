@@ -13,12 +13,17 @@ test('GPT-2 on a home uplink is streamed', async () => {
   );
 });
 
-test('a home uplink is worth four peers, and more with a forwarder', async () => {
-  const { stdout, stderr } = await estimate('124M', '300ms', '20mbit', '--peers', '16');
+test('in a short run, a home uplink is worth four peers, and more with a forwarder', async () => {
+  const { stdout, stderr } = await estimate('124M', '300ms', '20mbit', '--peers', '16', '--max-steps', '600');
   expect(stdout).toMatch(
     /one of 12 partitions after each step.*peers +about 4 peers.*uploads \d+ Mbit\/s, about 1\d peers/s,
   );
   expect(stderr).toBe('');
+});
+
+test('in a long run, a home uplink is worth many peers', async () => {
+  const { stdout } = await estimate('124M', '300ms', '20mbit', '--max-steps', '5000');
+  expect(stdout).toMatch(/^peers +about 1\d peers/m);
 });
 
 test('a fast uplink is worth many peers, and needs no forwarder', async () => {

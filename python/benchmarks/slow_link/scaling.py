@@ -11,25 +11,29 @@ from dataclasses import asdict, replace
 from typing import Any
 
 import torch
-from speed_up import Benchmark, Run, argument_parser, speed_up, swarm_run
+from speed_up import WORKLOADS, Benchmark, Run, argument_parser, speed_up, swarm_run
 
+# A long run has four times the steps, and one machine's best learning rate for them.
+MANY_PEERS_WORKLOADS: list[tuple[str, dict[str, Any]]] = [
+    ("diffusion", {"steps": 3200, "rate": 0.002}),
+    ("gpt", {"steps": 2400, "rate": 0.008}),
+    *((name, {}) for name in ("diffusion", "gpt", "resnet")),
+]
 # Each run of the swarm comes with the lengths of one machine's runs. Each of those is twice the one before.
 GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
     "two": [(replace(swarm_run(name, 0.35), peers=2), (1, 2, 4)) for name in ("gpt", "resnet", "diffusion")],
     "sixteen": [(replace(swarm_run("gpt", None), peers=16), (2, 4, 8))],
     "many": [
-        (replace(swarm_run(name, bits), peers=peers), (1, 2, 4, 8))
-        for name in ("diffusion", "gpt", "resnet")
-        for peers, bits in ((4, 0.35), (16, 0.35), (4, 0.05), (8, 0.05), (16, 0.05))
+        (replace(swarm_run(name, bits), peers=peers, **length), (1, 2, 4, 8))
+        for name, length in MANY_PEERS_WORKLOADS
+        for bits in (0.35, 0.05)
+        for peers in (4, 16)
     ],
     "large": [
         (Run("large-gpt", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
         (Run("large-diffusion", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
     ],
-    "long": [
-        (replace(swarm_run("gpt", 0.05), steps=2400), (1, 2)),
-        (replace(swarm_run("muon", 0.05), steps=1200), (1, 2)),
-    ],
+    "long": [(replace(swarm_run("muon", 0.05), steps=1200), (1, 2))],
 }
 
 
@@ -49,8 +53,8 @@ def main(options: argparse.Namespace) -> None:
     benchmark = Benchmark(options.text, options.mnist, options.cifar, options.cache)
     for run, lengths in GROUPS[options.group]:
         # Tuning DDP for the other runs would take longer than all the rest.
-        is_plotted = run.workload != "resnet" and run.peers != 8
-        has_ddp = is_plotted if options.group == "many" else options.group != "long"
+        is_short = run.steps == WORKLOADS.get(run.workload, (run.steps,))[0]
+        has_ddp = is_short and (run.workload, run.peers) != ("resnet", 16)
         print(json.dumps(measure(benchmark, run, lengths, has_ddp)), flush=True)
 
 

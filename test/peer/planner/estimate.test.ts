@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { estimateLoop } from '../../../runner/sidecar/estimate-loop.ts';
 
 /** Has the bits of GPT-2 with steps of 300 ms on this uplink, but steps so slow that the sidecar keeps up. */
-const speedUpOf = (mbits: number, peers = 4) =>
-  estimateLoop({ parameters: 124e6, stepMs: 30_000, uplinkBytesPerSecond: (mbits * 1e4) / 8, peers }).speedUp;
+const speedUpOf = (mbits: number, peers = 4, maxSteps?: number) =>
+  estimateLoop({ parameters: 124e6, stepMs: 30_000, uplinkBytesPerSecond: (mbits * 1e4) / 8, peers, maxSteps }).speedUp;
 
 test('a faster link never has a lower speed-up', () => {
   const ranges = [20, 30, 60, 100, 1_000].map((mbits) => speedUpOf(mbits)!);
@@ -19,9 +19,10 @@ test('two peers are promised at most twice the speed', () => {
   expect(speedUpOf(1_000, 2)!.highest).toBeLessThanOrEqual(2);
 });
 
-test('more than four peers gain only on a faster link, and nothing is promised beyond sixteen', () => {
-  expect(speedUpOf(20, 16)!.mean).toBeLessThanOrEqual(speedUpOf(20)!.mean);
-  expect(speedUpOf(150, 16)!.mean).toBeGreaterThan(1.3 * speedUpOf(150)!.mean);
+test('more than four peers gain in a long run or on a faster link, and nothing is promised beyond sixteen', () => {
+  expect(speedUpOf(20, 16, 600)!.mean).toBeLessThan(1.2 * speedUpOf(20)!.mean);
+  expect(speedUpOf(20, 16, 2400)!.mean).toBeGreaterThan(1.3 * speedUpOf(20)!.mean);
+  expect(speedUpOf(150, 16, 600)!.mean).toBeGreaterThan(1.3 * speedUpOf(150)!.mean);
   expect(speedUpOf(1_000, 64)).toEqual(speedUpOf(1_000, 16));
 });
 

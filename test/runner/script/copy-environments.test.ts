@@ -22,6 +22,7 @@ test('copies share a fresh key, join shard 0, and take turns on the visible GPUs
     MURMUR_EVENTS: '/runs/events.jsonl',
     MURMUR_BUDGET: '1000',
     PYTHONUNBUFFERED: '1',
+    PYTHONHASHSEED: '1',
     OMP_NUM_THREADS: '7',
     CUDA_VISIBLE_DEVICES: '6',
     XLA_PYTHON_CLIENT_PREALLOCATE: 'false',
