@@ -1,9 +1,12 @@
-/** A partition that uses less than this fraction of its byte budget counts as idle, and donates the rest. */
+/** A partition that uses less than this fraction of its byte budget counts as idle. Its unused bytes may be saved. */
 const IDLE_SHARE = 0.5;
 
-/** Gives the unused byte budget of idle partitions to busy ones, as an audio encoder does between frames. */
+/**
+ * Saves the byte budget that idle partitions leave unused, so that busy partitions can spend it. Audio encoders move
+ * bits between frames in the same way.
+ */
 export class BitReservoir {
-  /** The bytes that each round of the last two passes left unused. */
+  /** For each round of the last two passes, the number of bytes that the round left unused. */
   #unused: number[] = [];
   #bytes = 0;
   #perRound = 0;
@@ -22,7 +25,7 @@ export class BitReservoir {
     const unused = sent < IDLE_SHARE * own ? own - sent : 0;
     this.#unused = [...this.#unused, unused].slice(-2 * passRounds);
     const [earlier, latest] = [this.#unused.slice(0, -passRounds), this.#unused.slice(-passRounds)];
-    // Save only as much as both of the last two passes left unused, because that surplus is likely to recur.
+    // Save at most the smaller of the last two passes' unused totals, because that much surplus is likely to recur.
     const capacity = earlier.length < passRounds ? 0 : Math.min(sumOf(earlier), sumOf(latest));
     const saved = Math.max(0, Math.min(unused, capacity - this.#bytes));
     this.#bytes = Math.min(capacity, this.#bytes + saved - drawn);

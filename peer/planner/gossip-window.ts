@@ -4,19 +4,31 @@ import { ROUND_OVERHEAD_BYTES } from './round-plan.ts';
 
 /** The initial rate limit in bytes per second, which is a quarter of a 1 Mbit/s uplink. */
 const FIRST_LIMIT = 32_000;
-/** A user's budget probably fits the link, so it replaces the initial limit, up to this cap (10 Mbit/s). */
+/**
+ * If the user has set a higher budget, the rate limit starts at that budget, because the link can probably carry it.
+ * This constant caps that starting value (10 Mbit/s).
+ */
 const MAX_FIRST_LIMIT = 1_250_000;
 const MIN_LIMIT = 1_000;
-/** The minimum time between changes of the limit, once slow start has ended. */
+/** The minimum time between changes of the rate limit, once slow start has ended. */
 const INTERVAL_MS = 1_000;
-/** In slow start (until the first congestion), the limit doubles after this time plus a few delivery times. */
+/**
+ * In slow start, which lasts until the first congestion, the rate limit doubles at intervals of this time plus
+ * `SLOW_START_DELIVERIES` times the queuing delay.
+ */
 const SLOW_START_MS = 50;
 const SLOW_START_DELIVERIES = 4;
-/** The longest round in slow start. The limit changes only between rounds, so long rounds would delay its growth. */
+/**
+ * The longest duration of a round in slow start. The rate limit changes only between rounds, so long rounds would delay
+ * its growth.
+ */
 const SLOW_START_ROUND_MS = 100;
 /** Even in slow start, a round lasts long enough to send this many times the size of its headers. */
 const HEADER_MULTIPLE = 3;
-/** The uplink counts as congested above this queuing delay. Batching alone causes less than half of it. */
+/**
+ * The uplink counts as congested if the queuing delay exceeds this time plus `QUEUE_MS_PER_PEER` for each peer. The
+ * batching of updates alone causes less than half of that delay.
+ */
 const QUEUE_MS = 600;
 const QUEUE_MS_PER_PEER = 4;
 /** After slow start, the limit grows by this factor per interval. */
@@ -39,8 +51,9 @@ export interface GossipLoad {
 }
 
 /**
- * Congestion control for gossip, where a peer also relays the updates of all other peers. Timing its own updates says
- * little about that total load, so the rate limit rises while there is no queue, and falls when there is one.
+ * Congestion control for gossip, where a peer also relays the updates of all other peers. The delivery times of the
+ * peer's own updates say little about that total load, so this class raises the rate limit while updates do not queue,
+ * and lowers it when they do.
  */
 export class GossipWindow {
   /** The limit on the total upload rate, including relayed updates, in bytes per second. */
@@ -51,7 +64,10 @@ export class GossipWindow {
   #nextMs = 0;
   #changed = { atMs: 0, arrivedBytes: 0 };
   #last: { readonly atMs: number; readonly computeMs: number } | null = null;
-  /** A round's wall-clock time divided by its compute time. Relaying and sharing cores with other peers raise it. */
+  /**
+   * A round's wall-clock time divided by its compute time. The ratio rises when this peer relays updates or shares CPU
+   * cores with other peers.
+   */
   readonly #dilation = new MovingAverage(SMOOTHING);
 
   constructor(clock: Clock, budget: number | null) {
@@ -73,7 +89,8 @@ export class GossipWindow {
   /** Call at the start of each round. */
   update({ peers, queuedMs, bytes, computeMs, arrivedBytes }: GossipLoad): void {
     const nowMs = this.#clock.nowMs();
-    // Ignore rounds that congestion has delayed, because a higher dilation would make the planner send even more.
+    // Leave rounds that congestion has delayed out of `#dilation`, because a higher value would make the planner send
+    // even more.
     const isFull = queuedMs > QUEUE_MS + QUEUE_MS_PER_PEER * peers;
     if (this.#last !== null && !isFull)
       this.#dilation.add(Math.max(1, (nowMs - this.#last.atMs) / this.#last.computeMs));
@@ -87,11 +104,12 @@ export class GossipWindow {
       this.limit = Math.max(MIN_LIMIT, this.limit / MAX_CHANGE, Math.min(this.limit, DECREASE * achieved));
       this.#isStarting = false;
     } else if (2 * bytesPerSecond >= this.limit) {
-      // Grow with elapsed time. A low limit makes rounds long, so growth per round would recover too slowly.
+      // Grow the limit according to the elapsed time. A low limit makes rounds long, so with a fixed growth per round,
+      // the limit would recover too slowly.
       this.limit *= this.#isStarting ? MAX_CHANGE : Math.min(MAX_CHANGE, GROWTH ** (elapsedMs / INTERVAL_MS));
     }
     this.#changed = { atMs: nowMs, arrivedBytes };
-    // A decrease takes effect only after the queue has drained, so wait that much longer.
+    // A lower limit takes effect only after the queue has drained, so postpone the next change by the queuing delay.
     const intervalMs = INTERVAL_MS + (isFull ? queuedMs : 0);
     this.#nextMs = nowMs + (this.#isStarting ? SLOW_START_MS + SLOW_START_DELIVERIES * queuedMs : intervalMs);
   }

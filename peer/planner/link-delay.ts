@@ -7,7 +7,7 @@ const JITTER_SAMPLES = 15;
 /** As in TCP's retransmission timeout (RFC 6298), the noise is the granularity of the clock plus four deviations. */
 const GRANULARITY_MS = 2;
 const DEVIATIONS = 4;
-/** Without this cap, a recurring queue would inflate the noise estimate and go undetected. */
+/** The cap on the noise estimate. Without a cap, a recurring queue would be mistaken for noise and go undetected. */
 const MAX_NOISE_MS = 250;
 
 /** Tracks the part of the delivery time that does not depend on an update's size: the latency and its noise. */

@@ -11,12 +11,18 @@ const FIRST_BYTES_PER_MS = 1_024;
 const MAX_GROWTH = 64;
 /** The weight of the latest round in the moving average of the round size. */
 const SMOOTHING = 0.3;
-/** The most unconfirmed rounds to track. Only reached while no subscriber sends receipts. */
+/** The maximum number of unconfirmed rounds to track. It is reached only while no subscriber sends receipts. */
 const MAX_TRACKED_ROUNDS = 64;
-/** As in BBR, the growth of the estimate per round trip, before and after the link first saturates. */
+/**
+ * The factors by which probing raises the estimate per round trip, as in BBR. The first applies until the link has
+ * saturated, and the second afterward.
+ */
 const STARTUP_GAIN = 2;
 const PROBE_GAIN = 1.25;
-/** A transfer that lasts this many times the timing noise measures the bandwidth to within a few percent. */
+/**
+ * A transfer counts as a precise measurement of the bandwidth only if its duration exceeds this multiple of the timing
+ * noise.
+ */
 const PRECISE_NOISE_MULTIPLE = 3;
 /** After a measurement, probing for more bandwidth pauses for this long. */
 const PROBE_AFTER_MS = 3_000;
@@ -27,7 +33,7 @@ const FORGET_AFTER_MS = 120_000;
 export interface MeasuredLink {
   /** The round-trip time of a small update. */
   readonly latencyMs: number;
-  /** The rate at which published bytes reach all subscribers. Each of them gets its own copy. */
+  /** The rate at which published bytes reach all subscribers. Each subscriber gets its own copy of those bytes. */
   readonly bytesPerMs: number;
   /** A cap on a round's bytes, so that one round is not far larger than those delivered so far. */
   readonly maxRoundBytes: number;
@@ -44,7 +50,7 @@ export interface LinkEstimateComponents {
 }
 
 interface SentRound {
-  /** The sequence number of its last update. */
+  /** The sequence number of the round's last update. */
   readonly sequence: number;
   readonly bytes: number;
   readonly atMs: number;
@@ -53,9 +59,10 @@ interface SentRound {
 }
 
 /**
- * Estimates the link's bandwidth and latency from the updates themselves. A round is sent as a burst, so its receipt
- * arrives after `latency + size / bandwidth + noise`. As in BBR, any delivery can raise the estimate, but only a
- * saturated link lowers it, so small updates or a paused receiver do not. See "Measuring the link" in README.md.
+ * Estimates the link's bandwidth and latency from the delivery times of updates. A round is sent as a burst, so its
+ * receipt arrives after `latency + size / bandwidth + noise`. As in BBR congestion control, any delivery can raise the
+ * bandwidth estimate, but only a saturated link lowers it. Small updates or a paused receiver therefore do not lower
+ * the estimate. See "Measuring the link" in README.md.
  */
 export class LinkEstimate implements MeasuredLink {
   /** The estimate in bytes per millisecond, ignoring any current queue. Infinite before the first delivery. */
@@ -74,7 +81,7 @@ export class LinkEstimate implements MeasuredLink {
   #probedMs = Number.NEGATIVE_INFINITY;
   #loweredMs = Number.NEGATIVE_INFINITY;
 
-  /** @param signal Ends the measurements. */
+  /** @param signal Stops the measurements when it is aborted. */
   constructor(components: LinkEstimateComponents, signal?: AbortSignal) {
     this.#components = components;
     this.#delay = new LinkDelay(components.clock.nowMs());
@@ -104,7 +111,10 @@ export class LinkEstimate implements MeasuredLink {
     return this.#receiptMs - this.#measuredMs < FORGET_AFTER_MS;
   }
 
-  /** The latest round's delivery time or the oldest unconfirmed round's age, whichever is longer, minus latency. */
+  /**
+   * The queuing delay: the latest round's delivery time or the oldest unconfirmed round's age, whichever is longer,
+   * minus the latency.
+   */
   get queuedMs(): number {
     return Math.max(this.#lastTransferMs, this.#overdueMs);
   }
@@ -133,7 +143,10 @@ export class LinkEstimate implements MeasuredLink {
     return oldest === undefined ? 0 : this.#components.clock.nowMs() - oldest.atMs - this.latencyMs;
   }
 
-  /** Uses the median subscriber, so that one slow or paused peer is not mistaken for a slow link. */
+  /**
+   * Updates the estimate with the rounds that the median subscriber has confirmed. Using the median keeps one slow or
+   * paused peer from being mistaken for a slow link.
+   */
   #onReceipt(): void {
     const { clock, receivedCounts } = this.#components;
     const counts = receivedCounts().sort((a, b) => b - a);
@@ -157,17 +170,19 @@ export class LinkEstimate implements MeasuredLink {
     const transferMs = this.#lastTransferMs;
     const explainedMs = round.bytes / this.bandwidth;
     const bytes = delivered.reduce((sum, each) => sum + each.bytes, 0);
-    // After a pause, a receiver confirms many rounds at once. They are late, but have not kept the link busy.
+    // Count only the time in which the link was busy with these rounds. After a pause, a receiver confirms many rounds
+    // at once, and those rounds are late without having kept the link busy.
     const busyMs = nowMs - Math.max(delivered[0]!.atMs + this.latencyMs, this.#receiptMs);
     if (transferMs <= explainedMs + noiseMs) {
       this.#late.clear();
       // The latency includes the time to send `FIRST_ROUND_BYTES`, so do not count those bytes again.
       const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
-      // A token bucket passes a short burst at any speed, so after a recent decrease the estimate at most doubles.
+      // A rate limiter with a token bucket lets a short burst through at any speed. So if the estimate was lowered
+      // recently, one delivery may at most double it.
       const most = nowMs - this.#loweredMs < FORGET_AFTER_MS ? STARTUP_GAIN * this.bandwidth : proven;
       this.bandwidth = Math.max(this.bandwidth, Math.min(most, proven));
-      // Tiny rounds make `proven` negative, and a low estimate keeps them tiny. Their whole delivery time still gives a
-      // lower bound on the bandwidth.
+      // For a tiny round, `proven` is not positive, so a low estimate would never rise and would keep the rounds tiny.
+      // Use the round's size divided by its whole delivery time instead, which is a lower bound on the bandwidth.
       if (proven <= 0) this.bandwidth = Math.max(this.bandwidth, round.bytes / (nowMs - round.atMs + noiseMs));
       if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;

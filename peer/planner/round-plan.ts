@@ -5,13 +5,19 @@ import type { MeasuredLink } from './link-estimate.ts';
 export const LINK_SHARE = 0.75;
 /** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
 export const BUDGET_SHARE = 0.9;
-/** A peer waits for the others' updates only if delivery takes at most this fraction of the round's compute time. */
+/**
+ * A peer waits for the other peers' updates only if their delivery takes at most this fraction of the round's compute
+ * time.
+ */
 export const WAITING_SHARE = 0.09;
-/** Rounds of up to this many steps learn best. Beyond that, sending fewer bits hurts less than a longer round. */
+/**
+ * The model learns best with rounds of up to this many steps. Beyond this length, sending fewer bits harms training
+ * less than lengthening the round does.
+ */
 export const FEW_STEPS = 4;
-/** The most local steps in a round. Peers drift too far apart in a longer one. */
+/** The maximum number of local steps in a round. In a longer round, the replicas drift too far apart. */
 export const MAX_STEPS = 64;
-/** Rounds are not lengthened beyond this, because an outage looks like a very slow link. */
+/** Rounds are not lengthened beyond this duration, because an outage looks like a very slow link. */
 export const MAX_ROUND_MS = 8_000;
 /** The bytes per round and receiver besides the payload: the frame header, a receipt and an acknowledgment. */
 export const ROUND_OVERHEAD_BYTES = 96;
@@ -38,7 +44,7 @@ export interface PlanningConditions {
   readonly link: MeasuredLink;
   /** The limit on the average upload rate in bytes per second, or null for none. */
   readonly budget: number | null;
-  /** The memory limit of the update log, which must hold a round of every peer. */
+  /** The memory limit of the update log, which must hold one round's updates from every peer. */
   readonly logBytes: number;
   readonly stepMs: number;
   /** The time per round for which training pauses, regardless of the update's size. */
@@ -71,7 +77,10 @@ export interface RoundPlan {
   readonly slowdowns?: Readonly<Record<'sidecar' | 'device' | 'short run', number>> | undefined;
 }
 
-/** Returns the coding time at `rate` bits per entry, relative to a dense update. Top-k is slow at high densities. */
+/**
+ * Returns the coding time at `rate` bits per entry, relative to the coding time of a dense update. The result can
+ * exceed 1, because top-k selection is slow when it keeps many entries.
+ */
 export function streamCodingCost(rate: number): number {
   return rate >= MIN_DENSE_RATE ? 1 : 0.2 + 2.5 * rate;
 }

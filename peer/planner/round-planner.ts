@@ -27,7 +27,10 @@ import { WaitingLimit } from './waiting-limit.ts';
 
 /** Weight of the latest measurement in the moving averages. */
 const SMOOTHING = 0.25;
-/** The minimum time between `tuned` events. One is emitted if the steps change, or the rate by `NOTICED_FACTOR`. */
+/**
+ * The minimum time between `tuned` events. An event is emitted if the steps per round change, or if the rate changes by
+ * a factor of at least `NOTICED_FACTOR`.
+ */
 const EVENT_MS = 1_000;
 const NOTICED_FACTOR = 1.25;
 /** If a delivery takes longer than this on an unmeasured link, the initial bandwidth guess is probably far too high. */
@@ -43,12 +46,15 @@ export interface RoundPlannerComponents {
   readonly split: Pick<SplitWatch, 'contributing'>;
   readonly delays: DelayMeter;
   readonly reporter: EventReporter;
-  /** Returns the part of the budget that is not spent on forwarding for others. */
+  /** Returns the part of the budget that is not spent on forwarding the updates of other peers. */
   readonly budget: () => number | null;
 }
 
 export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isAccelerated'> {
-  /** Returns a round's settings for the swarm's sample count. If set, it replaces planning from measurements. */
+  /**
+   * Returns a round's settings, given the number of samples that the swarm has trained on. If this function is set, the
+   * planner uses it instead of planning from measurements.
+   */
   readonly pinned?: (swarmSamples: number) => ExchangeSetting;
   readonly batchSize: number;
   /** The number of updates that a planned round is split into. */
@@ -85,7 +91,10 @@ export interface ForwarderOffer {
   readonly bytesPerSecond: number;
 }
 
-/** Measures the link, the step time and the coding cost, and plans each round from them. See docs/concepts/exchange.md. */
+/**
+ * Measures the link, the step time and the coding cost, and plans each round from these measurements. See
+ * docs/concepts/exchange.md.
+ */
 export class RoundPlanner {
   readonly link: LinkEstimate;
   readonly streamCosts: StreamCostMeter;
@@ -95,13 +104,16 @@ export class RoundPlanner {
   readonly #fixedMs = new MovingAverage(SMOOTHING);
   readonly #loopWork = new MovingAverage(SMOOTHING);
   readonly #waitingLimit = new WaitingLimit();
-  /** Null in the direct topology, and with a pinned plan. */
+  /** Congestion control for gossip. Null if the peers connect directly, or if the plan is pinned. */
   readonly #window: GossipWindow | null;
   #reported: (RoundPlan & { readonly atMs: number }) | null = null;
 
   /** The fraction of the residual that the latest update left unpublished, if the replica measures it. */
   residualShare: number | undefined;
-  /** The expected speed-up and bottleneck of the latest plan. Null without receivers or measurements. */
+  /**
+   * The expected speed-up and bottleneck of the latest plan. Null if there are no receivers, or if no step has been
+   * timed yet.
+   */
   estimate: ExchangeEstimate | null = null;
   /** Whether the budget alone may make the swarm slower than one machine, even on an unlimited link. */
   isBudgetTooLow = false;
@@ -113,7 +125,7 @@ export class RoundPlanner {
   reservedBytesPerStep = 0;
   /** Whether the latest plan's updates are sparse, and would be larger if the link and the budget allowed it. */
   isLinkBound = false;
-  /** Null while this peer uploads a copy of each update for every receiver. */
+  /** The offer of the forwarder in use, or null while this peer itself uploads each update to every receiver. */
   forwarder: ForwarderOffer | null = null;
 
   constructor(components: RoundPlannerComponents, init: RoundPlannerInit) {
@@ -137,7 +149,10 @@ export class RoundPlanner {
     return this.#init.pinned !== undefined;
   }
 
-  /** Whether the loop must wait for late syncs, even on an accelerator, so that no pass takes extra steps. */
+  /**
+   * Whether the loop must wait for a sync that is late, even on an accelerator, so that no pass has more steps than
+   * planned.
+   */
   get needsPlannedPasses(): boolean {
     return this.isSkewed || this.#init.streaming === 'pinned';
   }
@@ -160,8 +175,9 @@ export class RoundPlanner {
   }
 
   /**
-   * The capacity for the status message, or undefined if it is a guess that slow deliveries contradict. With a small
-   * model, measuring takes long, and a guess that is too high would make other peers choose this one as a forwarder.
+   * The capacity to announce in the status message, or undefined if the capacity is only a guess and slow deliveries
+   * contradict it. With a small model, the link takes long to measure, and a guess that is too high would make other
+   * peers choose this peer as a forwarder.
    */
   get announcedCapacity(): number | undefined {
     const { isMeasured, latencyMs, queuedMs } = this.link;
@@ -174,7 +190,7 @@ export class RoundPlanner {
     return this.#allowedOn(this.#pathAt(this.link.bytesPerMs));
   }
 
-  /** Like `allowedBytesPerSecond`, once any queue has drained. */
+  /** The value that `allowedBytesPerSecond` will have once any queue has drained. */
   get sustainedBytesPerSecond(): number {
     return this.#allowedOn(this.#pathAt(this.link.bandwidth));
   }
@@ -203,7 +219,10 @@ export class RoundPlanner {
     if (this.estimate !== null) this.#loopWork.add(loopWorkOf(this.estimate.plan, this.#init.parameters));
   }
 
-  /** Records the wait for others' updates as a fraction of the round's training time. Null if none was planned. */
+  /**
+   * Records the time spent waiting for the other peers' updates, as a fraction of the round's training time. Pass null
+   * if the plan had no wait.
+   */
   recordWait(waitedShare: number | null): void {
     this.#waitingLimit.recordRound(waitedShare);
   }
@@ -220,7 +239,9 @@ export class RoundPlanner {
     return Math.min(LINK_SHARE * 1000 * bytesPerMs, BUDGET_SHARE * budget);
   }
 
-  /** Returns the link at `bytesPerMs`, capped by the forwarder's offered rate and the gossip rate limit. */
+  /**
+   * Returns the link with a rate of `bytesPerMs`, capped by the forwarder's offered rate and by the gossip rate limit.
+   */
   #pathAt(bytesPerMs: number): MeasuredLink {
     const { latencyMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
@@ -271,7 +292,8 @@ export class RoundPlanner {
       this.estimate?.plan,
     );
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
-    // Assume IID shards here. They can look non-IID for a few passes, which would cause a false budget warning.
+    // Check the budget as if the shards were IID. IID shards can look non-IID for a few passes, which would cause a
+    // false warning that the budget is too low.
     const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };
     this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
@@ -290,7 +312,10 @@ export class RoundPlanner {
     return plan;
   }
 
-  /** Estimates the speed-up at the full bandwidth, because a queue or a paused receiver lowers the rate only briefly. */
+  /**
+   * Estimates the speed-up at the link's full bandwidth, because a queue or a paused receiver lowers the usable rate
+   * only briefly.
+   */
   #estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
     const at = (bytesPerMs: number) => estimateOf({ ...conditions, link: this.#pathAt(bytesPerMs) }, plan);
     const estimate = at(this.link.bandwidth);

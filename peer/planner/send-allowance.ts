@@ -1,7 +1,10 @@
 import type { Clock } from '../../src/system/clock.ts';
 import { BUDGET_SHARE } from './round-plan.ts';
 
-/** A peer counts as catching up for this long after it was last seen behind, as it may briefly unsubscribe. */
+/**
+ * A peer still counts as catching up for this long after it was last seen to be behind, because it may unsubscribe
+ * briefly while it catches up.
+ */
 const CATCH_UP_GRACE_MS = 3_000;
 
 export interface SendAllowanceInit {
@@ -12,9 +15,9 @@ export interface SendAllowanceInit {
 }
 
 /**
- * A token bucket that limits how many bytes a peer publishes. It refills at the user's budget, or more slowly while
- * another peer downloads a snapshot to catch up. That peer will need every update since the snapshot, so the update log
- * must not overwrite them before the download ends.
+ * A token bucket that limits how many bytes a peer publishes. The bucket refills at the rate of the user's budget, or
+ * more slowly while another peer downloads a snapshot to catch up. That peer will need every update since the snapshot,
+ * so the update log must not overwrite those updates before the download ends.
  */
 export class SendAllowance {
   readonly #clock: Clock;
@@ -66,8 +69,8 @@ export class SendAllowance {
   }
 
   /**
-   * Returns the publishing limit in bytes per second while a peer catches up. It falls as `1 / elapsed time`, so that
-   * all peers together publish at most one log's worth each time the elapsed time doubles.
+   * Returns the publishing limit in bytes per second while a peer catches up. The limit falls as `1 / elapsed time`, so
+   * that all peers together publish at most `logBytes` each time the elapsed time doubles.
    */
   #catchUpRate(receivers: number, isAnyBehind: boolean): number {
     const nowMs = this.#clock.nowMs();

@@ -2,11 +2,16 @@ import { MovingAverage } from '../../src/support/moving-average.ts';
 import { type StreamCosts, streamCodingCost } from './round-plan.ts';
 import { roundShare } from './time-to-result.ts';
 
-/** Weight of the latest round. Partitions differ in their costs, so the average has to span most of a pass. */
+/**
+ * The weight of the latest round in the moving averages. Partitions differ in their costs, so an average has to span
+ * most of a pass.
+ */
 const SMOOTHING = 0.15;
 /** A slow round, such as one with a garbage collection, counts as at most this multiple of the average. */
 const MAX_OUTLIER = 4;
-/** The first rounds are slow, because they run code before JIT compilation and touch new memory. */
+/**
+ * The number of warm-up rounds. They are slow, because their code is not JIT-compiled yet and they touch new memory.
+ */
 const WARM_UP_ROUNDS = 4;
 
 /** Measures the time spent on copying and encoding. `share` is the fraction of the model that a round covers. */

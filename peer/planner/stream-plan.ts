@@ -23,37 +23,64 @@ const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
 /** The most bits per entry of a streamed partition. Only a sync of the whole model uses a dense codec. */
 export const MAX_STREAMED_RATE = 2;
 const SPARSE_RATES = [MAX_STREAMED_RATE, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
-/** The bits per entry stay above this value times `sqrt(steps per pass)`, because a longer pass changes more. */
+/**
+ * Unless the link or a cap forces fewer, the bits per entry are at least this value times `sqrt(steps per pass)`,
+ * because the weights change more in a longer pass.
+ */
 const LEAST_PASS_RATE = 0.05;
-/** At this many bits per entry, little stays in the residual. Non-IID shards, tables and short runs need that. */
+/**
+ * At this many bits per entry, little of a change stays in the residual. Non-IID shards, sparse tables (such as
+ * embeddings) and short runs get at least this rate if possible, because their changes must be published promptly.
+ */
 const PROMPT_RATE = 1.25;
 const SHORT_RUN_STEPS = 100;
 /**
- * Caps the bits per entry at `max(each, total / senders)`, because a large swarm learns better from sparser updates. A
- * pass of more than `steps` steps changes more, so its cap is higher in proportion.
+ * Caps the bits per entry at `max(each, total / senders)`, because a large swarm learns better from sparser updates.
+ * The weights change more in a longer pass, so beyond `steps` steps, the cap grows in proportion to the pass length.
  */
 const RECEIVED_RATE = { total: 6, each: 0.4, steps: 16 };
 /** The fewest partitions of a model that is always streamed. */
 const MIN_STREAMED_PARTITIONS = 8;
-/** The most parameters in a partition, for models of up to 2^33. The loop holds one as float32, or two on a GPU. */
+/**
+ * The maximum number of parameters in a partition, for models of up to 2^33 parameters. The loop holds one partition in
+ * memory as float32, or two partitions if it runs on a GPU.
+ */
 const MAX_PARTITION = 2 ** 27;
 /**
  * A streamed round is lengthened until its update has this many bytes, to amortize the headers. The threshold is lower
  * in a large swarm, where short passes matter more.
  */
 const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
-/** The most rounds that the latency may span. With more in flight, the peer would soon have to skip updates. */
+/**
+ * The maximum number of rounds that the latency may span. With more rounds in flight, the peer would soon have to skip
+ * updates.
+ */
 const WHOLE_ROUNDS_IN_FLIGHT = 2;
 const STREAMED_ROUNDS_IN_FLIGHT = 8;
-/** A higher latency suggests a link so slow that a dense update would clog it before it has been measured. */
+/**
+ * A latency above this value suggests a very slow link, which a dense update would congest before the bandwidth has
+ * been measured.
+ */
 const SLOW_LATENCY_MS = 250;
-/** A different pass must be faster by this factor to be chosen, because repartitioning disturbs the sync order. */
+/**
+ * The planner switches to a different pass only if that pass is faster by this factor, because repartitioning the model
+ * disturbs the order of the syncs.
+ */
 const HYSTERESIS = 1.01;
-/** On a CPU, sync costs may extend a pass to `max(steps, share * horizon)` steps, so a short run has several. */
+/**
+ * On a CPU, the planner may lengthen a pass to `max(steps, share * horizon)` steps to reduce the cost of syncs. The
+ * limit ensures that a short run still has several passes. See `horizonOf`.
+ */
 const LONGEST_PASS = { steps: 32, share: 1 / 8 };
-/** The limit for sparse tables. A rare row gets few steps in a run, so each must build on the previous one. */
+/**
+ * Replaces `LONGEST_PASS` for a model that mostly trains sparse tables, such as embeddings. A rarely used row gets few
+ * steps in a run, so each of those steps must build on the previous one.
+ */
 const LONGEST_TABLE_PASS = { steps: 8, share: 1 / 64 };
-/** A run of unknown length reports slowdowns as of at least this step, because its early plans are temporary. */
+/**
+ * A run of unknown length reports its slowdowns as if it had taken at least this many steps, because its early plans
+ * are temporary.
+ */
 const SETTLED_STEPS = 200;
 
 /** Chooses the pass and the bits per entry that minimize the estimated training time. See README.md. */
@@ -97,13 +124,17 @@ function plansFor(conditions: StreamConditions, last: RoundPlan | null): { plan:
   return { plan: fastestOf(choices, conditions, last), free };
 }
 
-/** Whether sync costs may justify this plan's pass instead of `free`, the best one without such costs. */
+/**
+ * Whether the planner may choose this plan's pass to reduce the cost of syncs. `free` is the plan that would be best if
+ * syncs took no time.
+ */
 function mayReplace({ steps, passRounds }: RoundPlan, free: RoundPlan, conditions: StreamConditions): boolean {
-  // With non-IID shards, a peer with shorter passes pulls the model toward its own data.
+  // With non-IID shards, a peer with shorter passes pulls the model toward its own data. So sync costs never change a
+  // streamed pass, and lengthen a whole-model round to at most `FEW_STEPS`.
   if (conditions.isSkewed) return passRounds === 1 && steps <= FEW_STEPS;
   if (passRounds === 1) return true;
-  // On a GPU, a larger partition needs new buffers, and allocating them stalls training. So a round gets more steps only
-  // once the partitions are as small as allowed.
+  // On a GPU, a larger partition needs new buffers, and allocating them stalls training. So a round gets more steps
+  // only once the partitions are as small as allowed.
   const finest = Math.min(PARTITION_COUNTS.at(-1)!, conditions.parameters / (2 * CALL_PARAMETERS));
   if (conditions.isAccelerated) return steps <= free.steps || 2 * passRounds > finest;
   const bound = conditions.trainsTables ? LONGEST_TABLE_PASS : LONGEST_PASS;
@@ -147,7 +178,8 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
         const rate = entryRate / passRounds;
         const deliveryMs = link.latencyMs + (rate * parameters) / 8 / link.bytesPerMs;
         const waits = mayWait && isWhole && deliveryMs <= WAITING_SHARE * steps * stepMs;
-        // A streamed round may be long only to amortize headers, so the loop still applies updates after every step.
+        // A streamed round may have many steps merely to amortize its headers. The loop therefore still applies
+        // received updates after every step.
         plans.push({ steps, rate, waits, passRounds, collectSteps: isWhole ? steps : 1 });
         if (!isWhole && steps > 1 && fixedMs > 0 && !conditions.isSkewed)
           plans.push({ steps, rate, waits, passRounds, collectSteps: steps });
@@ -166,7 +198,8 @@ function partitionCounts({ streaming, parameters, receivers }: StreamConditions)
 /** Returns the candidate bits per entry of a partition, highest first. */
 function entryRates(allowed: number, isWhole: boolean, passSteps: number, conditions: StreamConditions): number[] {
   const { receivers, takenSteps, maxSteps, isSkewed, trainsTables, maxRate = MAX_RATE } = conditions;
-  // A lone peer keeps its residual empty, so that a joining peer finds all of its training in the shared sum.
+  // A peer that is alone publishes at the highest rate to keep its residual empty. A peer that joins then finds all of
+  // the training so far in the shared sum.
   if (receivers === 0) return [maxRate];
   const cap =
     Math.max(RECEIVED_RATE.each, RECEIVED_RATE.total / receivers) * Math.max(1, passSteps / RECEIVED_RATE.steps);
@@ -174,7 +207,7 @@ function entryRates(allowed: number, isWhole: boolean, passSteps: number, condit
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, MAX_STREAMED_RATE);
   const isShort = (maxSteps ?? 2 * takenSteps) <= SHORT_RUN_STEPS;
   const isPrompt = isSkewed || isShort || trainsTables;
-  // A sidecar decodes the updates of all senders, so a large swarm needs sparser ones to keep its passes short.
+  // A sidecar decodes the updates of all senders, so a large swarm needs sparser updates to keep its passes short.
   const senders = isWhole || isPrompt ? 1 : sendersFactorOf(conditions);
   const lowest = Math.max((LEAST_PASS_RATE * Math.sqrt(passSteps)) / senders, isPrompt ? PROMPT_RATE : 0);
   return [highest, ...SPARSE_RATES.map((rate) => rate / senders).filter((rate) => rate < highest && rate >= lowest)];

@@ -1,4 +1,6 @@
-/** The planner's cost model: how many steps a plan needs to reach a result, and how long each takes. See README.md. */
+/**
+ * The planner's cost model: how many steps a plan needs to reach a result, and how long each step takes. See README.md.
+ */
 import { type PlanningConditions, type RoundPlan, type StreamCosts, streamCodingCost } from './round-plan.ts';
 
 /** The number of peers in the benchmarks to which the cost model was fitted. */
@@ -7,15 +9,24 @@ export const MEASURED_PEERS = 4;
 const DOUBLING_PASS = 50;
 /** The steps needed also double when the bits per entry fall to this value times `sqrt(steps per pass)`. */
 const DOUBLING_RATE = 0.025;
-/** The best pass length in steps. In a shorter pass, the change has such low rank that too much of it is averaged. */
+/**
+ * The best pass length in steps. In a shorter pass, the weight change has such a low rank that too much of it counts as
+ * dominant, and is averaged instead of summed.
+ */
 const BEST_PASS = 8;
-/** The best pass length for non-IID shards. In a longer pass, less of a peer's change merely undoes the others'. */
+/**
+ * The best pass length for non-IID shards. It is longer, because in a longer pass, a smaller part of a peer's change
+ * merely undoes the changes of the other peers.
+ */
 const BEST_SKEWED_PASS = 12;
 /** A sidecar that is busy for more than this fraction of the time falls behind. */
 const MAX_BUSY_SHARE = 0.75;
 /** The fixed overhead of a round's calls, in the client and in the sidecar, as an equivalent number of parameters. */
 export const CALL_PARAMETERS = 2 ** 19;
-/** The fraction of a sidecar's work that stays on its main thread. The rest runs in jobs of `JOB_PARAMETERS`. */
+/**
+ * The fraction of a sidecar's work that stays on its main thread. The rest runs on the thread pool, in jobs of
+ * `JOB_PARAMETERS` parameters.
+ */
 const SERIAL_SHARE = 0.2;
 const JOB_PARAMETERS = 2 ** 20;
 /** The approximate total time of `join` and `finish`, for a small model on a fast link. */
@@ -38,18 +49,25 @@ export interface StreamConditions extends PlanningConditions {
   readonly maxSteps?: number | null | undefined;
   /** The link's bandwidth ignoring queues, or infinity until it is measured. Defaults to `link.bytesPerMs`. */
   readonly measuredBytesPerMs?: number;
-  /** Set during gossip's slow start. Rounds are then not lengthened beyond this time just to amortize headers. */
+  /**
+   * Set during the slow start of gossip's congestion control. A round is then not lengthened beyond this duration
+   * merely to amortize its headers.
+   */
   readonly probingRoundMs?: number | undefined;
-  /** Whether most of the change is in sparse tables. */
+  /** Whether most of the change in the weights is in sparse tables, such as embeddings. */
   readonly trainsTables?: boolean;
-  /** The mean `loopWorkOf` of the rounds in which `fixedMs` was measured. If unset, every pause takes `fixedMs`. */
+  /**
+   * The mean `loopWorkOf` of the rounds in which `fixedMs` was measured. If unset, each pause of the loop is assumed to
+   * take `fixedMs`, whatever the plan.
+   */
   readonly loopWork?: number | undefined;
 }
 
 /** Returns a plan's estimated training time, relative to exact updates that arrive at once and cost nothing. */
 export function relativeTime(plan: RoundPlan, conditions: StreamConditions): number {
   const { loopMs, sidecarMs } = overheadPerStep(plan, conditions);
-  // A run of a few seconds is mostly `join` and `finish`, so saving on its syncs would gain little.
+  // Spread the time of `join` and `finish` over the steps. They take up most of a run of a few seconds, so cheaper
+  // syncs would gain little in such a run.
   const stepMs = conditions.stepMs + JOIN_AND_FINISH_MS / (2 * horizonOf(conditions));
   return relativeSteps(plan, conditions) * (1 + (loopMs + sidecarMs) / stepMs) ** (1 / sensitivityOf(conditions));
 }
@@ -71,7 +89,10 @@ export function slowdownsOf(plan: RoundPlan, free: RoundPlan, conditions: Stream
   return { sidecar: isDevice ? 1 : syncs, device: isDevice ? syncs : 1, 'short run': shortRun };
 }
 
-/** Returns the loop's own sync work per round, in parameters. The loop's pause is proportional to it. */
+/**
+ * Returns the sync work that the loop itself does per round, as an equivalent number of parameters. The time for which
+ * the loop pauses is proportional to this work.
+ */
 export function loopWorkOf({ steps, passRounds, collectSteps = steps }: RoundPlan, parameters: number): number {
   return (CALL_PARAMETERS * steps) / collectSteps + parameters / passRounds;
 }
@@ -96,25 +117,33 @@ export function roundShare(parameters: number, share: number, threads: number): 
   return share * (SERIAL_SHARE + (1 - SERIAL_SHARE) / busy) + CALL_PARAMETERS / parameters;
 }
 
-/** Returns how many times more updates a peer receives than with four peers. Each may be that much smaller. */
+/**
+ * Returns the number of updates that a peer receives, relative to a swarm of four peers, and at least 1. Each update
+ * may be smaller by this factor.
+ */
 export function sendersFactorOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
   return Math.max(1, receivers / (MEASURED_PEERS - 1));
 }
 
-/** Returns the exponent that converts a four-peer speed-up to that of a smaller swarm, which has less to lose. */
+/**
+ * Returns the exponent that converts the speed-up of four peers to the speed-up of a smaller swarm. A smaller swarm has
+ * less speed-up to lose, so a poor plan affects it less.
+ */
 export function sensitivityOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
   return Math.min(1, Math.log(1 + receivers) / Math.log(MEASURED_PEERS)) || 1;
 }
 
-/** Returns the steps that a swarm needs with a plan, relative to one with exact and immediate updates. */
+/** Returns the number of steps that a swarm needs with a plan, relative to a swarm with exact and immediate updates. */
 function relativeSteps(plan: RoundPlan, conditions: StreamConditions): number {
   const { takenSteps, receivers, isSkewed, streaming } = conditions;
   const { steps, rate, passRounds, waits, collectSteps = steps } = plan;
-  // A change waits for its partition's turn, for the link, and for the receiver to collect it.
+  // `age` is the number of steps until other peers use a change. The change waits until its partition is synced, then
+  // crosses the link, and then waits until the receiver applies it.
   const age = steps * passRounds + (waits ? 0 : (steps + collectSteps) / 2);
-  // A lone peer syncs only for checkpoints and joining peers, which miss the last `age` steps of its training.
+  // A peer that is alone syncs only for checkpoints and for peers that join later. Both miss the last `age` steps of
+  // its training.
   if (receivers === 0) return 1 + age / (1 + takenSteps);
-  // A long pass would miss much of a short run.
+  // Penalize `age` more in a short run, where one long pass would be a large part of the training.
   const urgency = 1 / horizonOf(conditions);
   // Short passes are not penalized without streaming, because the loop then receives updates only when it syncs.
   const shortfall =
@@ -131,7 +160,8 @@ function overheadPerStep(plan: RoundPlan, conditions: StreamConditions): { loopM
   const { steps, passRounds, collectSteps = steps } = plan;
   const loopMs = fixedMs * (loopWork ? loopWorkOf(plan, parameters) / loopWork / steps : 1 / collectSteps);
   const busyMs = sidecarPassMs(plan, conditions) / (steps * passRounds);
-  // A sync of the whole model blocks the loop, and a loop on the CPU shares its cores with the sidecar.
+  // A sync of the whole model blocks the loop, so all of the sidecar's time counts. When streaming, a loop on the CPU
+  // is still slowed down, because it shares its cores with the sidecar.
   if (passRounds === 1) return { loopMs, sidecarMs: busyMs };
   if (!isAccelerated) return { loopMs, sidecarMs: Math.max(busyMs * (streamCosts.cpuShare ?? 1), busyMs - stepMs) };
   return { loopMs, sidecarMs: Math.max(0, busyMs / MAX_BUSY_SHARE - stepMs - loopMs) };

@@ -1,12 +1,18 @@
 /** A peer stops waiting for the others' updates once the mean wait exceeds this fraction of a round. */
 const MAX_WAITED_SHARE = 0.1;
-/** One wait counts as at most this fraction of a round, because peers need one long wait to align their rounds. */
+/**
+ * One wait counts as at most this fraction of a round. Peers need one long wait to align their rounds, and that wait
+ * alone should not suspend waiting.
+ */
 const MAX_COUNTED_SHARE = 0.5;
 const SMOOTHING = 0.1;
 /** The first suspension lasts this many rounds, and each later one twice as long as the previous one. */
 const FIRST_PAUSE_ROUNDS = 32;
 
-/** Suspends the wait for other peers' updates between rounds while a slow peer makes it too long. */
+/**
+ * Stops a peer from waiting for the other peers' updates between rounds, for a while, if a slow peer makes those waits
+ * too long.
+ */
 export class WaitingLimit {
   #waitedShare = 0;
   #pauseRounds = FIRST_PAUSE_ROUNDS;

@@ -18,7 +18,9 @@ export interface SparsePiece {
   readonly count: number;
 }
 
-/** The result of `collectEntries`. `next` is the position at which to resume, or null if all entries fit. */
+/**
+ * The result of `collectEntries`. `next` is the position at which to resume, or null if all entries fit in the output.
+ */
 export interface Collected {
   readonly pieces: readonly SparsePiece[];
   readonly next: number | null;
@@ -37,7 +39,10 @@ export interface CollectTarget {
   readonly unit: number;
 }
 
-/** One job's queued updates, by block. Their sums go to the `room` output entries that start at index `at`. */
+/**
+ * The queued updates that one job sums, grouped by block of the queue. The job writes its sums to the output from index
+ * `at` on, where `room` entries are reserved for it.
+ */
 interface Group {
   readonly tensor: number;
   readonly blocks: SparseUpdate[][];
@@ -63,8 +68,9 @@ export interface CollectSource {
 }
 
 /**
- * Moves queued entries in `ranges` (ascending) to `into` until it is full, for the loop to add to its weights. Also
- * adds them to this peer's copy of those weights, so that they are not mistaken for training steps.
+ * Moves the queued entries in `ranges`, which must be ascending, to `into` until `into` is full. The loop then adds
+ * these entries to its weights. The entries are also added to this peer's copy of the loop's weights, so that they are
+ * not mistaken for training steps.
  */
 export function* collectEntries(
   source: CollectSource,
@@ -81,7 +87,8 @@ export function* collectEntries(
       into: partOf(into, at, at + room),
     }),
     conclude: (count, { tensor, blocks, at }) => {
-      // Entries at the same position are summed, so an earlier job may not have filled its space. Close the gap.
+      // Entries at the same position are summed into one, so an earlier job may not have filled its reserved space.
+      // Move this job's output down to close the gap.
       if (total < at) for (const array of [into.positions, into.values]) array.copyWithin(total, at, at + count);
       if (count > 0) counts.set(tensor, (counts.get(tensor) ?? 0) + count);
       total += count;
@@ -123,7 +130,8 @@ function handOutEntries(
   { positions, values: changes }: EntrySums,
   { handedOut, precision, mask, unit }: CollectTarget,
 ): void {
-  // Mask only weights that are zero. While the loop trains the dense model, its pruned weights need updates too.
+  // Apply the pruning mask only to weights that are currently zero. While the loop trains the dense model, the weights
+  // that the mask would prune need updates too.
   if (mask)
     for (let k = 0; k < changes.length; k++) if (handedOut[positions[k]!] === 0) changes[k]! *= mask[positions[k]!]!;
   if (precision !== 'bfloat16' && precision !== 'float16') {

@@ -2,7 +2,10 @@ import { CONFLICT_LEVELS } from '../../protocols/status/messages.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes } from '../membership/member.ts';
 
-/** With IID shards, false alarms add up to a conflict of about `level` for each peer beyond the first `peers`. */
+/**
+ * Even with IID shards, some peers detect a conflict by mistake. These false alarms add up to about `level` for each
+ * peer beyond the first `peers`.
+ */
 const CHANCE = { peers: 4, level: 1 / 16 };
 
 /** Whether the sum of the conflict `levels` exceeds what false alarms would produce in a swarm of this size. */

@@ -5,7 +5,10 @@ import { Notifier, waitUntil } from '../../src/support/notifier.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { BackgroundWork } from '../engine/round-driver.ts';
 
-/** A weight edit counts as published after this many bits per parameter, which leave under 1% of it unsent. */
+/**
+ * A weight edit counts as published once this many bits per parameter have been sent. Less than 1% of the edit is then
+ * left in the residual.
+ */
 const JUMP_BITS = 8;
 
 /** Publishes one of the model's equal partitions at a rate in bits per entry. */
@@ -46,7 +49,7 @@ export class Flusher implements BackgroundWork {
     this.#isClosing = false;
   }
 
-  /** Records a weight edit. Ordinary rounds publish as much of it as they can, and `close` publishes the rest. */
+  /** Records a weight edit. Ordinary rounds publish as much of the edit as they can, and `close` publishes the rest. */
   addJump(range: Range): void {
     for (const { partition } of this.#overlaps(range)) this.#jumpBits.set(partition, JUMP_BITS);
     this.#hasChanged = true;
@@ -71,7 +74,8 @@ export class Flusher implements BackgroundWork {
   addClipped(range: Range): void {
     for (const { partition } of this.#overlaps(range)) {
       this.#clipped.add(partition);
-      // Large values leave a large quantization error, and no round follows to correct it, so send twice the bits.
+      // Large values leave a large quantization error. While closing, no later round corrects that error, so send twice
+      // as many bits as for a weight edit.
       if (this.#isClosing) this.#jumpBits.set(partition, 2 * JUMP_BITS);
     }
     this.added.notify();
@@ -104,7 +108,7 @@ export class Flusher implements BackgroundWork {
     return partition;
   }
 
-  /** Returns the partitions that a range touches, each with the fraction of it that the range covers. */
+  /** Returns the partitions that a range overlaps, each with the fraction of the partition that the range covers. */
   #overlaps({ low, high }: Range): { partition: number; share: number }[] {
     const overlaps = [];
     for (let partition = Math.floor((low * this.#partitions) / this.#size); partition < this.#partitions; partition++) {

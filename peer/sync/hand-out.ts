@@ -7,7 +7,7 @@ import type { SyncedTensor } from './synced-tensor.ts';
 /** The buffer from which the training loop reads its next weights. */
 export interface Destination {
   readonly values: Float32Array;
-  /** If true, `values` holds a snapshot of the loop's weights, and receives the new weights minus that snapshot. */
+  /** If true, `values` holds a copy of the loop's weights, and is overwritten with the new weights minus that copy. */
   readonly isCorrection: boolean;
 }
 
@@ -20,7 +20,10 @@ export interface Finishing {
 
 interface HandOutInput extends WeightParts, Finishing {
   readonly unit: number;
-  /** Whether to keep the pages of `start` mapped. If only a few rows are read, remapping would dominate the cost. */
+  /**
+   * Whether to keep the pages of `start` mapped. If only a few rows are read, mapping the pages again at each sync
+   * would take most of the time.
+   */
   readonly keepsPages: boolean;
   /** A temporary offset to subtract from the weights, or null for none. */
   readonly setback: Float32Array | null;

@@ -14,21 +14,27 @@ import { isPrivate } from './replica-schedule.ts';
 import { LINEAR_PEERS } from './rule/factors.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
-/** Speeds and conflict are measured over windows of this many steps per peer. The first are shorter, to react early. */
+/**
+ * The peers' speeds and their conflict (see `ConflictBoard`) are measured over windows of this many steps per peer. The
+ * first windows are shorter, so that the measurements are available early.
+ */
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
-/** Below this many bits per entry, updates mostly carry a backlog of old steps. At twice as many, they are current. */
+/**
+ * Below this many bits per entry, updates mostly carry old steps that have accumulated in the residual. At twice as
+ * many bits, updates carry the latest steps.
+ */
 const BACKLOG_RATE = 0.3;
 /**
  * Once this loop has applied all updates of a finished peer, each further step multiplies that peer's weight in the
- * final average by this factor. Those steps undo what both peers had learned twice, so this replica gradually becomes
- * their average by itself.
+ * final average by this factor. The further steps remove any overshoot from both peers having learned the same thing,
+ * so this replica gradually becomes the average of the two replicas by itself.
  */
 const FINISHED_RETENTION = 0.5;
 
 /** How a loop's training has ended. */
 export interface Ending {
-  /** The number of steps since the last sync. `roundSteps` is the number in a full round. */
+  /** The number of steps since the last sync. `roundSteps` is the number of steps in a full round. */
   readonly lastSteps: number;
   readonly roundSteps: number;
   /** Whether the other loops are ending too, because the swarm has been stopped or has completed its steps. */
@@ -72,8 +78,8 @@ export class LoopFairness {
 
   /**
    * How strongly the peers' updates oppose each other, from 0 for IID shards to 1, excluding the part that control
-   * variates correct. All peers use the swarm's mean, because a peer that reacted first would send far more than the
-   * others and dominate the sum.
+   * variates correct. All peers use the swarm's mean, because a peer that reacted to the conflict before the others
+   * would send far more than they do, and would dominate the shared sum.
    */
   get conflict(): number {
     return this.#conflicts.mean * (1 - (this.#variates?.coverage ?? 0));
@@ -96,8 +102,8 @@ export class LoopFairness {
   }
 
   /**
-   * Returns how strongly the shared weights oscillate ("swing") toward whichever peer published last, from 0 to 1. It
-   * is nonzero only with non-IID shards, and with updates that are dense enough to carry the latest steps.
+   * Returns how strongly the shared weights oscillate ("swing") toward whichever peer published last, from 0 to 1. The
+   * swing is nonzero only if the shards are non-IID and the updates are dense enough to carry the latest steps.
    */
   swing({ rate = 0, passRounds }: PlannedRound): number {
     return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
@@ -114,7 +120,7 @@ export class LoopFairness {
   /**
    * Call after each pass. Ends the measurement window if it is long enough, and announces the conflict level.
    *
-   * @param isCommon Whether all peers train the tensor at a position, and it is not a sparse table.
+   * @param isCommon Returns whether the tensor at a position is trained by all peers and is not a sparse table.
    * @param areDistinct Whether the peers train differently compressed replicas. Their updates then conflict even with
    *   IID shards, so the level is not announced.
    */
@@ -129,8 +135,9 @@ export class LoopFairness {
   }
 
   /**
-   * Returns the total weight of the other peers' replicas in the final model, relative to this peer's. A peer's weight
-   * follows its recent steps. A peer that is still training counts at least as much as this one.
+   * Returns the total weight of the other peers' replicas in the final model, relative to the weight of this peer's
+   * replica. A peer's weight depends on how much it has trained recently. A peer that is still training counts at least
+   * as much as this peer.
    */
   weightOfOthers({ lastSteps, roundSteps, isRunOver }: Ending): number {
     const { conflict, skew } = this;
@@ -144,7 +151,10 @@ export class LoopFairness {
     }, 0);
   }
 
-  /** Returns the factor by which this peer scales its change before publishing. It is 1 for equal, IID peers. */
+  /**
+   * Returns the factor by which this peer scales its change before publishing. The factor is 1 if the peers have equal
+   * speeds and batch sizes, and their shards are IID.
+   */
   weight(scaling: StepScaling): number {
     const others = this.#work
       .speeds()
@@ -159,9 +169,10 @@ export class LoopFairness {
 
 /**
  * Returns the number of equally fast peers that the swarm is equivalent to (Kish's effective sample size). A slow peer
- * adds little to the sum, so it should hardly lower the gain of the others.
+ * adds little to the sum, so it should hardly lower the gain of the other peers. Slow peers never reduce the result
+ * below `LINEAR_PEERS`.
  *
- * @param speeds The speeds that have been measured, in any unit. Each other member counts as one full peer.
+ * @param speeds The speeds that have been measured, in any unit. A member without a speed counts as one full peer.
  */
 export function effectivePeers(members: number, speeds: readonly number[]): number {
   const sum = speeds.reduce((total, speed) => total + speed, 0);

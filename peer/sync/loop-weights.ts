@@ -17,7 +17,7 @@ import type { ReplicaPhase } from './replica-schedule.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 import { type EntrySums, UpdateQueue } from './update-queue.ts';
 
-/** The most values that the main thread works on at once. */
+/** The maximum number of values in a chunk, which is what the main thread processes at once. */
 export const CHUNK_VALUES = 2 ** 18;
 
 /**
@@ -29,7 +29,10 @@ export function createChunk(values = CHUNK_VALUES): Float32Array {
   return new Float32Array(shift + Math.min(values, CHUNK_VALUES)).subarray(shift);
 }
 
-/** The most sparse entries that fit in a chunk: indices within their tensors in one half, values in the other. */
+/**
+ * The maximum number of sparse entries in a chunk. The first half of the chunk holds the entries' indices within their
+ * tensors, and the second half holds their values.
+ */
 export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
 
 /** The most weights that one job computes for the loop. */
@@ -38,7 +41,10 @@ const JOB_VALUES = 2 ** 20;
 export interface LoopWeightsComponents {
   readonly replica: Replica;
   readonly pool: JobPool;
-  /** Returns the initial weights, which peers agree on before training. Null if the shared sum includes them. */
+  /**
+   * Returns the initial weights, which peers agree on before training. This field is null if the shared sum includes
+   * the initial weights.
+   */
   readonly start: (() => Region) | null;
 }
 
@@ -91,8 +97,8 @@ export class LoopWeights {
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = allocateFloats(pool, layout.size);
     adviseHugePages(this.#handedOut);
-    // Touch the memory now, because page faults would make the first pass several times slower. The largest models skip
-    // this, so that their frozen tensors take no memory.
+    // Touch the memory now, because page faults would make the first pass several times slower. The largest models do
+    // not touch it, so that their frozen tensors take no memory.
     if (start !== null && layout.size <= SLICE_SIZE)
       for (const vector of [replica.residual, replica.sum.values]) vector.fill(0);
   }
@@ -111,8 +117,9 @@ export class LoopWeights {
   }
 
   /**
-   * For the last sync, where the residual is `shareAt` times the loop's change. Shrinks it so that it and the queued
-   * updates add up to at most that change. The loop has not seen those updates, so it may have learned the same thing.
+   * Shrinks the residual so that the residual and the queued updates together add up to at most the loop's change. The
+   * loop has not seen the queued updates, so it may have learned the same thing as their authors. Call this in the last
+   * sync, where the residual is `shareAt` times the loop's change.
    */
   limitByQueued(range: Range, shareAt: (position: number) => number): void {
     const { residual, unit } = this.#replica;
@@ -236,7 +243,10 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Returns the loop's final weights: the shared weights plus any unpublished fine-tuning, compressed if planned. */
+  /**
+   * Returns the loop's final weights: the shared weights plus any unpublished fine-tuning. The result is compressed if
+   * this peer compresses its replica.
+   */
   final(offset: number, count: number): Float32Array {
     const weights = this.#uncompressed(offset, count);
     this.compressor?.compress(weights, offset);
@@ -300,7 +310,10 @@ export class LoopWeights {
     return bytes ? new Float32Array(bytes.buffer, bytes.byteOffset, high - low) : null;
   }
 
-  /** Reads the initial weights plus the shared sum's overflow (its carries). The caller adds the low 32 bits. */
+  /**
+   * Reads the initial weights plus the part of the shared sum that overflows 32 bits (its carries). The caller adds the
+   * low 32 bits of the shared sum.
+   */
   #readBase(offset: number, chunk: Float32Array): Float32Array {
     this.#readStart(offset, chunk);
     this.#replica.sum.carries?.addTo(chunk, offset, this.#replica.unit);

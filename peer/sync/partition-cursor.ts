@@ -5,7 +5,7 @@ const BUCKETS = 1024;
 
 export interface Partition extends Range {
   readonly index: number;
-  /** The number of partitions in its pass. */
+  /** The number of partitions in the pass that this partition belongs to. */
   readonly count: number;
 }
 
@@ -24,16 +24,18 @@ export class PartitionCursor {
     this.#size = size;
   }
 
-  /** Returns the next partition if the model is split into `count`, without moving the cursor. */
+  /** Returns the next partition when the model is split into `count` partitions. Does not move the cursor. */
   peek(count: number): Partition {
     const index = Math.round(this.#position * count) % count;
     return { index, count, ...partitionRange(index, count, this.#size) };
   }
 
   /**
-   * Moves the cursor past a partition. All peers start with the same one, so that their first steps can be compared.
+   * Moves the cursor past a partition. All peers start with the same partition, so that their first steps can be
+   * compared.
    *
-   * @param phase The position of this peer's second partition, as a fraction of the model. It staggers the peers.
+   * @param phase The position of this peer's second partition, as a fraction of the model. Each peer has a different
+   *   phase, so that the peers sync different partitions from then on.
    */
   take({ high }: Partition, phase: number): void {
     this.#position = this.#isStaggered ? high / this.#size : phase;
@@ -53,7 +55,7 @@ export class PartitionCursor {
     return this.stepsSince(range) < this.#steps;
   }
 
-  /** Records the sync of a range, and returns whether it has ended a pass. */
+  /** Records the sync of a range, and returns whether that sync has completed a pass. */
   advance({ low, high }: Range, steps: number): boolean {
     this.#steps += steps;
     this.#syncedAt.fill(this.#steps, this.#bucketOf(low), this.#bucketOf(high));

@@ -25,7 +25,10 @@ import type { SyncedTensor } from './synced-tensor.ts';
 import type { Encoding, UpdateEncoder } from './update-encoder.ts';
 import { ControlVariates } from './variates/control-variates.ts';
 
-/** Shards count as non-IID once the conflict stays at `level` for `steps`. IID shards reach it only briefly. */
+/**
+ * Shards count as non-IID once the conflict (see `ConflictBoard`) has been at least `level` for `steps` steps. IID
+ * shards reach that level only briefly.
+ */
 const LASTING_CONFLICT = { level: 0.5, steps: 64 };
 /** A sync of the whole model is treated as a pass with one partition. */
 const ONLY_PARTITION = { index: 0, count: 1 };
@@ -54,11 +57,14 @@ export interface PartitionSyncInit extends LoopFairnessInit {
 /** When and how the loop should sync next. */
 export interface NextSync {
   readonly steps: number;
-  /** The only range to upload and download, after collecting the received updates. Null for the whole model. */
+  /**
+   * The range that the loop uploads and downloads after it has collected the received updates. Null if the sync covers
+   * the whole model.
+   */
   readonly partition: Range | null;
-  /** With a partition, the loop also collects the received updates at this interval of steps before the sync. */
+  /** If `partition` is set, the loop also collects the received updates every `collectSteps` steps until the sync. */
   readonly collectSteps: number;
-  /** The partitions of the following syncs, if those may begin before this one has ended. */
+  /** The partitions of the following syncs, if those syncs may begin before this sync has ended. */
   readonly later: readonly Range[];
 }
 
@@ -67,7 +73,7 @@ export interface UploadedSteps {
   /** The number of steps since the last sync. */
   readonly steps: number;
   readonly scaling: StepScaling;
-  /** For each tensor with sparse gradients, by index, the only rows that have changed. */
+  /** Maps the index of each tensor with sparse gradients to its changed rows. All other rows are unchanged. */
   readonly rows?: ReadonlyMap<number, Int32Array>;
   /** Returns whether a block holds an edit of the weights, rather than optimizer steps. */
   readonly hasJumped?: (block: Range) => boolean;
@@ -97,7 +103,7 @@ export class PartitionSync {
   readonly fairness: LoopFairness;
   readonly schedule: ReplicaSchedule;
   readonly flusher: Flusher;
-  /** Null if peers are untrusted, because nothing would bound or test their announcements. */
+  /** Null if peers are untrusted, because their announced mean gradients could be neither limited nor checked. */
   readonly variates: ControlVariates | null;
   readonly cursor: PartitionCursor;
   /** The partition of the current or last sync. Null stands for the whole model. */
@@ -105,9 +111,12 @@ export class PartitionSync {
   readonly #components: PartitionSyncComponents;
   readonly #init: PartitionSyncInit;
   readonly #syncs: SyncQueue;
-  /** Passes all updates to the learning rule's statistics, and queues the received ones for the loop. */
+  /** Passes all updates to the learning rule's statistics, and queues the received updates for the loop. */
   readonly #recorder: ReplicaListener;
-  /** `host.adoptions` at the last full download. If it differs now, a snapshot has replaced the shared sum. */
+  /**
+   * The value of `host.adoptions` when the loop last downloaded the whole model. If the current value differs, a
+   * snapshot has replaced the shared sum since then.
+   */
   #adoptions = 0;
   /** This peer's sample count, as sent with its last published round. */
   #publishedSamples = 0;
@@ -153,12 +162,18 @@ export class PartitionSync {
     this.#components.host.addListener(this.#recorder);
   }
 
-  /** Stops collecting statistics on updates, which would slow the closing passes. Call after the last upload. */
+  /**
+   * Stops collecting statistics on updates, because collecting them would slow the closing passes. Call after the last
+   * upload.
+   */
   stop(): void {
     this.#components.host.removeListener(this.#recorder);
   }
 
-  /** Adds the loop's change to the residual, from the planned range or consecutive chunks of it. Throws TRAINING_DIVERGED. */
+  /**
+   * Adds the loop's change to the residual. `values` holds the loop's weights for the planned range, or for the next
+   * consecutive chunk of that range. Throws TRAINING_DIVERGED if a weight is not finite.
+   */
   upload(values: Float32Array, offset: number, uploaded: UploadedSteps): SlicedTask {
     if (offset === (this.#syncs.next?.low ?? 0)) this.#begin(uploaded);
     for (const [tensor, rows] of uploaded.rows ?? []) this.rule.selectRows(tensor, rows);
@@ -166,8 +181,9 @@ export class PartitionSync {
   }
 
   /**
-   * Publishes the uploaded range, and plans the next sync. If the link or a receiver cannot keep up, or the replica is busy,
-   * the range stays in the residual until the next pass. Throws TRAINING_DIVERGED.
+   * Publishes the uploaded range, and plans the next sync. If the link or a receiver cannot keep up, or if the replica
+   * is busy (for example, with a checkpoint), the range's change stays in the residual until the next pass. May throw
+   * TRAINING_DIVERGED.
    */
   async commit(report: RoundReport, needsWholeModel = false): Promise<CommittedSync> {
     const { engine, clock, host } = this.#components;
@@ -202,7 +218,8 @@ export class PartitionSync {
   #publish(parts: readonly UpdatePart[], encoding: Encoding): Promise<{ bytes: number; tookMs: number }> {
     const { engine, clock, host, encoder } = this.#components;
     const rangeOf = ({ partition, partitions }: UpdatePart) => partitionRange(partition, partitions, host.replica.size);
-    // Record the update before encoding it. Otherwise a weight edit that arrives meanwhile would count as sent.
+    // Report the update to the flusher before encoding it. Otherwise a weight edit that arrives during the encoding
+    // would count as sent.
     for (const part of parts) this.flusher.published(rangeOf(part), encoding.rate);
     return engine.rounds.exclusively(async () => {
       const startMs = clock.nowMs();
@@ -254,7 +271,10 @@ export class PartitionSync {
     return this.partition ?? { low: 0, high: this.#init.layout.size };
   }
 
-  /** Whether the shards are non-IID, but control variates are off (no gradients from the loop, or untrusted peers). */
+  /**
+   * Whether the shards are non-IID while control variates are off. Control variates are off if the loop supplies no
+   * gradients, or if peers are untrusted.
+   */
   get isUncorrected(): boolean {
     return this.#uncorrectedSteps >= LASTING_CONFLICT.steps;
   }
@@ -265,20 +285,20 @@ export class PartitionSync {
     return this.planNext(false);
   }
 
-  /** Plans the next sync. `commit` does that too, unless it throws. */
+  /** Plans the next sync. `commit` calls this method itself, unless `commit` throws. */
   planNext(needsWholeModel: boolean): RoundConditions {
     const { engine, host } = this.#components;
     const { config, depth } = this.#init;
     const conditions = engine.rounds.begin();
     if (this.schedule.size !== null) this.#followSchedule();
-    // After a snapshot, all weights have changed.
+    // After a snapshot has replaced the shared sum, all weights have changed, so sync the whole model.
     const isWhole = needsWholeModel || host.adoptions !== this.#adoptions;
     const partitions = isWhole ? 1 : engine.rounds.plan.passRounds;
     this.#syncs.advance({ partitions, depth, phase: (engine.node.shard.number / config.peers) % 1 });
     return conditions;
   }
 
-  /** Replaces the planned syncs with one of the whole model. */
+  /** Replaces the planned syncs with a single sync of the whole model. */
   planWholeModel(): void {
     this.#syncs.clear();
   }
@@ -290,7 +310,10 @@ export class PartitionSync {
     this.planWholeModel();
   }
 
-  /** Records an upload's steps, and returns `CommittedSync.passEnergy`. For the last upload, it replaces `commit`. */
+  /**
+   * Records an upload's steps, and returns `CommittedSync.passEnergy`. Call this instead of `commit` for the last
+   * upload, which the closing passes publish.
+   */
   count(report: RoundReport): number | null {
     const { planner, rounds } = this.#components.engine;
     const { localSteps: steps } = report;
@@ -298,7 +321,8 @@ export class PartitionSync {
     if (this.partition !== null) this.fairness.advance(steps);
     const lacksVariates = (this.variates?.lacksGradients ?? true) && this.conflicts.mean >= LASTING_CONFLICT.level;
     this.#uncorrectedSteps = lacksVariates ? this.#uncorrectedSteps + steps : 0;
-    // Also update this during the first pass, which may take a third of the run if the loop outpaces its syncs.
+    // Update `trainsTables` throughout the first pass too, because that pass may take a third of the run if the loop
+    // runs faster than its syncs.
     if (endsPass || this.#isFirstPass) planner.trainsTables = this.rule.trainsTables;
     if (endsPass) {
       this.#isFirstPass = false;
@@ -319,7 +343,7 @@ export class PartitionSync {
     return endsPass ? this.rule.takeEnergy() : null;
   }
 
-  /** Tells the rule the state of the swarm at the start of the planned sync. */
+  /** Begins the planned sync, and passes the current state of the swarm to the learning rule. */
   #begin({ steps, scaling, hasJumped = () => false }: UploadedSteps): void {
     const { engine, host } = this.#components;
     const { rounds } = engine;
@@ -348,7 +372,10 @@ export class PartitionSync {
     });
   }
 
-  /** Splits a partition into updates. Only the last one has the new sample count, which tells receivers that the round is complete. */
+  /**
+   * Splits a partition into updates. Only the last update carries the new sample count, which tells receivers that the
+   * round is complete.
+   */
   #partsOf({ index, count }: Pick<Partition, 'index' | 'count'>, samples: number): UpdatePart[] {
     const updates = Math.ceil(this.#init.config.exchange.partitions / count);
     return Array.from({ length: updates }, (_, part) => ({
@@ -380,7 +407,10 @@ export class PartitionSync {
     if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(schedule.fineTuningShare);
   }
 
-  /** Estimates the fraction of the other peers' latest round that is still in flight. A streaming loop collects it on arrival. */
+  /**
+   * Estimates the fraction of the other peers' latest round that is still in flight. Returns 0 for a streaming loop,
+   * which collects updates as they arrive.
+   */
   #inFlight(steps: number): number {
     const { rounds, node, uplink } = this.#components.engine;
     const { passRounds, waits, rate = 0 } = rounds.plan;

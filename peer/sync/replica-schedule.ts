@@ -6,7 +6,10 @@ import { contributes, type Member } from '../membership/member.ts';
 /** A dense or compressed phase lasts at least this many steps per peer, and at least `MIN_PHASE_PASSES` passes. */
 const PHASE_STEPS = 48;
 const MIN_PHASE_PASSES = 2;
-/** If the shards are more non-IID than this (0 to 1), peers keep publishing, or the model would forget their data. */
+/**
+ * If the skew (0 for IID shards, 1 for non-IID shards) exceeds this value, peers do not stop publishing to fine-tune
+ * privately, because the shared model would forget their data.
+ */
 const MAX_PRIVATE_SKEW = 0.25;
 
 /** Which weights a peer with a compressed (pruned or quantized) replica is currently training. */
@@ -25,7 +28,10 @@ export interface ReplicaSize {
   readonly bitsPerWeight: number;
 }
 
-/** The progress of the run, for a compressed peer. Steps are the swarm's total divided by the number of peers. */
+/**
+ * The progress of the run, as a peer with a compressed replica sees it. Steps are counted as the total steps of the
+ * swarm divided by the number of peers.
+ */
 export interface ReplicaProgress {
   readonly steps: number;
   readonly maxSteps: number;
@@ -36,7 +42,7 @@ export interface ReplicaProgress {
 }
 
 /**
- * Whether a peer is in its private phase, in which it fine-tunes its compressed replica without publishing. It then
+ * Whether a peer is in its private phase, in which it fine-tunes its compressed replica without publishing. Such a peer
  * counts neither in the damped sum nor in the final model.
  */
 export const isPrivate = ({ status }: Member): boolean => status?.replica?.stage === 'private';
@@ -48,7 +54,7 @@ const bitsOf = ({ status }: Member): number => status?.replica?.bitsPerWeight ??
  * (private fine-tuning). See docs/concepts/compressed-replicas.md.
  */
 export class ReplicaSchedule implements ReplicaPhase {
-  /** Null for a dense peer. */
+  /** The size of this peer's compressed replica, or null if this peer does not compress its replica. */
   size: ReplicaSize | null = null;
   isMixed = false;
   isDense = false;
@@ -65,9 +71,9 @@ export class ReplicaSchedule implements ReplicaPhase {
   }
 
   /**
-   * The fraction of its fine-tuning that a peer publishes when its private phase ends. If no peer has a larger replica
-   * now, it averages with the peers of its own size. Otherwise it publishes nothing, because its fine-tuning would pull
-   * the dense weights toward its compressed replica.
+   * The fraction of its fine-tuning that a peer publishes when its private phase ends. If no other peer has a larger
+   * replica now, the fine-tuning is averaged over the peers whose replicas have the same size. Otherwise the peer
+   * publishes none of it, because the fine-tuning would pull the dense weights toward its compressed replica.
    */
   get fineTuningShare(): number {
     const equals = this.#partners().filter((member) => bitsOf(member) === this.size?.bitsPerWeight);
@@ -94,12 +100,16 @@ export class ReplicaSchedule implements ReplicaPhase {
     );
   }
 
-  /** The factor on this peer's steps if it has stopped publishing, or all the others have. Otherwise null. */
+  /**
+   * The factor that scales this peer's steps if this peer has stopped publishing, or if all other peers have. Otherwise
+   * null.
+   */
   get soloFactor(): number | null {
     const peers = this.#node.split.contributing();
     // In an extended run, the replica has already recovered from pruning, so smaller steps reduce its noise.
     if (this.isPrivate) return this.#extraSteps > 0 ? 1 / peers : 1;
-    // Unscaled steps of a single peer would bring back the noise that the swarm has averaged out.
+    // If only this peer publishes, scale its steps down. At full size, they would bring back the noise that the swarm
+    // has averaged out.
     return this.publishers === 1 && peers > 1 ? 1 / peers : null;
   }
 
@@ -108,7 +118,7 @@ export class ReplicaSchedule implements ReplicaPhase {
     { steps, maxSteps, extraSteps = 0, pace }: ReplicaProgress,
     { passSteps, skew }: { passSteps: number; skew: number },
   ): void {
-    // A very sparse replica needs all of its steps to recover from pruning.
+    // A very sparse replica never trains the dense weights, because it needs all of its steps to recover from pruning.
     if (this.size === null || !regrows(this.size.density)) return;
     const own = this.size.bitsPerWeight;
     const partners = this.#partners();
@@ -122,7 +132,8 @@ export class ReplicaSchedule implements ReplicaPhase {
     this.#extraSteps = extraSteps;
     if (this.#stage !== before) this.#node.announce();
 
-    // Peers alternate in opposite phases. Odd multiples of `PHASE_STEPS` mostly preserve that if their lengths differ.
+    // Peers alternate between dense and compressed phases, and half of them are in each phase at a time. The phase
+    // length is an odd multiple of `PHASE_STEPS`, so that peers with different lengths still mostly stay opposite.
     let phaseSteps = PHASE_STEPS;
     while (phaseSteps < MIN_PHASE_PASSES * passSteps * pace) phaseSteps *= 3;
     const hasCycle = 2 * phaseSteps <= (ALTERNATE_TO - ALTERNATE_FROM) * maxSteps;
@@ -134,7 +145,10 @@ export class ReplicaSchedule implements ReplicaPhase {
     this.isDense = own < largest && hasCycle && stepsLeft > 0 && (phase === 0 || (phase + rank) % 2 === 0);
   }
 
-  /** Returns the contributing peers, including unreachable ones, so a lost connection does not alter the schedule. */
+  /**
+   * Returns the other contributing peers. Unreachable peers are included, so that a lost connection does not alter the
+   * schedule.
+   */
   #partners(): Member[] {
     const { members, split } = this.#node;
     return [...members.live().filter(({ status }) => contributes(status)), ...split.unreachable()];

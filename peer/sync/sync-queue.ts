@@ -1,8 +1,8 @@
 import type { Partition, PartitionCursor } from './partition-cursor.ts';
 
 /**
- * The upcoming syncs that have been announced to the loop. Each is a partition, or null for the whole model. A loop on
- * an accelerator begins a sync before the previous one has ended, so an announced sync is never changed.
+ * The upcoming syncs that have been announced to the loop. Each sync is a partition, or null for the whole model. An
+ * announced sync is never changed, because a loop on an accelerator begins a sync before the previous sync has ended.
  */
 export class SyncQueue {
   readonly #cursor: PartitionCursor;
@@ -16,7 +16,7 @@ export class SyncQueue {
     return this.#announced[0] ?? null;
   }
 
-  /** The partitions after `next`, whose syncs may run concurrently with it. */
+  /** The partitions after `next`. Their syncs may run concurrently with the sync of `next`. */
   get later(): Partition[] {
     return this.#announced.slice(1).filter((partition) => partition !== null);
   }

@@ -35,7 +35,10 @@ export interface UpdateEncoderComponents {
   readonly random: Random;
   /** Throws TRAINING_DIVERGED if an update must not be published. */
   readonly guard?: (delta: Delta) => Promise<void>;
-  /** If set, each update also measures the residual's age and size, which reads the residual two more times. */
+  /**
+   * If set, the encoder also measures the residual's age and size for each update. Measuring reads the residual two
+   * more times.
+   */
   readonly age?: ResidualAge;
 }
 
@@ -58,7 +61,10 @@ export class UpdateEncoder {
     this.#selector = new ResidualSelector(components.host.replica, components.random, config.exchange);
   }
 
-  /** Throws TRAINING_DIVERGED. With a null `encoding`, the update is empty, and only announces the sample count. */
+  /**
+   * Encodes a part of the residual as an update. If `encoding` is null, the update is empty, and only announces the
+   * sample count. May throw TRAINING_DIVERGED.
+   */
   async encode(part: UpdatePart, encoding: Encoding | null): Promise<EncodedUpdate & { readonly isClipped: boolean }> {
     const { host, clock, guard, age } = this.#components;
     const { replica } = host;
@@ -79,7 +85,8 @@ export class UpdateEncoder {
     const { residual, unit } = host.replica;
     const slice = sliceContextOf(this.#config.layout, range, unit);
     if (encoding !== null && this.#runsOnPool(encoding)) {
-      // One word per parameter holds a sparse update of up to half of the entries. A denser one allocates its own.
+      // Lease one word per parameter, which is enough for a sparse update of up to half of the entries. The encoder
+      // allocates separate memory for a denser update.
       const lease = host.memory?.lease(range.high - range.low);
       const context = { ...narrowed(slice), into: lease?.words };
       const job = { residual: residual.subarray(context.base, range.high), rate: encoding.rate, context };
@@ -96,7 +103,8 @@ export class UpdateEncoder {
 
   #quantizeHere(residual: Float32Array, rate: number | null, slice: SliceContext): CodedUpdate {
     if (rate === null) return { code: deadZoneCodec.id, ...deadZoneCodec.encode(residual, new Uint32Array(0), slice) };
-    // Only top-k with signs can be scaled down to the norm limit of untrusted peers.
+    // If peers are untrusted, cap the rate so that the codec is top-k with signs. Only that codec's updates can be
+    // scaled down to the norm limit.
     const usable = this.#config.maxUpdateNorm === null ? rate : Math.min(rate, MAX_SPARSE_RATE);
     if (usable === Number.POSITIVE_INFINITY)
       return { code: denseInt32Codec.id, ...denseInt32Codec.encode(residual, null, slice) };

@@ -27,8 +27,8 @@ export interface EntrySums {
 }
 
 /**
- * The updates that are in the shared sum, but not yet in the loop's weights. An update that does not
- * fit is skipped, and reaches the weights when their partition is synced next.
+ * The updates that are in the shared sum, but not yet in the loop's weights. An update that does not fit in the queue
+ * is skipped. Its values reach the loop's weights at the next sync of their partition.
  */
 export class UpdateQueue {
   readonly #blocks: SparseUpdate[][];
@@ -65,7 +65,7 @@ export class UpdateQueue {
     }
   }
 
-  /** Removes the entries of a range, and visits their sum at each position. */
+  /** Removes the entries of a range, and calls `visit` with each position and the sum of the entries there. */
   drain(range: Range, visit: (position: number, sum: number) => void): void {
     for (const part of this.filledParts(range)) {
       const into = { positions: new Uint32Array(part.count), values: new Float32Array(part.count) };
@@ -74,12 +74,18 @@ export class UpdateQueue {
     }
   }
 
-  /** Discards a range's entries. Call after recomputing its weights from the shared sum, which includes them. */
+  /**
+   * Discards a range's entries. Call after recomputing the range's weights from the shared sum, which already includes
+   * those entries.
+   */
   drop(range: Range): void {
     for (const part of this.filledParts(range)) releaseAll(this.remove(part));
   }
 
-  /** Like `drop`, but only where `isDropped` holds. Sets those values to zero in the queued updates themselves. */
+  /**
+   * Like `drop`, but only at the positions for which `isDropped` returns true. The entries stay in the queue, and their
+   * values are set to zero in place.
+   */
   zero(range: Range, isDropped: (position: number) => boolean): void {
     for (const { low, high } of this.filledParts(range)) {
       for (const update of this.#blocks[blockOf(low)]!) {
@@ -90,7 +96,8 @@ export class UpdateQueue {
   }
 
   /**
-   * Removes a part that `filledParts` has yielded, and writes its sums to `into` by position. Returns their count.
+   * Removes a part that `filledParts` has yielded, sums its entries by position, and writes the sums to `into`. Returns
+   * the number of sums.
    *
    * @param origin The written positions are relative to this position.
    */

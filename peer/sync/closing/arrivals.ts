@@ -12,7 +12,7 @@ export interface ArrivalComponents {
   readonly rounds: RoundDriver;
 }
 
-/** Returns the number of updates that a member reports having published, but this peer has not applied yet. */
+/** Returns how many of the updates that a member reports having published have not been applied by this peer yet. */
 export function missingUpdates({ exchange }: SwarmNode, { status }: Member): number {
   return status === null ? 0 : Math.max(0, status.published - exchange.inbox.taken.get(status.origin));
 }

@@ -16,13 +16,22 @@ import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './r
 const NEGLIGIBLE = 0.01;
 /** The peer warns if more than this fraction of its training is still unpublished at the end. */
 const NOTICEABLE = 0.15;
-/** The passes may always take this long, however short the run was. */
+/** The passes are allowed at least this much time, however short the run was. */
 const FREE_MS = 5_000;
-/** A pass that runs out of time still finishes, at the bit rate at which a whole pass would take this long. */
+/**
+ * A pass that runs out of time still publishes its remaining partitions. It then uses the bit rate at which a whole
+ * pass would take this long.
+ */
 const MIN_PASS_MS = 500;
-/** The most bits per entry in a pass. About a tenth of the residual then remains, for a possible next pass. */
+/**
+ * The maximum bits per entry in a pass. A pass at this rate leaves about a tenth of the residual, which a further pass
+ * may publish.
+ */
 const PASS_RATE = 4.125;
-/** A pass that leaves more than this fraction of the residual is the last one, unless the next can be denser. */
+/**
+ * If a pass leaves more than this fraction of the residual unpublished, the passes stop, unless the next pass could
+ * send more bits per entry.
+ */
 const MAX_LEFT_BY_PASS = 0.9;
 const PROGRESS_MS = 500;
 export const SLOW_LINK_HINT = 'raise the budget if there is one, train for longer, or train fewer parameters';
@@ -37,8 +46,8 @@ export interface ClosingPassesComponents {
 }
 
 /**
- * Publishes what is left in the residual when a loop finishes. Sending it may take as long as learning it again would:
- * if 10% of the training is unpublished, the passes may take 10% of the training time.
+ * Publishes what is left in the residual when a loop finishes. The passes may take as long as it would take to learn
+ * the unpublished changes again: if 10% of the training is unpublished, they may take 10% of the training time.
  */
 export class ClosingPasses {
   /** The fraction of this peer's training that is still in the residual, as last measured by `surveyResidual`. */
@@ -68,7 +77,7 @@ export class ClosingPasses {
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
     for (; !isOver(); survey = await this.#survey()) {
       const untilMs = Math.min(limitMs, worthMs());
-      // A pass may achieve little because the link estimate was too low, so continue if the next one gets more bits.
+      // A pass may achieve little because the link estimate was too low, so continue if the next pass gets more bits.
       const { rate } = planOf(survey.partitions, (untilMs - this.#spentMs) * this.#bytesPerMs);
       // A falling norm is progress too, because small tensors are quantized to zero until the large ones have shrunk.
       const isStuck: boolean =
@@ -97,7 +106,10 @@ export class ClosingPasses {
     return survey;
   }
 
-  /** Publishes each partition once. Recomputes the bit rate before each, because the link estimate keeps improving. */
+  /**
+   * Publishes each partition once. Recomputes the bit rate before each partition, because the link estimate keeps
+   * improving.
+   */
   async #pass({ partitions }: ResidualSurvey, untilMs: number, signal: AbortSignal): Promise<void> {
     const { engine, clock } = this.#components;
     const isOver = () => signal.aborted || engine.rounds.isStopped;
@@ -126,13 +138,17 @@ export class ClosingPasses {
     }
   }
 
-  /** A large swarm can publish only part of its residual, so it uses the dead-zone codec, which favors small tensors. */
+  /**
+   * Publishes one partition, and returns the bytes sent. A large swarm can publish only a part of its residuals, so its
+   * sparse updates use the dead-zone codec, which gives small tensors more bits per entry.
+   */
   #publish({ index, tensorEntries }: SurveyedPartition, rate: number): Promise<number> {
     const { engine, partitions } = this.#components;
     const { exchange, layout, maxUpdateNorm } = this.#config;
     if (rate >= MAX_SPARSE_RATE || maxUpdateNorm !== null || engine.node.split.contributing() <= LINEAR_PEERS)
       return partitions.publishAt(index, { rate, isStreamed: false });
-    // `rate` is per entry of the changed tensors, but the dead-zone codec's is per entry of the whole partition.
+    // `rate` is in bits per entry of the changed tensors, but the dead-zone codec expects bits per entry of the whole
+    // partition.
     const { low, high } = partitionRange(index, exchange.partitions, layout.size);
     return partitions.publishAt(index, { rate: (rate * tensorEntries) / (high - low), isStreamed: true });
   }

@@ -13,7 +13,10 @@ export const surveyJob: Job<Parameters<typeof surveyBlocks>[0][], ReturnType<typ
 /** How much of one partition of the residual is left to publish. */
 export interface SurveyedPartition {
   readonly index: number;
-  /** The entries in blocks that hold more than rounding error. `tensorEntries` counts those blocks' tensors. */
+  /**
+   * The number of entries in the blocks whose residual is more than rounding error. `tensorEntries` is the number of
+   * this partition's entries in the tensors that contain those blocks.
+   */
   readonly blockEntries: number;
   readonly tensorEntries: number;
 }

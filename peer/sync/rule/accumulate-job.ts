@@ -27,10 +27,13 @@ export interface AccumulateInput {
   /** Consecutive blocks of the tensor. Each of the arrays below covers exactly these blocks. */
   readonly blocks: readonly (Block & BlockHistory)[];
   readonly weights: Float32Array;
-  /** The weights that the loop was last given, plus the updates that it has collected since. The final sync of a run overwrites them with `weights`. */
+  /**
+   * The weights that the loop was last given, plus the updates that the loop has collected since. The final sync of a
+   * run overwrites this array with `weights`.
+   */
   readonly handedOut: Float32Array;
   readonly residual: Float32Array;
-  /** Receives the setback: a temporary offset that is subtracted from the loop's next weights. */
+  /** An output array for the setback, which is a temporary offset that is subtracted from the loop's next weights. */
   readonly setback: Float32Array | null;
 }
 
@@ -44,7 +47,10 @@ export interface Accumulated {
   readonly concluded: { readonly block: Block & BlockHistory; readonly shares: Float32Array }[];
 }
 
-/** Computes the change in some blocks of a tensor since their last sync, and adds it to the residual by the rule. */
+/**
+ * Computes the change in some blocks of a tensor since their last sync, and adds that change to the residual according
+ * to the damped sum.
+ */
 export const accumulateJob: Job<AccumulateInput, Accumulated> = {
   name: 'accumulate',
   run(input) {
@@ -78,15 +84,15 @@ function accumulateBlock(
   result.isFinite = Number.isFinite(energy);
   if (!result.isFinite) return;
   if (conditions.finalOthers !== null) before.set(after);
-  // A block's first change cannot be compared with earlier ones, so treat it as an edit that all peers have made,
-  // unless the other peers update only different rows.
+  // A block's first change cannot be compared with earlier changes, so treat it as an edit that all peers have made.
+  // The exception is a tensor in which the other peers update none of the rows that this peer trains.
   const synced = { ...block, ...difference, residual, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
   if (conditions.soloFactor !== null) rule.keepAll(synced, conditions.soloFactor);
   else if (conditions.finalOthers === null) {
     const setback = rule.accumulate(synced, conditions);
     if (setback !== null) partOf(input.setback!).set(setback.values);
   } else {
-    // The peers' shares of an edit must sum to 1, so all count equally, even those that stopped training long ago.
+    // Weight all peers equally for an edit, even peers that stopped training long ago, so that their shares sum to 1.
     const ending = block.isJump ? { ...conditions, finalOthers: conditions.members - 1 } : conditions;
     result.concluded.push({ block, shares: rule.conclude(synced, ending).slice() });
     return;

@@ -3,11 +3,20 @@ import type { Delta, Range } from '../../../src/sum/delta.ts';
 import type { Response } from './measured-gain.ts';
 import { type Measures, SAMPLED_RUNS, sampledRecords, type TensorState } from './tensor-state.ts';
 
-/** Independent steps correlate up to this value, through their common signal. Twice this value is full agreement. */
+/**
+ * Even independent steps of different peers can have a correlation of up to this value, because they share a signal. A
+ * correlation of twice this value counts as identical changes.
+ */
 const INDEPENDENT = 0.4;
-/** Residuals correlate up to this value, through their dominant part. Halfway from here to 1 is full consensus. */
+/**
+ * The residuals of different peers can ordinarily have a correlation of up to this value, because they share their
+ * dominant part. A correlation halfway between this value and 1 counts as identical residuals (a `consensus` of 1).
+ */
 const CONSENSUS = 0.7;
-/** The energy of a change may grow by this factor between syncs. At twice this factor, it counts fully as an edit. */
+/**
+ * In ordinary training, the energy of a change may grow by this factor between syncs. A change that has grown by twice
+ * this factor counts fully as an edit of the weights.
+ */
 const GROWTH = 3;
 /** The fraction of an earlier measurement that still counts at the next sync. */
 const RETENTION = 0.8;
@@ -22,7 +31,7 @@ export class Agreement {
   readonly #period: number;
   /** At each sampled entry, the sum of the updates that have arrived since that entry's last sync. */
   readonly #received: Float32Array;
-  /** The same for the pass before. */
+  /** At each sampled entry, the value that `#received` had at that entry's last sync. It covers the previous pass. */
   readonly #moved: Float32Array;
   readonly #measures: Measures;
 
@@ -42,7 +51,10 @@ export class Agreement {
     }
   }
 
-  /** Adds a block's contribution, in fixed-point units, to a `Response`. Call it before `measure`. */
+  /**
+   * Adds a block's terms to the dot products in a `Response`. `contributionAt` returns what this peer adds to its
+   * residual at an index, in fixed-point units. Call this before `measure`.
+   */
   addResponse(into: Response, range: Range, contributionAt: (index: number) => number): void {
     for (const { low, high, shift } of this.#runsIn(range)) {
       for (let at = low; at < high; at++) {
@@ -55,8 +67,8 @@ export class Agreement {
 
   /**
    * Compares a block with the updates received since its last sync, and updates two measures. `correlation` is how
-   * strongly the non-dominant part of the change repeats or undoes those updates. `consensus` is how closely the
-   * residual matches them.
+   * strongly the non-dominant part of the change repeats or undoes the received updates. `consensus` is how closely the
+   * residual matches the received updates.
    */
   measure(range: Range, change: Float32Array, dominant: Float32Array, residual: Float32Array): void {
     const ofChange = this.#alignment(range, (at) => change[at]! - dominant[at]!);
@@ -87,7 +99,8 @@ export class Agreement {
 
   /**
    * Estimates the correlation between this peer's values and the other peers' residuals, of which only the top-k
-   * entries were received. Two standard errors are subtracted from its magnitude. Returns null without common entries.
+   * entries were received. The magnitude of the estimate is reduced by two standard errors. Returns null if no sampled
+   * entry is nonzero in both.
    */
   #alignment(range: Range, valueAt: (index: number) => number): number | null {
     const products = { signed: 0, absolute: 0, squares: 0 };
@@ -110,7 +123,8 @@ export class Agreement {
       }
     }
     if (products.absolute === 0) return null;
-    // With full correlation, top-k would have selected the largest of this peer's values, which have about this size.
+    // If the correlation were perfect, the received top-k entries would lie where this peer's values are largest.
+    // `largest` estimates the magnitude of those values.
     const mean = own.absolute / own.count;
     const variance = Math.max(0, own.squares / own.count - mean ** 2);
     const largest = mean + Math.sqrt(2 * variance * Math.log(own.count / received.count));

@@ -9,7 +9,10 @@ export const MAX_SIDE = 2 ** 16;
 /** A tensor is a stack of matrices only if its last two axes are at least this long, unlike a convolution kernel. */
 const MIN_STACKED_SIDE = 32;
 
-/** A tensor viewed as a stack of row-major matrices. Orientation is irrelevant, as transposing keeps the spectrum. */
+/**
+ * A tensor viewed as a stack of row-major matrices. It does not matter which axis forms the rows, because a matrix and
+ * its transpose have the same singular values.
+ */
 export interface MatrixView extends RowGrid {
   /** The number of entries in each matrix of the stack. */
   readonly entries: number;
@@ -29,7 +32,8 @@ export function matrixViewOf({ shape, offset, size, outputAxis }: Placed<SyncedT
   const sides = shape.filter((side) => side > 1);
   const [first = 1, height = 1, width = 1] = [sides[0], sides.at(-2), sides.at(-1)];
   const isStack = sides.length > 2 && Math.min(height, width) >= Math.max(MIN_STACKED_SIDE, first);
-  // Four or more axes with outputs last are a convolution. Three may be attention: inputs, heads, outputs per head.
+  // A tensor with four or more axes and its outputs last is a convolution. A tensor with three axes may instead be an
+  // attention weight of shape (inputs, heads, outputs per head).
   const isConvolution = outputAxis === 'last' && sides.length > 3;
   const columns = isStack || isConvolution || (outputAxis === 'last' && width >= first) ? width : size / first;
   if (sides.length < 2 || columns > MAX_SIDE)

@@ -31,13 +31,19 @@ export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight'> {
   readonly takenSteps: number;
   /** See `LoopFairness.swing`. */
   readonly swing: number;
-  /** The fraction of the other peers' latest updates that will arrive only after the loop has its next weights. */
+  /**
+   * The fraction of the other peers' latest updates that will arrive only after the loop has been given its next
+   * weights.
+   */
   readonly inFlight: number;
   /** Whether this peer cannot publish at the moment. The other peers then learn the same change on their own. */
   readonly isStalled: boolean;
   /** See `ReplicaSchedule.soloFactor`. */
   readonly soloFactor: number | null;
-  /** In the last sync of a run, the total weight of the other replicas in the final model, relative to this one. Otherwise null. */
+  /**
+   * In the last sync of a run, the total weight of the other replicas in the final model, relative to the weight of
+   * this replica. Otherwise null.
+   */
   readonly finalOthers: number | null;
 }
 
@@ -53,8 +59,8 @@ export interface SyncedBlock extends Block, Difference {
 }
 
 /**
- * Computes `residual = decay * residual + gain * (change - dominant) + dominantGain * dominant`, with factors for each row.
- * Returns the energy in each row of the result.
+ * Computes `residual = decay * residual + gain * (change - dominant) + dominantGain * dominant`, with separate factors
+ * for each row. Returns the energy in each row of the result.
  */
 function addDamped(
   residual: Float32Array,
@@ -72,7 +78,10 @@ function addDamped(
   return combineRows(residual, change, dominant, coefficients);
 }
 
-/** The learning rule for one tensor: sum the peers' steps, but average their dominant part. See docs/concepts/exchange.md. */
+/**
+ * The learning rule for one tensor. It sums the peers' steps, but averages the dominant part of those steps. See
+ * docs/concepts/exchange.md.
+ */
 export class DampedSum {
   readonly view: MatrixView;
   /** Nonzero for the rows that are not part of the current upload. */
@@ -81,9 +90,12 @@ export class DampedSum {
   readonly agreement: Agreement;
   /** For each row, the multiple of the residual that the replica adds to the shared weights. */
   readonly lookahead: Float32Array;
-  /** Rows of the gradient for the current sync, if the optimizer orthogonalizes its steps. */
+  /** Rows of the gradient for the current sync, if the optimizer orthogonalizes its steps, as Muon does. */
   gradient: Float32Array | null = null;
-  /** The formula's `gain`, and the measurement that it is adapted to. See `MeasuredGain`. */
+  /**
+   * The `gain` in the formula of docs/concepts/exchange.md. `MeasuredGain` adapts it from the dot products that are
+   * collected in `response`.
+   */
   gain = GAIN;
   readonly response: Response = { along: 0, energy: 0 };
   readonly state: TensorState;
@@ -130,8 +142,9 @@ export class DampedSum {
   }
 
   /**
-   * Handles the last sync of a run: sets the residual to this peer's share of `replica - shared weights`. A row that all
-   * peers train thus ends as the mean of the replicas, and a private row keeps its whole change. Returns each row's share.
+   * Handles the last sync of a run: sets the residual to this peer's share of `replica - shared weights`. A row that
+   * all peers train thus ends as the mean of the replicas, and a row that only this peer trains keeps its whole change.
+   * Returns each row's share.
    */
   conclude(block: SyncedBlock, conditions: SyncConditions): Float32Array {
     const { members, finalOthers } = conditions;
@@ -141,13 +154,17 @@ export class DampedSum {
     addDamped(residual, change, change, (row) => {
       const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]!];
       shares[row] = shareAmong(peers);
-      // A lookahead above 1 stands in for the residuals of that many peers, even if the row now seems private.
+      // A lookahead above 1 means that this residual also represents the residuals of other peers. So share it among at
+      // least `lookahead` peers, even if no other peer seems to train the row now.
       return { decay: holdsEdit ? 1 : shareAmong(Math.max(peers, lookahead)) * lookahead, gain: shares[row]! };
     });
     return shares;
   }
 
-  /** Sets the residual to `replica - shared weights`, for a peer that trains on its own. `ofSteps` scales the latest change. */
+  /**
+   * Sets the residual to `replica - shared weights`, for a peer that trains on its own. `ofSteps` scales the latest
+   * change, unless that change is an edit.
+   */
   keepAll({ change, residual, firstRow, isEdit }: SyncedBlock, ofSteps: number): void {
     const lookahead = this.lookahead.subarray(firstRow, firstRow + change.rows);
     addDamped(residual, change, change, (row) => ({ decay: lookahead[row]!, gain: isEdit ? 1 : ofSteps }));
@@ -156,7 +173,7 @@ export class DampedSum {
 
   #measureRows(block: SyncedBlock, conditions: SyncConditions): RowShares {
     const { energies, change, steps } = block;
-    // A part of a row is too small to compare.
+    // Skip the surge for a block that is only a part of a row, because it is too small to compare with earlier changes.
     if (block.columns === this.view.columns)
       this.state.measures.surge = this.agreement.surge(
         sumOf(energies) / change.values.length,
@@ -203,8 +220,10 @@ export class DampedSum {
   }
 
   /**
-   * Overwrites the change with the setback: an offset that is subtracted from the loop's next weights. With non-IID shards,
-   * it centers the next pass on the shared weights. Its negative term anticipates the updates that are still in flight.
+   * Overwrites the change with the setback, which is an offset that is subtracted from the loop's next weights. The
+   * setback has two terms. With non-IID shards, a positive term moves the replica back, so that the next pass is
+   * centered on the shared weights. While updates are in flight, a negative term moves the replica ahead by their
+   * expected effect.
    */
   #setback(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, shares: Float32Array): Matrix | null {
     const { members, conflict, swing, inFlight } = conditions;
@@ -218,12 +237,15 @@ export class DampedSum {
   }
 }
 
-/** Returns 0 for a private row, whose share is 1, and 1 for a row that all peers train. */
+/** Returns 0 for a row that only this peer trains, whose share is 1, and returns 1 for a row that all peers train. */
 function commonnessOf(share: number, members: number): number {
   return members === 1 ? 0 : (1 - share) / (1 - 1 / members);
 }
 
-/** Returns `1 / p` from the fraction of energy that the last update left. If that update was skipped, the rate limits the result. */
+/**
+ * Returns the formula's `1 / p`, given the fraction of the residual's energy that the last update left unpublished.
+ * That fraction is capped at `exp(-rate)`, so that the result stays finite if the last update was skipped.
+ */
 function backlogOf(unpublished: number, rate: number): number {
   return Number.isFinite(unpublished) && rate > 0 ? 1 / (1 - Math.min(unpublished, Math.exp(-rate))) : 1;
 }

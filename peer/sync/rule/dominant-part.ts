@@ -19,38 +19,44 @@ const RANK = { least: 16, most: 32, perSide: 1 / 16 };
 const EPSILON = 1e-5;
 
 export interface DominantPartOptions {
-  /** The energy, as a multiple of the mean energy, at which half of a direction counts as dominant. */
+  /** A direction counts as half dominant if its energy is this multiple of the mean energy. */
   readonly knee: number;
-  /** Rows of a recent gradient (Muon's momentum). If set, the directions come from these instead of the change. */
+  /** Rows of a recent gradient (Muon's momentum). If set, the directions come from these rows instead of the change. */
   readonly gradient: Matrix | null;
   /** Seeds the random projection. */
   readonly seed: number;
 }
 
 /**
- * Returns the part of a change that lies in its top singular directions. A direction with energy `e` is weighted by `e
- * / (e + knee * mean energy)`. Uses one step of randomized subspace iteration, and keeps no state.
+ * Returns the part of a change that lies in its top singular directions. A direction with energy `e` (its squared
+ * singular value) is weighted by `e / (e + knee * mean energy)`. The mean energy is the total energy divided by the
+ * length of the block's shorter side, or by 32 if that is larger. Uses one step of randomized subspace iteration, and
+ * keeps no state.
  */
 export function dominantPart(
   { change, energies }: Pick<Difference, 'change' | 'energies'>,
   { knee, gradient, seed }: DominantPartOptions,
 ): Matrix {
   const energy = gradient ? energyOf(gradient) : sumOf(energies);
-  // Beyond this range, the Gram matrices would underflow or overflow.
+  // Treat the whole change as dominant if its energy is so extreme that the Gram matrices would underflow or overflow.
   if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
   const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
   // The factor has few rows, and about the same top singular values and right singular vectors as the change.
   const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
-  // Up to a rotation, this is `sqrt(damping) * V.T`, so the next line is `change @ V * damping @ V.T`.
+  // Up to a rotation, `directions` is `sqrt(damping) * V.T`, so `dominant` is `change @ V * damping @ V.T`.
   const directions = whitenRows(factor, knee * meanEnergy);
   const multiply = productFor(change);
   const dominant = multiply(multiply(change, transpose(directions)), directions);
-  // A projection is dense, and would move the entries that the loop has masked.
+  // Zero the result wherever the change is zero. A projection is dense, and would move entries that the loop has
+  // masked.
   maskRows(dominant, change);
   return dominant;
 }
 
-/** Chooses int16 products at the highest rank, where they save the most time. Gram matrices always need float32. */
+/**
+ * Returns the matrix product to use for a block. At the highest rank it is the int16 product, which saves the most time
+ * there. Gram matrices must always use float32 instead.
+ */
 function productFor(block: Matrix): typeof int16Matmul {
   return rankOf(block) === RANK.most ? int16Matmul : matmul;
 }

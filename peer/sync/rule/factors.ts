@@ -1,10 +1,13 @@
 import { lerp } from '../../../src/support/lerp.ts';
 
-/** Up to this many peers, each one adds as much to the sum as the first. */
+/** In a swarm of up to this many peers, each additional peer adds as much to the sum as the first peer does. */
 export const LINEAR_PEERS = 4;
-/** The highest gain. It is above 1 because the dominant part also absorbs some of the weak directions. */
+/**
+ * The highest gain. It is above 1 because the dominant part, which is averaged, also includes some of the change in the
+ * weak directions.
+ */
 export const GAIN = 1.3;
-/** The 3 in the formula's `knee`, and its replacement for Muon. */
+/** The constant 3 in `knee = 3 / (n * p)`. `MUON_KNEE` replaces it for Muon. */
 const KNEE = 3;
 const MUON_KNEE = 0.6;
 const DECAY = 0.95;
@@ -18,33 +21,36 @@ export interface Factors {
   readonly gain: number;
   /** The factor on the dominant part, as a multiple of `1 / n`. */
   readonly dominantGain: number;
-  /** Half of a direction counts as dominant if its energy is this multiple of the mean energy. */
+  /** A direction counts as half dominant if its energy is this multiple of the mean energy. */
   readonly knee: number;
   /** The multiple of the residual that the replica adds to the shared weights. */
   readonly lookahead: number;
   /** Scales the whole change. See `fairWeight`. */
   readonly weight: number;
-  /** Removes this fraction of the lookahead, from 0 to 1. */
+  /** The fraction by which the lookahead is reduced, from 0 to 1. */
   readonly hiding: number;
-  /** Treats this fraction of the remaining change as dominant too, from 0 to 1. */
+  /** The fraction of the non-dominant change that is treated as dominant too, from 0 to 1. */
   readonly dominance: number;
 }
 
-/** The state of the swarm, as far as the factors depend on it. */
+/** The properties of the swarm that the factors depend on. */
 export interface Swarm {
-  /** The formula's `n`. Slow peers count less; see `effectivePeers`. */
+  /** The formula's `n`. In a swarm of more than four, slow peers count as less than one. See `effectivePeers`. */
   readonly peers: number;
   /** See `MeasuredGain`. */
   readonly gain: number;
   /** The formula's `1 / p`: the number of updates that it would take to publish the residual. */
   readonly backlog: number;
   readonly weight: number;
-  /** See `SyncConditions` for these two, which are 0 for IID shards. */
+  /** See `SyncConditions` for `conflict` and `swing`. Both are 0 for IID shards. */
   readonly conflict: number;
   readonly swing: number;
 }
 
-/** Selects the case of the rule. A block without singular directions, such as a single row, counts as a vector. */
+/**
+ * Selects which case of the learning rule applies. A `table` is a sparsely trained matrix, such as an embedding. A
+ * block without singular directions, such as a single row, counts as a `vector`.
+ */
 export type BlockKind = 'matrix' | 'muon' | 'table' | 'vector';
 
 /** Returns the factors for a block. The cases are explained in README.md. */
@@ -61,13 +67,19 @@ export function factorsOf(kind: BlockKind, swarm: Swarm): Factors {
   }
 }
 
-/** An edit of the weights has to reach the shared sum exactly once, so it is not weighted and does not decay. */
+/**
+ * Adjusts the factors for an edit of the weights. An edit has to reach the shared sum exactly once, so it is not scaled
+ * by `weight` and does not decay.
+ */
 export function withEdit(factors: Factors, { isEdit, holdsEdit }: { isEdit: boolean; holdsEdit: boolean }): Factors {
   if (!isEdit && !holdsEdit) return factors;
   return { ...factors, hiding: 0, weight: isEdit ? 1 : factors.weight, decay: holdsEdit ? 1 : factors.decay };
 }
 
-/** Returns `sqrt(n / 4)`, and 1 for up to four peers. A larger swarm's lookahead is this much higher, and its first gain lower. */
+/**
+ * Returns `sqrt(n / 4)`, or 1 for up to four peers. The lookahead is multiplied by this factor, and the initial gain is
+ * divided by it.
+ */
 export function crowdingOf(peers: number): number {
   return Math.sqrt(Math.max(1, peers / LINEAR_PEERS));
 }
@@ -86,25 +98,37 @@ function ofMatrix(swarm: Swarm): Factors {
   };
 }
 
-/** Muon's steps are as long in the gradient's weak directions as in its strong ones, so more of them are damped. */
+/**
+ * Muon's steps are as long in the gradient's weak directions as in its strong directions, so these factors damp more
+ * directions.
+ */
 function ofMuon(swarm: Swarm): Factors {
   const matrix = ofMatrix(swarm);
   const dominantGain = Math.sqrt(sparsityOf(swarm));
   return { ...matrix, gain: matrix.gain / GAIN, knee: MUON_KNEE / swarm.peers, dominantGain };
 }
 
-/** No other peer would learn a rarely trained row again, so the replica keeps its whole residual, without decay. */
+/**
+ * Returns the factors for a sparse table. No other peer would learn a rarely trained row again, so the replica keeps
+ * its whole residual, without decay.
+ */
 function ofTable(swarm: Swarm): Factors {
   const dominantGain = Math.sqrt(sparsityOf(swarm));
   return { ...ofVector(swarm), decay: 1, lookahead: 1, hiding: 0, dominantGain };
 }
 
-/** The whole change of a vector is dominant, so it is averaged. It does not decay, because it counts as full consensus. */
+/**
+ * The whole change of a vector counts as dominant, so the change is averaged. The residual does not decay, because all
+ * peers are assumed to have the same residual for a vector (a `consensus` of 1).
+ */
 function ofVector(swarm: Swarm): Factors {
   return { ...withNonIidShards(ofMatrix(swarm), swarm), gain: 1, dominantGain: 1, lookahead: LOOKAHEAD };
 }
 
-/** With non-IID shards, a lookahead would let each replica fit its own shard, independently of the shared model. */
+/**
+ * Adjusts the factors for non-IID shards. As the conflict rises, the gain goes to 1 and the lookahead goes to 0. A
+ * lookahead would let each replica fit its own shard, independently of the shared model.
+ */
 function withNonIidShards(factors: Factors, swarm: Swarm): Factors {
   const { conflict, swing } = swarm;
   return {
@@ -116,7 +140,7 @@ function withNonIidShards(factors: Factors, swarm: Swarm): Factors {
   };
 }
 
-/** Sparse updates already damp the sum. Returns the factor by which the rule's own damping is weakened for that. */
+/** Returns the factor by which the rule weakens its own damping, because sparse updates already damp the sum. */
 function sparsityOf({ peers, backlog }: Swarm): number {
   return Math.max(1, backlog * Math.min(1, LINEAR_PEERS / peers));
 }

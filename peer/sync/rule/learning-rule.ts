@@ -38,18 +38,19 @@ export class LearningRule {
   readonly #weights: LoopWeights;
   readonly #tensors: readonly DampedSum[];
   readonly #gains: readonly MeasuredGain[];
-  /** Buffers the chunks of the loop's weights until there is enough for one job per thread. */
+  /** Buffers the chunks of the loop's weights until they cover one job per thread. */
   readonly #assembly: Scratch;
   readonly #setbacks: Scratch;
   /** Maps the index of each tensor that is synced only in part to its row mask, in which 1 means skipped. */
   readonly #sparse = new Map<number, Float32Array>();
   /** The tensors whose measures a job has already updated in this sync. */
   readonly #measured = new Set<number>();
-  /** For each tensor, the highest mean row share of any block in the final sync. */
+  /** For each tensor, the largest mean of the row shares in any of its blocks in the final sync. See `RowShares`. */
   readonly #finalShares = new Map<number, number>();
   /**
    * The setback for the synced range, or null for none. A setback is a temporary offset that is subtracted from the
-   * loop's next weights. It centers a pass on the shared weights with non-IID shards, or anticipates updates in flight.
+   * loop's next weights. With non-IID shards, it centers the next pass on the shared weights. It also adds the expected
+   * effect of updates that are still in flight.
    */
   #setback: Float32Array | null = null;
   #energy = { tables: 0, total: 0 };
@@ -84,13 +85,19 @@ export class LearningRule {
     }
   }
 
-  /** Supplies whole rows of a tensor's gradient (Muon's momentum), which give the next sync its dominant directions. */
+  /**
+   * Supplies whole rows of a tensor's gradient (Muon's momentum). The next sync computes its dominant directions from
+   * these rows.
+   */
   setGradient(tensor: number, rows: Float32Array): void {
     const rule = this.#tensors[tensor]!;
     rule.gradient = rows.length % rule.view.columns === 0 ? rows.slice() : null;
   }
 
-  /** Limits this sync to the given rows of a tensor, plus any row split by its boundary. Call after `beginSync`. */
+  /**
+   * Limits this sync to the given rows of a tensor, plus any row that lies only partly in the synced range. Call after
+   * `beginSync`.
+   */
   selectRows(tensor: number, rows: Int32Array): void {
     const { skipped, view } = this.#tensors[tensor]!;
     const { low, high } = this.#sync!.range;
@@ -162,7 +169,10 @@ export class LearningRule {
     return lookahead[Math.floor((position - view.low) / view.columns)]!;
   }
 
-  /** Returns the mean gain of the matrices that all peers train, weighted by size, or null if there are none. */
+  /**
+   * Returns the mean measured gain of all matrices other than sparse tables, weighted by size, or null if there are
+   * none. It does not include the adjustments for non-IID shards and Muon.
+   */
   meanGain(): number | null {
     let [sum, entries] = [0, 0];
     for (const [index, { view, state }] of this.#tensors.entries()) {

@@ -1,12 +1,18 @@
 import { lerp } from '../../../src/support/lerp.ts';
 import { crowdingOf, GAIN } from './factors.ts';
 
-/** The gain settles where the swarm undoes this fraction of its movement. */
+/** The gain settles at the value at which each pass of the swarm undoes this fraction of the previous movement. */
 const TARGET_OVERSHOOT = 0.1;
-/** The weight of a pass in the mean overshoot, and the rate at which the gain follows that. */
+/**
+ * The weight of the latest pass in the moving average of the overshoot, and also the rate at which the gain adapts to
+ * that average.
+ */
 const ADAPTATION = 0.45;
 
-/** Dot products over a tensor's sampled entries. `moved` is the sum of the updates that arrived during the previous pass. */
+/**
+ * Dot products over a tensor's sampled entries. `moved` is the sum of the other peers' updates that arrived during the
+ * previous pass.
+ */
 export interface Response {
   /** `<contribution, moved>`, where the contribution is what this peer has added to its residual. */
   along: number;
@@ -14,16 +20,21 @@ export interface Response {
   energy: number;
 }
 
-/** Lowers a tensor's gain only as far as is needed to keep the sum of a large swarm from overshooting. See README.md. */
+/**
+ * Lowers a tensor's gain only as far as is needed to keep the sum of a large swarm from overshooting. See README.md.
+ */
 export class MeasuredGain {
-  /** Sums up the current pass. */
+  /** Accumulates the dot products of the current pass. */
   readonly response: Response = { along: 0, energy: 0 };
   /** The fraction of its last movement that the swarm would undo if all peers contributed as this one does. */
   #overshoot = 0;
-  /** The gain as a multiple of its initial value, so that it follows joins and departures at once. */
+  /**
+   * The gain as a multiple of the initial gain for the current swarm size. Storing this ratio makes the gain change at
+   * once when peers join or leave.
+   */
   #ratio = 1;
 
-  /** Returns the gain for a swarm of this size. Its bounds meet at `GAIN` for up to four peers. */
+  /** Returns the gain for a swarm of this size. For up to four peers, both of its bounds equal `GAIN`. */
   of(peers: number): number {
     const crowding = crowdingOf(peers);
     return Math.min(GAIN, Math.max(GAIN / crowding ** 4, (this.#ratio * GAIN) / crowding));

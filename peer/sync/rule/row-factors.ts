@@ -19,21 +19,25 @@ export interface Row {
 export interface Similarity {
   /** At 1, all peers have made the same change, so it is averaged instead of summed. */
   readonly averaging: number;
-  /** At 1, all peers have the same residual, so the replica adds its own `n` times. */
+  /** At 1, all peers have the same residual, so the replica adds `n` times its own residual to the shared weights. */
   readonly consensus: number;
-  /** The change's fraction of the energy in the new residual. The lookahead moves this far toward its new value. */
+  /**
+   * The fraction of the new residual's energy that comes from the latest change. The lookahead moves by this fraction
+   * of the way toward its new value.
+   */
   readonly renewal: number;
 }
 
 export type RowFactors = Pick<Factors, 'decay' | 'gain' | 'dominantGain' | 'lookahead'>;
 
 /**
- * Adapts a block's factors to one row. An ordinary row, which all peers train with independent steps, keeps them, and its
- * `dominantGain` becomes `1 / n`. For a private row, all factors are 1.
+ * Adapts a block's factors to one row. An ordinary row, which all peers train with independent steps, keeps the block's
+ * factors, except that its `dominantGain` becomes `1 / n`. For a private row, all factors are 1.
  */
 export function rowFactorsOf(block: Factors, similarity: Similarity, row: Row): RowFactors {
   const lookahead = lookaheadOf(block, similarity, row);
-  // If this exceeds 1, the residual stands in for those of that many peers. It must then be averaged, without decay.
+  // If `copies` exceeds 1, this peer's residual represents the residuals of that many peers. The row's change must then
+  // be averaged, and its residual must not decay.
   const copies = lookahead / lerp(crowdingOf(row.peers), 1, similarity.consensus);
   const gain = row.isWeightDecay ? row.share : gainOf(block, similarity, row, copies);
   const dominantGain = Math.min(gain, block.dominantGain * row.share);

@@ -11,9 +11,15 @@ import { type Measures, rowRecord, type TensorState } from './tensor-state.ts';
 
 /** The factor by which a row's statistics decay at each sync. */
 const RETENTION = 0.9;
-/** A row with less than this fraction of the mean energy moves only by old momentum or by weight decay. */
+/**
+ * A row with less than this fraction of the mean energy per row counts as not trained. Such a row moves only because of
+ * old momentum or weight decay.
+ */
 const IDLE_ENERGY = 0.01;
-/** Other peers' updates are overweighted by this factor, because too large a share hurts more than too small a one. */
+/**
+ * The other peers' updates are overweighted by this factor when counting the peers that train a row, because a share
+ * that is too large harms training more than a share that is too small.
+ */
 const CAUTION = 4;
 /** If the cosine between a row's change and its weights is below this value, the change is pure weight decay. */
 const DECAY_COSINE = -0.99;
@@ -28,8 +34,8 @@ export interface SwarmCounts {
 }
 
 /**
- * For each row, the number of peers that train it, and its share: the factor on its dominant change. The share is `1 /
- * n` if all `n` peers train the row, and 1 if only this peer does.
+ * For each row, the number of peers that train the row, and the row's share, which is the factor on the dominant part
+ * of its change. The share is `1 / n` if all `n` peers train the row, and 1 if only this peer does.
  */
 export type RowShares = Record<'peers' | 'shares', Float32Array>;
 
@@ -80,7 +86,8 @@ export class RowSharing {
     const frequency = this.#frequency.subarray(firstRow, firstRow + rows);
     this.#measures.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
     const { isTable, surge, overlap } = this.#measures;
-    // With non-IID shards, peers favor different rows of a layer but depend on all, so the rows get the same share.
+    // With non-IID shards, each peer trains some rows of a layer more than others, but depends on all of the rows. So
+    // all rows move toward the same share, `pooled`, as the conflict rises.
     const [pooling, pooled] = [isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, overlap)];
     // For a table's rarely trained rows, the received updates show whether other peers have just trained them too.
     const followsUpdates = isTable && mayBeTable;
@@ -116,15 +123,18 @@ export class RowSharing {
       if (energies[row]! > idle) trained++;
       if (energies[row]! > 0 || published[row]! > 0) common += received[row]!;
     }
-    // A rare row has no history of its own, but it must be private if other peers update none of this peer's rows.
+    // Measure the overlap over the whole block, because a rarely trained row has no history of its own. If the other
+    // peers update none of the rows that this peer trains, every row counts as trained by this peer alone.
     const total = sumOf(received);
     if (total > 0) this.#measures.overlap = Math.min(1, (CAUTION * common) / total);
     const most = (members - 1) * (total > 0 || this.#measures.overlap === 0 ? this.#measures.overlap : 1);
-    // Missing updates prove nothing until the others have done two passes, since their first pass may skip rows.
+    // A lack of updates for a row is evidence only once the other peers have completed two passes each, because their
+    // first pass may skip rows.
     const isCovered = receivedPasses >= 2 * (members - 1);
     // A sparse update may miss a row by chance, so each peer is assumed to have sent one more entry.
     const prior = this.#measures.entryMass;
-    // A sync without a change, such as a discarded one, is no evidence that rows are rare.
+    // A sync without a change, such as one whose steps were discarded, leaves the frequencies as they are, because it
+    // is no evidence that rows are rarely trained.
     const [initial, renewal] = trained === 0 ? [1, 0] : [Math.min(1, (2 * trained) / energies.length), 1 - RETENTION];
     for (let row = 0; row < energies.length; row++) {
       const others = (CAUTION * (received[row]! + (members - 1) * prior)) / (published[row]! + prior);

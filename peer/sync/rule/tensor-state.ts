@@ -24,7 +24,10 @@ export interface Measures {
   surge: number;
   /** Whether most rows of the latest block are trained only now and then, as in an embedding table. */
   isTable: boolean;
-  /** How much other peers update the rows that this peer trains, from 0 to 1, in the latest block with updates. */
+  /**
+   * How much the other peers update the rows that this peer trains, from 0 to 1. It is measured on the latest block
+   * that has received updates.
+   */
   overlap: number;
   /** The mean magnitude of an entry in this peer's latest update. */
   entryMass: number;
@@ -76,7 +79,10 @@ export function sampledRecords({ records, rows }: TensorState): [Float32Array, F
   return [both.subarray(0, both.length / 2), both.subarray(both.length / 2)];
 }
 
-/** Merges the measures of two jobs of one sync. Evidence of a common change counts if either job has found it. */
+/**
+ * Merges the measures of two jobs of one sync. Evidence that all peers have made the same change counts if either job
+ * has found it.
+ */
 export function mergeMeasures(earlier: Measures, later: Measures): Measures {
   const highest = (name: 'peak' | 'correlation' | 'consensus') => Math.max(earlier[name], later[name]);
   return { ...later, peak: highest('peak'), correlation: highest('correlation'), consensus: highest('consensus') };

@@ -16,7 +16,10 @@ export interface AnnouncementRoutesComponents {
   readonly network: Network;
   readonly clock: Clock;
   readonly node: SwarmNode;
-  /** Called with each new announcement. This peer's own is encoded and decoded first, to match what others get. */
+  /**
+   * Called with each new announcement. This peer's own announcement is encoded and decoded first, so that it equals
+   * what the other peers receive.
+   */
   readonly deliver: (author: PeerName, announcement: Announcement) => void;
   readonly supervise: (task: Promise<void>) => void;
 }
@@ -26,7 +29,10 @@ export class AnnouncementRoutes {
   readonly #components: AnnouncementRoutesComponents;
   readonly #sides: readonly Sides[];
   readonly #channels: VariateChannels;
-  /** The send time of each member's latest announcement. It detects duplicates, which occur while routes change. */
+  /**
+   * The send time of each member's latest announcement. It is used to detect duplicates, which occur while routes
+   * change.
+   */
   readonly #latestMs = new WeakMap<Member, number>();
 
   constructor(components: AnnouncementRoutesComponents, sides: readonly Sides[]) {

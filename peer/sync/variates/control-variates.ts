@@ -29,16 +29,28 @@ const LIFETIME = 6;
 const GOSSIP_CORRECTION_STEPS = INTERVAL_STEPS / 2;
 /** The fraction of the link that announcements may use. */
 const LINK_SHARE = 1 / 3;
-/** If the link allows only a lower rank, nothing is announced, because updates make better use of those bytes. */
+/**
+ * The lowest rank to announce. If the link cannot carry this rank, nothing is announced, because updates make better
+ * use of the bytes.
+ */
 const MIN_RANK = 2;
-/** Low-rank factors with larger values are not announced, because they could overflow in the loop's arithmetic. */
+/**
+ * Low-rank factors with values above this limit are not announced, because they could overflow in the loop's
+ * arithmetic.
+ */
 const MAX_MAGNITUDE = 1e18;
 
-/** What the loop has to do after a sync. Each list holds one low-rank approximation's rank per trainable tensor. */
+/**
+ * What the loop has to do after a sync. Each list has one entry per trainable tensor, which is the rank of that
+ * tensor's low-rank approximation.
+ */
 export interface VariateOrders {
-  /** Present if the loop should upload its mean gradient's factors now. It need not track tensors of rank 0. */
+  /**
+   * If set, the loop should now upload low-rank factors of its mean gradient, at these ranks. An entry of 0 means that
+   * the loop can skip that tensor.
+   */
   readonly announce?: readonly number[];
-  /** Present if the correction has changed, and should be downloaded. */
+  /** If set, the gradient correction has changed, and the loop should download its factors, which have these ranks. */
   readonly correction?: readonly number[];
 }
 
@@ -47,7 +59,9 @@ export interface ControlVariatesComponents {
   readonly clock: Clock;
   readonly engine: Engine;
   readonly conflicts: ConflictBoard;
-  /** Whether all peers train the tensor at a position, and it is not a sparse table such as an embedding. */
+  /**
+   * Returns whether the tensor at a position is trained by all peers and is not a sparse table such as an embedding.
+   */
   readonly isCommon: (position: number) => boolean;
   readonly supervise: (task: Promise<void>) => void;
 }
@@ -65,7 +79,7 @@ export class ControlVariates {
   readonly #routes: AnnouncementRoutes;
   /** The latest announcement of each peer, including this one. */
   readonly #held = new Map<PeerName, Held>();
-  /** Null while this peer announces nothing. */
+  /** Measures the difference between this peer's shard and the others. Null while this peer announces nothing. */
   #difference: ShardDifference | null = null;
   #requestedStep = Number.NEGATIVE_INFINITY;
   #correctedStep = Number.NEGATIVE_INFINITY;
@@ -102,7 +116,8 @@ export class ControlVariates {
   takeOrders(): VariateOrders {
     this.#expire();
     const announce = this.#step >= this.#requestedStep + INTERVAL_STEPS ? this.#request() : null;
-    // A correction has one term per peer. In a gossip swarm, it would be too slow to recompute for every announcement.
+    // A correction has one term per peer, so in a gossip swarm, recomputing it for every announcement would be too
+    // slow.
     const isDue = !this.#routes.isGossip || this.#step >= this.#correctedStep + GOSSIP_CORRECTION_STEPS;
     const correction = this.#hasChanged && isDue ? this.#correct() : null;
     return { ...(announce && { announce }), ...(correction && { correction }) };
@@ -162,12 +177,13 @@ export class ControlVariates {
     const { engine, isCommon } = this.#components;
     const { sustainedBytesPerSecond, copies, stepMs } = engine.planner;
     const perReceiver = (sustainedBytesPerSecond * Math.min(1, copies / this.#routes.receivers.length)) / 1000;
-    // Skip long vectors, which low rank cannot compress, and embeddings, whose unused rows a correction would move.
+    // Skip long vectors, because a low-rank approximation cannot compress them. Skip embeddings too, because a
+    // correction would move their unused rows.
     const isWanted = this.#layout.tensors.map(({ offset, size }, tensor) => {
       const { rows, columns } = this.#sides[tensor]!;
       return size > 0 && rows + columns <= Math.max(MAX_SIDE, size) && isCommon(offset);
     });
-    // A correction's rank is the sum of all announced ranks, so each peer of a large swarm announces a lower one.
+    // A correction's rank is the sum of all announced ranks, so each peer of a large swarm announces a lower rank.
     const share = Math.min(1, MAX_DIRECT_PEERS / this.#routes.receivers.length);
     for (let rank = Math.max(MIN_RANK, Math.floor(share * MAX_RANK)); rank >= MIN_RANK; rank--) {
       const ranks = ranksUpTo(rank, this.#sides).map((each, tensor) => (isWanted[tensor] ? each : 0));

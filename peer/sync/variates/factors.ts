@@ -9,26 +9,35 @@ import {
 const SAMPLED_ENTRIES = 4096;
 /** Multiples of these irrational numbers spread the samples evenly over a matrix. */
 const SPREAD = { rows: 0.754877666, columns: 0.569840291 };
-/** A mean gradient is an outlier if its norm exceeds another peer's by this factor, perhaps due to a bad batch. */
+/**
+ * A mean gradient is an outlier if its norm exceeds the norm of another peer's mean gradient by this factor, perhaps
+ * because of a bad batch.
+ */
 const MAX_RATIO = 4;
 
-/** An announcement, the norm of a sample of it, and its author's data set size relative to ours (default 1). */
+/**
+ * An announcement with two more fields. `norm` is the norm of its sampled entries. `siteWeight` is the size of its
+ * author's data set relative to this peer's, and defaults to 1.
+ */
 export type Measured = Announcement & { readonly norm: number; readonly siteWeight?: number };
 
 export function measure(announcement: Announcement, sides: readonly Sides[]): Measured {
   return { ...announcement, norm: Math.sqrt(sampleOf(announcement, sides).reduce((sum, each) => sum + each ** 2, 0)) };
 }
 
-/** Returns the fraction of their gradient difference that two peers correct. It shrinks if either is an outlier. */
+/**
+ * Returns the fraction of the difference between their mean gradients that two peers correct. The fraction shrinks if
+ * either mean gradient is an outlier.
+ */
 export function strengthOf(a: Measured, b: Measured): number {
   const likeness = (MAX_RATIO * Math.min(a.norm, b.norm)) / Math.max(a.norm, b.norm) || 0;
   return (Math.min(1, likeness) ** 2 * (a.strength + b.strength)) / 2;
 }
 
 /**
- * Returns the correction that a peer adds to its gradients: the weighted mean of all announcements minus its own. Both
- * peers of a pair use the same strength, and skip any tensor that either has omitted, so the weighted corrections sum
- * to zero over the swarm.
+ * Returns the correction that a peer adds to its gradients: the weighted mean of all announcements minus its own
+ * announcement. The two peers of any pair use the same strength, and both skip a tensor that either of them has
+ * omitted. The weighted corrections therefore sum to zero over the swarm.
  */
 export function correctionOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): LowRankFactors {
   const ours = byTensor(own, sides);

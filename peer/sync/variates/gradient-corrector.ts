@@ -8,11 +8,17 @@ import { BLOCK_ENTRIES, MAX_SIDE } from '../rule/blocks.ts';
 import { whitenRows } from '../rule/dominant-part.ts';
 import { byTensor } from './factors.ts';
 
-/** The weight of the latest gradient in the running mean. Keep both constants equal to the Python clients'. */
+/**
+ * The weight of the latest gradient in the running mean. Keep this constant and `POWER_ITERATIONS` equal to their
+ * counterparts in the Python clients.
+ */
 export const MEAN_RATE = 0.1;
 const POWER_ITERATIONS = 2;
 
-/** Tracks, factorizes and corrects a flat gradient. `ControlVariates` chooses the ranks and the correction. */
+/**
+ * Tracks the running mean of a flattened gradient, computes low-rank factors of that mean, and adds the correction to
+ * each gradient. `ControlVariates` chooses the ranks and the correction.
+ */
 export class GradientCorrector {
   readonly #layout: TensorLayout;
   readonly #sides: readonly Sides[];
@@ -50,8 +56,8 @@ export class GradientCorrector {
   }
 
   /**
-   * Returns low-rank factors of the mean gradient, or zeros if there is none yet. Turns the tracking of gradients on if
-   * any rank is above 0, and otherwise off.
+   * Returns low-rank factors of the mean gradient, or zeros if no gradient has been recorded yet. Turns the tracking of
+   * gradients on if any rank is above 0, and off otherwise.
    */
   factorize(ranks: readonly number[], recorded = this.#mean): LowRankFactors {
     this.isTracking = ranks.some(Boolean);
@@ -71,7 +77,10 @@ export class GradientCorrector {
       for (const [, some] of stripsOf(vectors)) withWorkspace(() => addOuterProducts(correction, some));
   }
 
-  /** Yields each tensor and its factors (per row, a left and a right vector). Skips rank 0 and oversized tensors. */
+  /**
+   * Yields each tensor as a matrix, together with its factors. Each row of the factors holds a left vector followed by
+   * a right vector. Skips tensors of rank 0, and tensors with a side longer than `MAX_SIDE`.
+   */
   *#tensors(flat: Float32Array, factors: LowRankFactors): Generator<[Matrix, Matrix]> {
     for (const [tensor, values] of byTensor(factors, this.#sides).entries()) {
       const { offset, size } = this.#layout.tensors[tensor]!;
@@ -114,7 +123,10 @@ function orthonormalizeRows(matrix: Matrix): void {
   withWorkspace(() => matrix.values.set(whitenRows(matrix, 0).values));
 }
 
-/** Splits a matrix into strips of rows that fit in the kernels' workspace. Yields each with its first row's index. */
+/**
+ * Splits a matrix into strips of rows that fit in the kernels' workspace. Yields the index of each strip's first row,
+ * and the strip.
+ */
 function* stripsOf({ values, rows, columns }: Matrix): Generator<[number, Matrix]> {
   const height = Math.floor(BLOCK_ENTRIES / columns);
   for (let first = 0; first < rows; first += height) {

@@ -1,13 +1,22 @@
 import { MovingAverage } from '../../../src/support/moving-average.ts';
 
-/** A difference is compared with the one this many announcements ago, whose noise is nearly independent. */
+/**
+ * The current gradient difference is compared with the difference from this many announcements ago, because the noise
+ * in the two is nearly independent.
+ */
 const LAG = 3;
 const SMOOTHING = 0.1;
-/** The strength rises from 0 to 1 as the correlation of those two differences goes from `NOISE` to `FULL`. */
+/**
+ * The strength rises from 0 to 1 as the correlation between the current and the earlier gradient difference goes from
+ * `NOISE` to `FULL`.
+ */
 const NOISE = 0.1;
 const FULL = 0.2;
 
-/** Measures how much of the difference between this peer's mean gradient and those of the others persists. */
+/**
+ * Measures how much of the difference between this peer's mean gradient and the other peers' mean gradients persists
+ * over time.
+ */
 export class ShardDifference {
   readonly #recent: Float64Array[] = [];
   readonly #correlation = new MovingAverage(SMOOTHING);
