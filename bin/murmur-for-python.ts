@@ -66,5 +66,7 @@ try {
   const args = process.argv.slice(2);
   await (await programFor(args, commands, examples)).parseAsync(args, { from: 'user' });
 } catch (error) {
+  if (error instanceof CommanderError && error.code === 'commander.unknownCommand')
+    error.message += "; this is the Python package's murmur, and only the npm package's has the built-in trainer";
   process.exit(error instanceof CommanderError && error.exitCode === 0 ? 0 : printError(error));
 }

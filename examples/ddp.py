@@ -25,13 +25,13 @@ device = torch.device("cuda", int(os.environ["LOCAL_RANK"])) if has_gpu else tor
 dist.init_process_group("nccl" if has_gpu else "gloo")
 
 torch.manual_seed(0)
-points = torch.randn(40_000, 32)
-labels = ((points @ torch.randn(32, 64)).tanh() @ torch.randn(64, 10)).argmax(1)
+points = torch.randn(40_000, 8)
+labels = ((points @ torch.randn(8, 64)).tanh() @ torch.randn(64, 10)).argmax(1)
 train_set = TensorDataset(points[4000:], labels[4000:])
 sampler = DistributedSampler(train_set)
 loader = DataLoader(train_set, batch_size=256, sampler=sampler)
 
-network = nn.Sequential(nn.Linear(32, 512), nn.GELU(), nn.Linear(512, 1024), nn.GELU(), nn.Linear(1024, 10))
+network = nn.Sequential(nn.Linear(8, 512), nn.GELU(), nn.Linear(512, 1024), nn.GELU(), nn.Linear(1024, 10))
 model = nn.parallel.DistributedDataParallel(network.to(device))
 optimizer = torch.optim.AdamW(model.parameters(), lr=0.002)
 scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, args.epochs * len(loader))

@@ -158,6 +158,11 @@ export class Sidecar {
     this.#node.metrics.counters.blocked(ms);
   }
 
+  /** Emits a warning that only the loop's client can know about. */
+  warn(code: string, message: string): void {
+    this.#node.reporter.warn(code, message);
+  }
+
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. Only pooled scores have a `weight`. */
   log(values: Readonly<Record<string, number>>, steps: number, weight?: number): void {
     const { reporter, metrics } = this.#node;

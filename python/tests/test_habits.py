@@ -7,12 +7,13 @@ import sys
 import numpy as np
 import pytest
 import torch
-from torch.optim.lr_scheduler import ExponentialLR, LambdaLR, MultiStepLR
+from torch.optim.lr_scheduler import ConstantLR, ExponentialLR, LambdaLR, MultiStepLR, SequentialLR
 from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
 
 import murmuration
 from murmuration._torch.data_sketch import sketch_of
 from murmuration._torch.schedule_check import ScheduleCheck
+from murmuration._torch.schedulers import schedulers_of
 from murmuration._torch.split import split
 from support import ROOT, TIMEOUT, finish_all, in_threads, mlp, places, sgd, train
 
@@ -74,11 +75,13 @@ def test_the_sketch_reads_in_a_worker_if_the_loader_does_and_draws_no_random_num
     assert torch.equal(torch.get_rng_state(), state)
 
 
-def warnings_of(create_scheduler, is_passed=True, per_epoch=False):
+def warnings_of(create_scheduler, is_found=True, per_epoch=False):
     """Trains for four epochs of 25 batches, which had 50 before the split."""
     optimizer, warned = sgd(mlp()), []
     scheduler = create_scheduler(optimizer)
-    check = ScheduleCheck([scheduler] if is_passed else [], 50, 25, lambda _, message: warned.append(message))
+    check = ScheduleCheck(
+        schedulers_of([optimizer]) if is_found else [], 50, 25, lambda _, message: warned.append(message)
+    )
     for step in range(100):
         optimizer.step()
         check.after_step(optimizer)
@@ -95,29 +98,30 @@ def linear(steps):
 def test_a_schedule_that_was_sized_before_the_split_is_reported():
     assert "plans 200 steps" in warnings_of(linear(200))
     assert "at 50% of the peak" in warnings_of(linear(199))
-    assert "of the peak" in warnings_of(linear(200), is_passed=False)
+    assert "of the peak" in warnings_of(linear(200), is_found=False)
     assert "at 100% of the peak" in warnings_of(lambda optimizer: MultiStepLR(optimizer, [120, 160]))
 
 
 def test_a_schedule_that_reaches_its_end_or_has_none_is_not_reported():
-    assert warnings_of(linear(100), is_passed=False) == ""
-    assert warnings_of(linear(4), per_epoch=True) == warnings_of(linear(4), is_passed=False, per_epoch=True) == ""
+    assert warnings_of(linear(100), is_found=False) == ""
+    assert warnings_of(linear(4), per_epoch=True) == warnings_of(linear(4), is_found=False, per_epoch=True) == ""
     assert warnings_of(lambda optimizer: ExponentialLR(optimizer, 0.999)) == ""
     assert warnings_of(lambda optimizer: LambdaLR(optimizer, lambda step: (step + 1) ** -0.5)) == ""
 
 
-def test_finish_lists_an_unfinished_schedule():
+def test_the_summary_and_the_events_list_an_unfinished_schedule_that_was_not_passed(tmp_path):
     def peer(place):
         model, loader = mlp(), DataLoader(DATA, 4)
         optimizer = sgd(model)
-        scheduler = linear(17)(optimizer)
-        swarm = murmuration.join(model, optimizer, loader=loader, **place)
+        scheduler = SequentialLR(optimizer, [ConstantLR(optimizer, 1), MultiStepLR(optimizer, [10])], [2])
+        swarm = murmuration.join(model, optimizer, loader=loader, events=tmp_path / "events.jsonl", **place)
         for _ in loader:
             train(model, optimizer, 1)
             scheduler.step()
         return swarm
 
     assert all("SCHEDULE_UNFINISHED" in each["warnings"] for each in finish_all(in_threads(peer, places(2))))
+    assert (tmp_path / "events.jsonl").read_text().count("SCHEDULE_UNFINISHED") >= 2
 
 
 class Prefetcher:
@@ -159,5 +163,7 @@ def test_copies_share_their_hash_seed_and_are_warned_before_they_save_to_one_fol
     )
     first, second = (line.split()[-1] for line in ran.stdout.splitlines() if " hash " in line)
     assert first == second
-    assert (ran.stdout + ran.stderr).count("both may save to the same files") == 1
+    assert (ran.stdout + ran.stderr).count("both may save to the same files") == 2, (
+        "once in the log, and once in the summary"
+    )
     assert not list(tmp_path.glob(".murmuration*"))

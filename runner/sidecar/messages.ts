@@ -141,6 +141,7 @@ export const requestSchema = z.discriminatedUnion('op', [
       .refine((scores) => Object.keys(scores).length <= MAX_SCORES, `at most ${MAX_SCORES} scores`),
   }),
   z.strictObject({ op: z.literal('stop') }),
+  z.strictObject({ op: z.literal('warn'), code: z.string().regex(/^[A-Z_]{1,64}$/), message: z.string() }),
   z.strictObject({
     op: z.literal('data'),
     samples: count,
@@ -251,6 +252,7 @@ export interface Responses {
   /** `next` is null after the last request. */
   readonly probe: { readonly next: ProbeRequest | null; readonly batches: number };
   readonly log: object;
+  readonly warn: object;
   readonly data: object;
   /** The factor on a learning rate that is meant for the combined batch of all peers. */
   readonly scale: { readonly scale: number };

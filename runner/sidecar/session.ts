@@ -133,6 +133,9 @@ export class Session {
       case 'stop':
         sidecar.status.stop();
         return {};
+      case 'warn':
+        sidecar.warn(request.code, request.message);
+        return {};
       case 'data':
         sidecar.status.checkData(request);
         return {};

@@ -202,9 +202,14 @@ class Membership:
             warn("the script ended without swarm.finish(), so its model was not made equal to those of the other peers")
 
     def _warn(self, code: str, message: str) -> None:
-        """Gives a warning that only the client can know about. The summary lists its code."""
-        (self._warnings if self._summary is None else self._summary["warnings"]).append(code)
-        warn(message)
+        """Gives a warning that only the client can know about. Between syncs, the peer adds it to its events too."""
+        peer = self._syncs.peer
+        if peer is None or self._is_busy or self._has_left or self._summary is not None:
+            (self._warnings if self._summary is None else self._summary["warnings"]).append(code)
+            warn(message)
+        else:
+            with self._requesting():
+                peer.stream.post("warn", code=code, message=message)
 
     def _after_saving(self, path: str | os.PathLike[str]) -> None:
         if self._results is not None:

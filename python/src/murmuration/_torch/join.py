@@ -20,7 +20,7 @@ from .group import Group
 from .model import evaluating, is_optimizer
 from .sampler import length_of, seed_host_generators
 from .schedule_check import ScheduleCheck
-from .schedulers import follow
+from .schedulers import follow, schedulers_of
 from .split import inner_loader, split_loader
 from .swarm import Swarm
 
@@ -180,7 +180,8 @@ def join(
         split_loader(loader, swarm.shard, swarm.peers, seed or 0)
         swarm._check_data(loader)
         if 0 < length_of(loader) < batches and max_steps is None:
-            swarm._schedule_check = ScheduleCheck(schedulers, batches, length_of(loader), swarm._warn)
+            found = schedulers_of(optimizers) if scheduler is None else schedulers
+            swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm._warn)
     if seed is not None:
         seed = own_seed(seed, swarm.shard, group.rank, swarm.steps)
         seed_host_generators(seed)

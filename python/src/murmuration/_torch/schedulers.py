@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import gc
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
+from torch.optim import Optimizer
 from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
 from .._core.schedule import Schedule
@@ -52,6 +54,16 @@ def counting_scheduler(scheduler: object) -> Any:
     # Accelerate wraps a scheduler in a class that steps only after its optimizer has.
     inner = getattr(scheduler, "scheduler", scheduler)
     return inner if isinstance(inner, LRScheduler) and not isinstance(inner, ReduceLROnPlateau) else None
+
+
+def schedulers_of(optimizers: Sequence[Optimizer]) -> list[LRScheduler]:
+    """Finds the outermost schedulers of these optimizers. An optimizer has no reference to them, so this searches."""
+    # A scheduler records the initial rate in its optimizer, whose groups are shared with wrappers such as Accelerate's.
+    scheduled = {id(each.param_groups) for each in optimizers if "initial_lr" in each.param_groups[0]}
+    candidates = [each for each in gc.get_objects() if issubclass(type(each), LRScheduler)] if scheduled else []
+    found = [each for each in candidates if hasattr(each, "optimizer") and id(each.optimizer.param_groups) in scheduled]
+    parts = {id(part) for each in found for part in getattr(each, "_schedulers", ())}
+    return [each for each in found if id(each) not in parts]
 
 
 def is_counting(scheduler: object) -> bool:
