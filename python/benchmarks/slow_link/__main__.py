@@ -9,6 +9,7 @@ Prints one JSON line with the validation loss. A peer of the swarm adds the bits
 
 import argparse
 import json
+import os
 from dataclasses import replace
 from pathlib import Path
 
@@ -49,7 +50,9 @@ def main(options: argparse.Namespace) -> None:
         result = train_in_swarm(worker, workload, options)
     else:
         references.synchronous(worker, sources if options.system == "ddp" else sources[:1], options.steps)
-    print(json.dumps({"loss": worker.validation_loss(), **result}))
+    # All peers have the same model, and sixteen validations at once would take many gigabytes.
+    if os.environ.get("MURMUR_SHARD", "0") == "0":
+        print(json.dumps({"loss": worker.validation_loss(), **result}))
 
 
 if __name__ == "__main__":

@@ -156,8 +156,14 @@ def _require_separable(ddp: DistributedDataParallel, optimizers: Sequence[Optimi
 
 def _replace_all_reduce(ddp: DistributedDataParallel, group: Group, scale: RateScale) -> None:
     # DDP compares the annotations with its own types, so this module cannot postpone their evaluation.
-    def reduce_within_site(_: Any, bucket: dist.GradBucket) -> torch.futures.Future[Tensor]:
-        gradients = bucket.buffer()
+    def reduce_within_site(_: Any, bucket: dist.GradBucket) -> torch.futures.Future[Tensor]:  # type: ignore[name-defined]
+        gradients: Tensor = bucket.buffer()
+
+        def record(done: torch.futures.Future[Any]) -> Tensor:
+            done.wait()
+            scale.record_gradients(bucket.index(), gradients)
+            return gradients
+
         if bucket.is_last():
             scale.record_loss()
         reduced: torch.futures.Future[Any] = torch.futures.Future()
@@ -165,9 +171,7 @@ def _replace_all_reduce(ddp: DistributedDataParallel, group: Group, scale: RateS
             reduced = dist.all_reduce(gradients.div_(group.size), group=group.process_group, async_op=True).get_future()
         else:
             reduced.set_result(None)
-        return reduced.then(
-            lambda done: (done.wait(), scale.record_gradients(bucket.index(), gradients), gradients)[-1]
-        )
+        return reduced.then(record)
 
     try:
         ddp.register_comm_hook(None, reduce_within_site)

@@ -61,7 +61,7 @@ class RateScale:
             return
         backward = inspect.unwrap(torch.autograd.backward).__code__
         frames = (frame for frame, _ in traceback.walk_stack(sys._current_frames()[self._thread]))
-        losses = next((frame.f_locals["tensors"] for frame in frames if frame.f_code is backward), ())
+        losses: Any = next((frame.f_locals["tensors"] for frame in frames if frame.f_code is backward), ())
         losses = [losses] if torch.is_tensor(losses) else losses
         self._loss = losses[0].detach().float().sum() if len(losses) == 1 and losses[0].numel() == 1 else None
 
