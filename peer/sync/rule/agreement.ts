@@ -59,6 +59,7 @@ export class Agreement {
     for (const { low, high, shift } of this.#runsIn(range)) {
       for (let at = low; at < high; at++) {
         const moved = this.#moved[shift + at]!;
+        if (moved === 0) continue;
         into.along += moved * contributionAt(at - range.low);
         into.energy += moved * moved;
       }
