@@ -5,7 +5,7 @@ import { cacheOutput, onAllCores, readCachedOutput } from './commands.ts';
 import { WORKLOAD_TITLES } from './speed-up/results.ts';
 import { slowLinkCommand } from './speed-up/speed-up.ts';
 
-const GROUPS = ['two', 'sixteen', 'large', 'long'];
+const GROUPS = ['two', 'large', 'long'];
 export const TITLES = { ...WORKLOAD_TITLES, 'large-gpt': 'GPT, 8.9 M', 'large-diffusion': 'diffusion, 8.5 M' };
 
 /** A line that python/benchmarks/slow_link/scaling.py prints. */
@@ -18,7 +18,7 @@ export interface ScalingResult {
   readonly swarm: number;
 }
 
-/** Measures the speed-up with two and sixteen PyTorch peers, with larger models, and in longer runs. */
+/** Measures the speed-up with two PyTorch peers, with larger models, and in longer runs. */
 export const scaling: Benchmark = {
   name: 'scaling',
   page: DETAILS_PAGE,

@@ -17,7 +17,7 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.045, lowest: 1.1, mean: 2.2, highest: 3.3 },
   { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 4.5 },
 ];
-/** The speed-up of sixteen peers relative to four, in short and in long runs. Rounded from the `many-peers` benchmark. */
+/** The speed-up of sixteen peers in short and in long runs, relative to `MEASURED`. See benchmarks/README.md. */
 const OF_MANY_PEERS = [
   { bits: 0.045, short: 1, long: 2.1 },
   { bits: 0.3, short: 1.6, long: 2.6 },

@@ -16,13 +16,11 @@ from speed_up import WORKLOADS, Benchmark, Run, argument_parser, speed_up, swarm
 # A long run has four times the steps, and one machine's best learning rate for them.
 MANY_PEERS_WORKLOADS: list[tuple[str, dict[str, Any]]] = [
     ("diffusion", {"steps": 3200, "rate": 0.002}),
-    ("gpt", {"steps": 2400, "rate": 0.008}),
     *((name, {}) for name in ("diffusion", "gpt", "resnet")),
 ]
 # Each run of the swarm comes with the lengths of one machine's runs. Each of those is twice the one before.
 GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
     "two": [(replace(swarm_run(name, 0.35), peers=2), (1, 2, 4)) for name in ("gpt", "resnet", "diffusion")],
-    "sixteen": [(replace(swarm_run("gpt", None), peers=16), (2, 4, 8))],
     "many": [
         (replace(swarm_run(name, bits), peers=peers, **length), (1, 2, 4, 8))
         for name, length in MANY_PEERS_WORKLOADS
@@ -33,7 +31,10 @@ GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
         (Run("large-gpt", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
         (Run("large-diffusion", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
     ],
-    "long": [(replace(swarm_run("muon", 0.05), steps=1200), (1, 2))],
+    "long": [
+        (replace(swarm_run("gpt", 0.05), steps=2400), (1, 2)),
+        (replace(swarm_run("muon", 0.05), steps=1200), (1, 2)),
+    ],
 }
 
 
