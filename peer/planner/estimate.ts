@@ -4,7 +4,7 @@ import { lerp } from '../../src/support/lerp.ts';
 import { LINK_SHARE, type PlanningConditions, type RoundPlan } from './round-plan.ts';
 import { MEASURED_PEERS, type StreamConditions, sendersFactorOf, sensitivityOf } from './time-to-result.ts';
 
-/** The speed-up in steps over one machine with all the data: the worst, mean and best over the workloads. */
+/** The lowest, mean and highest speed-up over the benchmark workloads, measured in steps per peer. */
 export interface SpeedUpRange {
   readonly lowest: number;
   readonly mean: number;
@@ -17,18 +17,24 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.045, lowest: 1.1, mean: 2.2, highest: 3.3 },
   { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 4.5 },
 ];
-/** The speed-up of sixteen peers in short and in long runs, relative to `MEASURED`. See benchmarks/README.md. */
+/**
+ * The speed-up of sixteen peers divided by that of four (`MEASURED`), in a `short` and in a `long` run. See
+ * benchmarks/README.md.
+ */
 const OF_MANY_PEERS = [
   { bits: 0.045, short: 1, long: 2.1 },
   { bits: 0.3, short: 1.6, long: 2.6 },
 ];
-/** The steps per peer in those runs. A run of unknown length counts as long. */
+/** The steps per peer in the runs of `OF_MANY_PEERS`. A run of unknown length counts as long. */
 const RUN_STEPS = { short: 600, long: 2400 };
 /** Larger swarms get the same estimated speed-up as a swarm of this size. */
 export const MANY_PEERS = 16;
 /** Below this many bits per parameter and step, some workloads are barely faster than one machine, or slower. */
 const LEAST_BITS = 0.025;
-/** The threshold for four peers with non-IID shards. Control variates make it grow linearly with the receivers. */
+/**
+ * Replaces `LEAST_BITS` for non-IID shards. This value is for four peers. It grows in proportion to the number of
+ * receivers, because control variates are sent to each receiver.
+ */
 const LEAST_SKEWED_BITS = 0.15;
 /** A bottleneck is reported if it lengthens the run by at least this factor. */
 const NOTICEABLE_SLOWDOWN = 1.25;
@@ -52,8 +58,9 @@ export interface ExchangeEstimate {
   readonly speedUp: SpeedUpRange | null;
   /** Whether the link is so slow that the swarm may be slower than one machine with all the data. */
   readonly isTooSlow: boolean;
-  /** The expected wall-clock speed-up, and the main bottleneck. Both are null for a model that is never streamed. */
+  /** The expected wall-clock speed-up. Null if the model is never streamed. */
   readonly byClock: number | null;
+  /** The main bottleneck. Null if no bottleneck is noticeable, or if the model is never streamed. */
   readonly limit: keyof typeof LOOP_LIMITS | null;
 }
 
@@ -61,11 +68,11 @@ export function estimateOf(conditions: EstimateConditions, plan: RoundPlan): Exc
   const { parameters, receivers, copies = receivers, link, budget, stepMs } = conditions;
   const bytesPerMs = Math.min(copies * link.bytesPerMs, (budget ?? Number.POSITIVE_INFINITY) / 1000);
   const bits = (8 * bytesPerMs * stepMs) / parameters;
-  // To compare with the four-peer benchmarks, use the total bits that a peer receives. In a smaller swarm, use the size
-  // of each update, as if there were three senders.
+  // Compare with the four-peer benchmarks by the total bits that a peer receives: the bits per copy times the number of
+  // senders. Count at least three senders, as in those benchmarks.
   const senders = Math.max(MEASURED_PEERS - 1, receivers);
   const comparable = (bits * senders) / copies;
-  // A busy sidecar may send less than the link allows.
+  // `planned` is the same measure for the bits that the plan sends. A busy sidecar may send less than the link allows.
   const planned = (senders * plan.rate) / plan.steps / LINK_SHARE;
   const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, conditions);
   const isTooSlow = comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS * sendersFactorOf(conditions) : LEAST_BITS);
@@ -115,8 +122,9 @@ export function describeEstimate({
 }
 
 /**
- * Interpolates the benchmarks with two power laws in the number of peers: one below four peers, capped at linear
- * scaling, and one from four to sixteen. A large swarm gains more in a longer run.
+ * Returns the speed-up that the benchmarks predict at `bits`, or null if `bits` is below the measured range. The
+ * speed-up follows one power law in the number of peers up to four peers, and another from four to sixteen. Below four
+ * peers, it is capped at the number of peers. Above four peers, it also grows with the length of the run.
  */
 function speedUpAt(bits: number, { receivers, maxSteps }: EstimateConditions): SpeedUpRange | null {
   if (!(bits >= MEASURED[0]!.bits)) return null;

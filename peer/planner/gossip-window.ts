@@ -5,16 +5,16 @@ import { ROUND_OVERHEAD_BYTES } from './round-plan.ts';
 /** The initial rate limit in bytes per second, which is a quarter of a 1 Mbit/s uplink. */
 const FIRST_LIMIT = 32_000;
 /**
- * If the user has set a higher budget, the rate limit starts at that budget, because the link can probably carry it.
- * This constant caps that starting value (10 Mbit/s).
+ * The cap on the initial rate limit (10 Mbit/s). If the budget is above `FIRST_LIMIT`, the rate limit starts at the
+ * budget, up to this cap, because the link can probably carry the budget.
  */
 const MAX_FIRST_LIMIT = 1_250_000;
 const MIN_LIMIT = 1_000;
 /** The minimum time between changes of the rate limit, once slow start has ended. */
 const INTERVAL_MS = 1_000;
 /**
- * In slow start, which lasts until the first congestion, the rate limit doubles at intervals of this time plus
- * `SLOW_START_DELIVERIES` times the queuing delay.
+ * In slow start, the rate limit doubles every `SLOW_START_MS + SLOW_START_DELIVERIES * queuedMs` milliseconds. Slow
+ * start ends at the first congestion.
  */
 const SLOW_START_MS = 50;
 const SLOW_START_DELIVERIES = 4;
@@ -23,11 +23,11 @@ const SLOW_START_DELIVERIES = 4;
  * its growth.
  */
 const SLOW_START_ROUND_MS = 100;
-/** Even in slow start, a round lasts long enough to send this many times the size of its headers. */
+/** A round in slow start lasts at least as long as it takes to send this many times the round's header bytes. */
 const HEADER_MULTIPLE = 3;
 /**
- * The uplink counts as congested if the queuing delay exceeds this time plus `QUEUE_MS_PER_PEER` for each peer. The
- * batching of updates alone causes less than half of that delay.
+ * The uplink counts as congested if `queuedMs > QUEUE_MS + QUEUE_MS_PER_PEER * peers`. Without congestion, the batching
+ * of updates causes a delay of less than half of this threshold.
  */
 const QUEUE_MS = 600;
 const QUEUE_MS_PER_PEER = 4;
@@ -35,7 +35,7 @@ const QUEUE_MS_PER_PEER = 4;
 const GROWTH = 1.15;
 /** Congestion lowers the limit to this fraction of the measured throughput. */
 const DECREASE = 0.8;
-/** The limit changes by at most this factor at once, because a busy CPU can look like a very slow link. */
+/** One adjustment changes the limit by at most this factor, because a busy CPU can look like a very slow link. */
 const MAX_CHANGE = 2;
 const SMOOTHING = 0.25;
 
@@ -51,9 +51,9 @@ export interface GossipLoad {
 }
 
 /**
- * Congestion control for gossip, where a peer also relays the updates of all other peers. The delivery times of the
- * peer's own updates say little about that total load, so this class raises the rate limit while updates do not queue,
- * and lowers it when they do.
+ * Congestion control for gossip. Raises the upload rate limit while updates do not queue, and lowers it when they do.
+ * In gossip, a peer also passes on the updates of all other peers, so the delivery times of its own updates say little
+ * about its total load.
  */
 export class GossipWindow {
   /** The limit on the total upload rate, including relayed updates, in bytes per second. */
@@ -89,8 +89,8 @@ export class GossipWindow {
   /** Call at the start of each round. */
   update({ peers, queuedMs, bytes, computeMs, arrivedBytes }: GossipLoad): void {
     const nowMs = this.#clock.nowMs();
-    // Leave rounds that congestion has delayed out of `#dilation`, because a higher value would make the planner send
-    // even more.
+    // If the uplink is congested (`isFull`), do not add this round to `#dilation`. The delayed round would raise the
+    // dilation, and the planner would then send even more.
     const isFull = queuedMs > QUEUE_MS + QUEUE_MS_PER_PEER * peers;
     if (this.#last !== null && !isFull)
       this.#dilation.add(Math.max(1, (nowMs - this.#last.atMs) / this.#last.computeMs));
@@ -99,13 +99,14 @@ export class GossipWindow {
     const bytesPerSecond = (1000 * bytes) / computeMs / this.dilation;
     const elapsedMs = nowMs - this.#changed.atMs;
     if (isFull) {
-      // Under congestion, the rate at which updates arrive measures the links' capacity, whatever the limit is.
+      // `achieved` is the rate at which updates have arrived. Under congestion, it measures the capacity of the links,
+      // regardless of the limit.
       const achieved = (1000 * (arrivedBytes - this.#changed.arrivedBytes)) / elapsedMs;
       this.limit = Math.max(MIN_LIMIT, this.limit / MAX_CHANGE, Math.min(this.limit, DECREASE * achieved));
       this.#isStarting = false;
     } else if (2 * bytesPerSecond >= this.limit) {
-      // Grow the limit according to the elapsed time. A low limit makes rounds long, so with a fixed growth per round,
-      // the limit would recover too slowly.
+      // After slow start, grow the limit by `GROWTH` per `INTERVAL_MS` rather than per round. A low limit makes rounds
+      // long, so growth per round would recover too slowly.
       this.limit *= this.#isStarting ? MAX_CHANGE : Math.min(MAX_CHANGE, GROWTH ** (elapsedMs / INTERVAL_MS));
     }
     this.#changed = { atMs: nowMs, arrivedBytes };

@@ -1,18 +1,18 @@
 /**
- * A measurement needs at least this many late deliveries. Together they must also keep the link busy for at least
- * `MIN_BUSY_MS`, and for `MIN_NOISE_MULTIPLE` times the timing noise.
+ * A measurement needs at least `MIN_DELIVERIES` late deliveries. Their total busy time must also be at least
+ * `max(MIN_BUSY_MS, MIN_NOISE_MULTIPLE * noiseMs)`.
  */
 const MIN_DELIVERIES = 3;
 const MIN_NOISE_MULTIPLE = 4;
 const MIN_BUSY_MS = 250;
 /**
- * If the same delay is measured this many more times, it counts as latency instead of queuing. The delay of a queue has
- * any given value only twice: once while the queue fills, and once while it drains.
+ * A delay counts as latency instead of queuing once this many further measurements have found the same delay. A queue
+ * would produce a given delay only twice: once while it fills, and once while it drains.
  */
 const MIN_REPEATS = 3;
 /**
- * If all late rounds were smaller than the estimate allowed, a measurement needs this many times as many deliveries and
- * as much busy time. A small round is more likely to be delayed by a busy CPU than by the link.
+ * If every late delivery is `isAppLimited`, a measurement needs this many times the usual deliveries and busy time.
+ * Such rounds are small, so a busy CPU is a more likely cause of their delay than the link.
  */
 const APP_LIMITED_FACTOR = 8;
 
@@ -20,7 +20,7 @@ export interface LateDelivery {
   readonly bytes: number;
   /** The time since the previous delivery, excluding any time in which the link was idle. */
   readonly busyMs: number;
-  /** The time that the delivery took beyond the latency. */
+  /** The delivery time minus the latency. */
   readonly transferMs: number;
   /** Whether the sender had less to send than the bandwidth estimate allowed. */
   readonly isAppLimited: boolean;
@@ -36,8 +36,9 @@ export interface Verdict {
 export class LateDeliveries {
   #deliveries: LateDelivery[] = [];
   /**
-   * Set when a measurement lowers the bandwidth estimate. Holds the previous estimate, and the shortest transfer time
-   * in that measurement.
+   * Set when a measurement lowers the bandwidth estimate. `bandwidth` is the estimate before that measurement, and
+   * `transferMs` is the measurement's shortest transfer time. `repeats` counts the later measurements that have found
+   * the same transfer time.
    */
   #lowered: { readonly bandwidth: number; readonly transferMs: number; repeats: number } | null = null;
 
@@ -63,7 +64,8 @@ export class LateDeliveries {
     const transferMs = Math.min(...this.#deliveries.map((each) => each.transferMs));
     const lowered = this.#lowered;
     this.clear();
-    // If the delay stays the same after the load has been halved, its cause is a higher latency and not a queue.
+    // If the delay repeats although the throughput has fallen below half of the earlier estimate, the cause is a higher
+    // latency and not a queue. In that case, restore the earlier estimate.
     if (lowered !== null && Math.abs(transferMs - lowered.transferMs) <= noiseMs) {
       if (++lowered.repeats >= MIN_REPEATS && 2 * throughput < lowered.bandwidth)
         return { bandwidth: lowered.bandwidth, addedLatencyMs: transferMs };

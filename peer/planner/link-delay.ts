@@ -4,7 +4,10 @@ import { MovingMedian } from '../../src/support/moving-median.ts';
 const LATENCY_WINDOW_MS = 300_000;
 /** The jitter is a median over this many round trips, so that a pause or a brief queue does not affect it. */
 const JITTER_SAMPLES = 15;
-/** As in TCP's retransmission timeout (RFC 6298), the noise is the granularity of the clock plus four deviations. */
+/**
+ * The noise is `GRANULARITY_MS + DEVIATIONS * jitter`, as in TCP's retransmission timeout (RFC 6298). `GRANULARITY_MS`
+ * is the granularity of the clock.
+ */
 const GRANULARITY_MS = 2;
 const DEVIATIONS = 4;
 /** The cap on the noise estimate. Without a cap, a recurring queue would be mistaken for noise and go undetected. */
@@ -44,7 +47,8 @@ export class LinkDelay {
       this.#windowStartMs = nowMs;
     }
     this.#latencyMs = Math.min(this.#latencyMs, deliveryMs);
-    // Updates that are in flight together delay each other, so they are not independent samples.
+    // Skip the jitter sample if this update was sent before the last sampled one was delivered. Updates that are in
+    // flight together delay each other, so they are not independent samples.
     if (this.#sample !== null && nowMs - deliveryMs < this.#sample.atMs) return;
     this.#jitter.add(Math.abs(unexplainedMs - (this.#sample?.unexplainedMs ?? unexplainedMs)));
     this.#sample = { atMs: nowMs, unexplainedMs };

@@ -3,7 +3,7 @@ import type { Clock } from '../../src/system/clock.ts';
 import { LateDeliveries } from './late-deliveries.ts';
 import { LinkDelay } from './link-delay.ts';
 
-/** The first round is kept this small, so that its delivery time measures the latency. */
+/** The most bytes in the first round. The round is so small that its delivery time measures the latency. */
 const FIRST_ROUND_BYTES = 512;
 /** The initial guess for the bandwidth (about 8 Mbit/s), used once the first round has been delivered. */
 const FIRST_BYTES_PER_MS = 1_024;
@@ -11,11 +11,11 @@ const FIRST_BYTES_PER_MS = 1_024;
 const MAX_GROWTH = 64;
 /** The weight of the latest round in the moving average of the round size. */
 const SMOOTHING = 0.3;
-/** The maximum number of unconfirmed rounds to track. It is reached only while no subscriber sends receipts. */
+/** The maximum number of unconfirmed rounds to track. This limit is reached only while no subscriber sends receipts. */
 const MAX_TRACKED_ROUNDS = 64;
 /**
- * The factors by which probing raises the estimate per round trip, as in BBR. The first applies until the link has
- * saturated, and the second afterward.
+ * The factors by which probing raises the estimate per round trip, as in BBR. `STARTUP_GAIN` applies until the link has
+ * saturated, and `PROBE_GAIN` applies afterward.
  */
 const STARTUP_GAIN = 2;
 const PROBE_GAIN = 1.25;
@@ -65,7 +65,7 @@ interface SentRound {
  * the estimate. See "Measuring the link" in README.md.
  */
 export class LinkEstimate implements MeasuredLink {
-  /** The estimate in bytes per millisecond, ignoring any current queue. Infinite before the first delivery. */
+  /** The estimated bandwidth in bytes per ms, ignoring any current queue. Infinite before the first delivery. */
   bandwidth = Number.POSITIVE_INFINITY;
   readonly #components: LinkEstimateComponents;
   readonly #delay: LinkDelay;
@@ -74,7 +74,7 @@ export class LinkEstimate implements MeasuredLink {
   /** The moving average of the size of a delivered round. */
   #bytes: number | null = null;
   #lastTransferMs = 0;
-  /** When the latest send, receipt, measurement, probe and decrease of the estimate happened. */
+  /** The times of the latest send, receipt, measurement, probe, and decrease of the estimate. */
   #sentMs = Number.NEGATIVE_INFINITY;
   #receiptMs = Number.NEGATIVE_INFINITY;
   #measuredMs = Number.NEGATIVE_INFINITY;
@@ -123,11 +123,17 @@ export class LinkEstimate implements MeasuredLink {
     return this.#bytes === null ? FIRST_ROUND_BYTES : MAX_GROWTH * Math.max(FIRST_ROUND_BYTES, this.#bytes);
   }
 
-  /** Records a round whose first update was published at `atMs`, and whose last one has the number `sequence`. */
+  /**
+   * Records a published round.
+   *
+   * @param sequence The sequence number of the round's last update.
+   * @param atMs The time at which the round's first update was published.
+   */
   sent(sequence: number, bytes: number, atMs: number): void {
     const isAppLimited = 2 * bytes < Math.min(this.maxRoundBytes, this.bytesPerMs * (atMs - this.#sentMs));
     this.#sentMs = atMs;
-    // Sequence numbers restart when this peer gets a new origin (its ID as an author), so drop the old rounds.
+    // Drop any rounds numbered `sequence` or higher. They are stale, because sequence numbers restart when this peer
+    // gets a new origin (its ID as an author).
     this.#rounds = this.#rounds.filter((round) => round.sequence < sequence).slice(-MAX_TRACKED_ROUNDS);
     this.#rounds.push({ sequence, bytes, atMs, isAppLimited });
     if (this.#components.receivedCounts().length === 0) this.#rounds = [];
@@ -170,19 +176,20 @@ export class LinkEstimate implements MeasuredLink {
     const transferMs = this.#lastTransferMs;
     const explainedMs = round.bytes / this.bandwidth;
     const bytes = delivered.reduce((sum, each) => sum + each.bytes, 0);
-    // Count only the time in which the link was busy with these rounds. After a pause, a receiver confirms many rounds
-    // at once, and those rounds are late without having kept the link busy.
+    // `busyMs` is the time for which the link was busy with these rounds. It can be far shorter than their delay,
+    // because a receiver that has paused confirms many rounds at once.
     const busyMs = nowMs - Math.max(delivered[0]!.atMs + this.latencyMs, this.#receiptMs);
     if (transferMs <= explainedMs + noiseMs) {
       this.#late.clear();
-      // The latency includes the time to send `FIRST_ROUND_BYTES`, so do not count those bytes again.
+      // `proven` is the bandwidth that this delivery demonstrates. It excludes `FIRST_ROUND_BYTES`, because the latency
+      // already includes the time to send those bytes.
       const proven = (round.bytes - FIRST_ROUND_BYTES) / Math.max(transferMs, noiseMs);
-      // A rate limiter with a token bucket lets a short burst through at any speed. So if the estimate was lowered
-      // recently, one delivery may at most double it.
+      // If the estimate was lowered recently, one delivery may at most double it. The link may have a token-bucket rate
+      // limiter, which lets a short burst through at any speed.
       const most = nowMs - this.#loweredMs < FORGET_AFTER_MS ? STARTUP_GAIN * this.bandwidth : proven;
       this.bandwidth = Math.max(this.bandwidth, Math.min(most, proven));
-      // For a tiny round, `proven` is not positive, so a low estimate would never rise and would keep the rounds tiny.
-      // Use the round's size divided by its whole delivery time instead, which is a lower bound on the bandwidth.
+      // If the round is too small for a positive `proven`, use its size divided by its whole delivery time, which is a
+      // lower bound on the bandwidth. Otherwise a low estimate would keep the rounds tiny, and would never rise.
       if (proven <= 0) this.bandwidth = Math.max(this.bandwidth, round.bytes / (nowMs - round.atMs + noiseMs));
       if (Math.min(transferMs, busyMs) <= PRECISE_NOISE_MULTIPLE * noiseMs) this.#probe(round, nowMs);
       else this.#measuredMs = nowMs;

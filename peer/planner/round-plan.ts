@@ -11,18 +11,18 @@ export const BUDGET_SHARE = 0.9;
  */
 export const WAITING_SHARE = 0.09;
 /**
- * The model learns best with rounds of up to this many steps. Beyond this length, sending fewer bits harms training
- * less than lengthening the round does.
+ * The most steps per round with which the model still learns best. Beyond this length, it is better to send fewer bits
+ * than to lengthen the round.
  */
 export const FEW_STEPS = 4;
 /** The maximum number of local steps in a round. In a longer round, the replicas drift too far apart. */
 export const MAX_STEPS = 64;
 /** Rounds are not lengthened beyond this duration, because an outage looks like a very slow link. */
 export const MAX_ROUND_MS = 8_000;
-/** The bytes per round and receiver besides the payload: the frame header, a receipt and an acknowledgment. */
+/** The overhead in bytes per round and receiver: the frame header, a receipt and an acknowledgment. */
 export const ROUND_OVERHEAD_BYTES = 96;
 
-/** The time to stream the whole model on one thread of the sidecar, the process that syncs for a training loop. */
+/** The time that one thread of the sidecar takes to stream the whole model. */
 export interface StreamCosts {
   /** The time to copy the whole model from the loop and back, one partition at a time. */
   readonly copyMs: number;
@@ -61,7 +61,7 @@ export interface PlanningConditions {
 }
 
 export interface RoundPlan {
-  /** The number of local steps. It is a power of two, so that similar peers end their rounds together. */
+  /** The number of local steps. It is a power of two, so that peers with similar plans end their rounds together. */
   readonly steps: number;
   /** The size of the update in bits per parameter of the whole model. */
   readonly rate: number;

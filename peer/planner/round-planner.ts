@@ -27,11 +27,9 @@ import { WaitingLimit } from './waiting-limit.ts';
 
 /** Weight of the latest measurement in the moving averages. */
 const SMOOTHING = 0.25;
-/**
- * The minimum time between `tuned` events. An event is emitted if the steps per round change, or if the rate changes by
- * a factor of at least `NOTICED_FACTOR`.
- */
+/** The minimum time between `tuned` events. */
 const EVENT_MS = 1_000;
+/** A `tuned` event is emitted if the rate changes by at least this factor, or if the steps per round change. */
 const NOTICED_FACTOR = 1.25;
 /** If a delivery takes longer than this on an unmeasured link, the initial bandwidth guess is probably far too high. */
 const REFUTING_DELAY_MS = 500;
@@ -85,7 +83,7 @@ export interface ExchangeSetting {
 
 export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
 
-/** A node that forwards this peer's updates, and the rate at which it lets this peer publish. */
+/** A forwarder's name, and the rate at which it lets this peer publish. */
 export interface ForwarderOffer {
   readonly name: PeerName;
   readonly bytesPerSecond: number;
@@ -115,7 +113,7 @@ export class RoundPlanner {
    * timed yet.
    */
   estimate: ExchangeEstimate | null = null;
-  /** Whether the budget alone may make the swarm slower than one machine, even on an unlimited link. */
+  /** Whether the budget is so low that the swarm may be slower than one machine, even on an unlimited link. */
   isBudgetTooLow = false;
   /** Whether the shards have been found to be non-IID. */
   isSkewed = false;
@@ -150,8 +148,8 @@ export class RoundPlanner {
   }
 
   /**
-   * Whether the loop must wait for a sync that is late, even on an accelerator, so that no pass has more steps than
-   * planned.
+   * Whether passes must not have more steps than planned. If true, the loop waits for a late sync, even on an
+   * accelerator.
    */
   get needsPlannedPasses(): boolean {
     return this.isSkewed || this.#init.streaming === 'pinned';
@@ -175,9 +173,9 @@ export class RoundPlanner {
   }
 
   /**
-   * The capacity to announce in the status message, or undefined if the capacity is only a guess and slow deliveries
-   * contradict it. With a small model, the link takes long to measure, and a guess that is too high would make other
-   * peers choose this peer as a forwarder.
+   * The capacity to announce in the status message. A small model (`streaming` is `'slow-link'`) is slow to measure its
+   * link, so its capacity starts as a guess. Returns undefined if slow deliveries suggest that the guess is too high,
+   * so that other peers do not choose this peer as a forwarder.
    */
   get announcedCapacity(): number | undefined {
     const { isMeasured, latencyMs, queuedMs } = this.link;
@@ -211,9 +209,15 @@ export class RoundPlanner {
     if (this.copies > copies) this.link.multiplyCopies(this.copies / Math.max(1, copies));
   }
 
-  /** Records a round's time per step, and how long training paused for reasons other than coding and waiting. */
+  /**
+   * Records a round's timing.
+   *
+   * @param stepMs The time per step.
+   * @param fixedMs The time for which training paused, excluding coding and waiting for other peers.
+   */
   recordSteps(stepMs: number, fixedMs: number): void {
-    // Cap the sample, because one long pause, such as an evaluation, says little about the next round.
+    // Cap the sample at four times the average. One long pause, such as an evaluation, says little about the next
+    // round.
     this.#stepMs.add(Math.min(stepMs, 4 * (this.#stepMs.value || stepMs)));
     this.#fixedMs.add(fixedMs);
     if (this.estimate !== null) this.#loopWork.add(loopWorkOf(this.estimate.plan, this.#init.parameters));
@@ -240,13 +244,15 @@ export class RoundPlanner {
   }
 
   /**
-   * Returns the link with a rate of `bytesPerMs`, capped by the forwarder's offered rate and by the gossip rate limit.
+   * Returns the link as a plan sees it. Its rate is the lowest of `bytesPerMs`, the forwarder's offered rate and the
+   * gossip rate limit.
    */
   #pathAt(bytesPerMs: number): MeasuredLink {
     const { latencyMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
     const gossiped = (this.#window?.limit ?? Number.POSITIVE_INFINITY) / 1000 / Math.max(1, this.copies);
-    // A plan counts only compute time, so convert the rate from wall-clock time to compute time.
+    // Multiplying by `dilation` converts bytes per ms of wall-clock time to bytes per ms of compute time. A plan counts
+    // only compute time.
     const dilation = this.#window?.dilation ?? 1;
     return { latencyMs, bytesPerMs: dilation * Math.min(bytesPerMs, forwarded, gossiped), maxRoundBytes };
   }
@@ -313,8 +319,8 @@ export class RoundPlanner {
   }
 
   /**
-   * Estimates the speed-up at the link's full bandwidth, because a queue or a paused receiver lowers the usable rate
-   * only briefly.
+   * Estimates the speed-up from `link.bandwidth` rather than `link.bytesPerMs`. A queue or a paused receiver lowers
+   * `link.bytesPerMs`, but only briefly.
    */
   #estimateOf(conditions: PlanningConditions, plan: RoundPlan): ExchangeEstimate {
     const at = (bytesPerMs: number) => estimateOf({ ...conditions, link: this.#pathAt(bytesPerMs) }, plan);

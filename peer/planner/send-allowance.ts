@@ -2,8 +2,8 @@ import type { Clock } from '../../src/system/clock.ts';
 import { BUDGET_SHARE } from './round-plan.ts';
 
 /**
- * A peer still counts as catching up for this long after it was last seen to be behind, because it may unsubscribe
- * briefly while it catches up.
+ * A peer still counts as catching up for this long after it was last seen to be behind. The grace period is needed
+ * because a peer may unsubscribe briefly while it catches up.
  */
 const CATCH_UP_GRACE_MS = 3_000;
 
@@ -15,9 +15,9 @@ export interface SendAllowanceInit {
 }
 
 /**
- * A token bucket that limits how many bytes a peer publishes. The bucket refills at the rate of the user's budget, or
- * more slowly while another peer downloads a snapshot to catch up. That peer will need every update since the snapshot,
- * so the update log must not overwrite those updates before the download ends.
+ * A token bucket that limits how many bytes this peer publishes. It refills at the rate of the budget. While another
+ * peer downloads a snapshot, it may refill more slowly. That peer will need every update since the snapshot, so the
+ * update log must not overwrite those updates before the download ends.
  */
 export class SendAllowance {
   readonly #clock: Clock;

@@ -14,7 +14,10 @@ const MAX_OUTLIER = 4;
  */
 const WARM_UP_ROUNDS = 4;
 
-/** Measures the time spent on copying and encoding. `share` is the fraction of the model that a round covers. */
+/**
+ * Measures the time spent on copying and encoding. The methods' `share` argument is the fraction of the model that the
+ * round covers.
+ */
 export class StreamCostMeter {
   /** Fixed costs that replace the measurements in a simulation, where coding takes no virtual time. */
   charged: StreamCosts | null = null;
@@ -61,7 +64,7 @@ export class StreamCostMeter {
   }
 }
 
-/** A moving average that caps outliers. During warm-up, a faster sample replaces the average. */
+/** A moving average that caps outliers. During warm-up, a sample below the average replaces the average. */
 class RoundCost {
   readonly #average = new MovingAverage(SMOOTHING);
   #rounds = 0;

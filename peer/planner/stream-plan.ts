@@ -24,47 +24,48 @@ const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
 export const MAX_STREAMED_RATE = 2;
 const SPARSE_RATES = [MAX_STREAMED_RATE, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
 /**
- * Unless the link or a cap forces fewer, the bits per entry are at least this value times `sqrt(steps per pass)`,
- * because the weights change more in a longer pass.
+ * The bits per entry are at least `LEAST_PASS_RATE * sqrt(steps per pass)`, if the link and the caps allow it. The
+ * minimum grows because the weights change more in a longer pass.
  */
 const LEAST_PASS_RATE = 0.05;
 /**
- * At this many bits per entry, little of a change stays in the residual. Non-IID shards, sparse tables (such as
- * embeddings) and short runs get at least this rate if possible, because their changes must be published promptly.
+ * The minimum bits per entry, if the link allows it, for non-IID shards, sparse tables (such as embeddings) and short
+ * runs. In these cases, changes must be published promptly. At this rate, little of a change stays in the residual.
  */
 const PROMPT_RATE = 1.25;
 const SHORT_RUN_STEPS = 100;
 /**
- * Caps the bits per entry at `max(each, total / senders)`, because a large swarm learns better from sparser updates.
- * The weights change more in a longer pass, so beyond `steps` steps, the cap grows in proportion to the pass length.
+ * Caps the bits per entry at `max(each, total / receivers) * max(1, steps per pass / steps)`. The first factor falls
+ * with the swarm's size, because a large swarm learns better from sparser updates. The second factor grows with the
+ * pass length, because the weights change more in a longer pass.
  */
 const RECEIVED_RATE = { total: 6, each: 0.4, steps: 16 };
 /** The fewest partitions of a model that is always streamed. */
 const MIN_STREAMED_PARTITIONS = 8;
 /**
- * The maximum number of parameters in a partition, for models of up to 2^33 parameters. The loop holds one partition in
- * memory as float32, or two partitions if it runs on a GPU.
+ * The maximum number of parameters in a partition. Only models of more than 2^33 parameters exceed it. It bounds the
+ * loop's memory, which holds one partition as float32, or two on a GPU.
  */
 const MAX_PARTITION = 2 ** 27;
 /**
- * A streamed round is lengthened until its update has this many bytes, to amortize the headers. The threshold is lower
- * in a large swarm, where short passes matter more.
+ * A streamed round gets more steps until its update has this many bytes, to amortize the headers. A large swarm divides
+ * this threshold by `sendersFactorOf`, because short passes matter more there.
  */
 const LEAST_BYTES = 9 * ROUND_OVERHEAD_BYTES;
 /**
- * The maximum number of rounds that the latency may span. With more rounds in flight, the peer would soon have to skip
- * updates.
+ * The maximum of `latency / round duration`, for whole-model syncs and for streamed syncs. With more rounds in flight,
+ * the peer would soon have to skip updates.
  */
 const WHOLE_ROUNDS_IN_FLIGHT = 2;
 const STREAMED_ROUNDS_IN_FLIGHT = 8;
 /**
- * A latency above this value suggests a very slow link, which a dense update would congest before the bandwidth has
- * been measured.
+ * A latency above this value suggests a very slow link. A dense update would congest such a link before its bandwidth
+ * has been measured.
  */
 const SLOW_LATENCY_MS = 250;
 /**
- * The planner switches to a different pass only if that pass is faster by this factor, because repartitioning the model
- * disturbs the order of the syncs.
+ * The planner changes the steps per round or the number of partitions only if that speeds up the run by this factor,
+ * because repartitioning the model disturbs the order of the syncs.
  */
 const HYSTERESIS = 1.01;
 /**
@@ -78,12 +79,15 @@ const LONGEST_PASS = { steps: 32, share: 1 / 8 };
  */
 const LONGEST_TABLE_PASS = { steps: 8, share: 1 / 64 };
 /**
- * A run of unknown length reports its slowdowns as if it had taken at least this many steps, because its early plans
- * are temporary.
+ * Slowdowns are computed as if at least this many steps had been taken. The early plans of a run of unknown length are
+ * temporary, so their slowdowns would mislead.
  */
 const SETTLED_STEPS = 200;
 
-/** Chooses the pass and the bits per entry that minimize the estimated training time. See README.md. */
+/**
+ * Returns the plan with the lowest estimated training time. It chooses the steps per round, the number of partitions
+ * and the bits per entry. See README.md.
+ */
 export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
   if (conditions.streaming === 'pinned') return pinnedPlan(conditions);
   if (conditions.streaming === 'slow-link')
@@ -125,16 +129,16 @@ function plansFor(conditions: StreamConditions, last: RoundPlan | null): { plan:
 }
 
 /**
- * Whether the planner may choose this plan's pass to reduce the cost of syncs. `free` is the plan that would be best if
- * syncs took no time.
+ * Whether the planner may use these `steps` and `passRounds` instead of those of `free`, to reduce the cost of syncs.
+ * `free` is the plan that would be best if syncs took no time.
  */
 function mayReplace({ steps, passRounds }: RoundPlan, free: RoundPlan, conditions: StreamConditions): boolean {
-  // With non-IID shards, a peer with shorter passes pulls the model toward its own data. So sync costs never change a
-  // streamed pass, and lengthen a whole-model round to at most `FEW_STEPS`.
+  // With non-IID shards, allow only a whole-model round of at most `FEW_STEPS`. Sync costs must not change a streamed
+  // pass, because a peer with shorter passes than the others pulls the model toward its own data.
   if (conditions.isSkewed) return passRounds === 1 && steps <= FEW_STEPS;
   if (passRounds === 1) return true;
-  // On a GPU, a larger partition needs new buffers, and allocating them stalls training. So a round gets more steps
-  // only once the partitions are as small as allowed.
+  // On a GPU, allow more steps per round than `free` has only if the partitions are already close to the smallest size.
+  // A larger partition needs new buffers, and allocating them stalls training.
   const finest = Math.min(PARTITION_COUNTS.at(-1)!, conditions.parameters / (2 * CALL_PARAMETERS));
   if (conditions.isAccelerated) return steps <= free.steps || 2 * passRounds > finest;
   const bound = conditions.trainsTables ? LONGEST_TABLE_PASS : LONGEST_PASS;
@@ -178,8 +182,8 @@ function candidates(conditions: StreamConditions): RoundPlan[] {
         const rate = entryRate / passRounds;
         const deliveryMs = link.latencyMs + (rate * parameters) / 8 / link.bytesPerMs;
         const waits = mayWait && isWhole && deliveryMs <= WAITING_SHARE * steps * stepMs;
-        // A streamed round may have many steps merely to amortize its headers. The loop therefore still applies
-        // received updates after every step.
+        // A streaming loop applies received updates after every step (`collectSteps` is 1), because its round may have
+        // many steps merely to amortize the headers. If collecting costs time, also consider collecting once per round.
         plans.push({ steps, rate, waits, passRounds, collectSteps: isWhole ? steps : 1 });
         if (!isWhole && steps > 1 && fixedMs > 0 && !conditions.isSkewed)
           plans.push({ steps, rate, waits, passRounds, collectSteps: steps });
@@ -207,7 +211,8 @@ function entryRates(allowed: number, isWhole: boolean, passSteps: number, condit
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, MAX_STREAMED_RATE);
   const isShort = (maxSteps ?? 2 * takenSteps) <= SHORT_RUN_STEPS;
   const isPrompt = isSkewed || isShort || trainsTables;
-  // A sidecar decodes the updates of all senders, so a large swarm needs sparser updates to keep its passes short.
+  // Divide the candidate rates by `senders`. A sidecar decodes the updates of all senders, so a large swarm needs
+  // sparser updates to keep its passes short.
   const senders = isWhole || isPrompt ? 1 : sendersFactorOf(conditions);
   const lowest = Math.max((LEAST_PASS_RATE * Math.sqrt(passSteps)) / senders, isPrompt ? PROMPT_RATE : 0);
   return [highest, ...SPARSE_RATES.map((rate) => rate / senders).filter((rate) => rate < highest && rate >= lowest)];

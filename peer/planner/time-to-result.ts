@@ -7,21 +7,26 @@ import { type PlanningConditions, type RoundPlan, type StreamCosts, streamCoding
 export const MEASURED_PEERS = 4;
 /** A pass of this many steps doubles the number of steps that a swarm needs. */
 const DOUBLING_PASS = 50;
-/** The steps needed also double when the bits per entry fall to this value times `sqrt(steps per pass)`. */
+/**
+ * The number of steps that a swarm needs doubles if the bits per entry fall to `DOUBLING_RATE * sqrt(steps per pass)`.
+ */
 const DOUBLING_RATE = 0.025;
 /**
- * The best pass length in steps. In a shorter pass, the weight change has such a low rank that too much of it counts as
- * dominant, and is averaged instead of summed.
+ * The best pass length in steps. In a shorter pass, the weight change has a very low rank. Too much of the change then
+ * counts as dominant, and is averaged instead of summed.
  */
 const BEST_PASS = 8;
 /**
- * The best pass length for non-IID shards. It is longer, because in a longer pass, a smaller part of a peer's change
- * merely undoes the changes of the other peers.
+ * Replaces `BEST_PASS` for non-IID shards. Part of a peer's change then merely undoes the other peers' changes, and a
+ * longer pass makes that part smaller.
  */
 const BEST_SKEWED_PASS = 12;
 /** A sidecar that is busy for more than this fraction of the time falls behind. */
 const MAX_BUSY_SHARE = 0.75;
-/** The fixed overhead of a round's calls, in the client and in the sidecar, as an equivalent number of parameters. */
+/**
+ * The fixed overhead of a round's calls in the client and the sidecar. It is expressed as the number of parameters that
+ * would take as long to sync.
+ */
 export const CALL_PARAMETERS = 2 ** 19;
 /**
  * The fraction of a sidecar's work that stays on its main thread. The rest runs on the thread pool, in jobs of
@@ -36,29 +41,31 @@ export const NO_COSTS: StreamCosts = { copyMs: 0, encodingMs: 0 };
 
 /**
  * When a client streams its model in partitions:
- * - `auto`: unless the peer is alone.
- * - `slow-link`: like `auto` if the link cannot carry a nearly dense update after every step, and otherwise never.
- * - `pinned`: in the same short passes for any model and machine. The clients' tests use this.
+ * - `auto`: whenever the peer is not alone.
+ * - `slow-link`: like `auto`, but only if the link cannot carry a nearly dense update after every step.
+ * - `pinned`: always, with a fixed short pass that does not depend on the model or the machine. The clients' tests use
+ *   this.
  */
 export type Streaming = 'never' | 'slow-link' | 'auto' | 'always' | 'pinned';
 
 export interface StreamConditions extends PlanningConditions {
   readonly streaming: Streaming;
-  /** The steps that each peer has taken so far. `maxSteps` is the length of the whole run, if known. */
+  /** The steps that each peer has taken so far. */
   readonly takenSteps: number;
+  /** The length of the whole run in steps per peer, if known. */
   readonly maxSteps?: number | null | undefined;
   /** The link's bandwidth ignoring queues, or infinity until it is measured. Defaults to `link.bytesPerMs`. */
   readonly measuredBytesPerMs?: number;
   /**
-   * Set during the slow start of gossip's congestion control. A round is then not lengthened beyond this duration
-   * merely to amortize its headers.
+   * A round is not lengthened beyond this duration merely to amortize its headers. Set only during the slow start of
+   * `GossipWindow`.
    */
   readonly probingRoundMs?: number | undefined;
   /** Whether most of the change in the weights is in sparse tables, such as embeddings. */
   readonly trainsTables?: boolean;
   /**
-   * The mean `loopWorkOf` of the rounds in which `fixedMs` was measured. If unset, each pause of the loop is assumed to
-   * take `fixedMs`, whatever the plan.
+   * The mean `loopWorkOf` of the rounds in which `fixedMs` was measured. It is used to scale `fixedMs` to other plans.
+   * If unset, each pause of the loop is assumed to take `fixedMs`.
    */
   readonly loopWork?: number | undefined;
 }
@@ -66,18 +73,24 @@ export interface StreamConditions extends PlanningConditions {
 /** Returns a plan's estimated training time, relative to exact updates that arrive at once and cost nothing. */
 export function relativeTime(plan: RoundPlan, conditions: StreamConditions): number {
   const { loopMs, sidecarMs } = overheadPerStep(plan, conditions);
-  // Spread the time of `join` and `finish` over the steps. They take up most of a run of a few seconds, so cheaper
-  // syncs would gain little in such a run.
+  // Add each step's share of `JOIN_AND_FINISH_MS`. Joining and finishing take up most of a run of a few seconds, so
+  // cheaper syncs would gain little in such a run.
   const stepMs = conditions.stepMs + JOIN_AND_FINISH_MS / (2 * horizonOf(conditions));
   return relativeSteps(plan, conditions) * (1 + (loopMs + sidecarMs) / stepMs) ** (1 / sensitivityOf(conditions));
 }
 
-/** Returns the horizon: half of the run's steps. A run of unknown length is assumed to be about halfway done. */
+/**
+ * Returns the horizon, which is half of the run's steps. If `maxSteps` is unknown, the run is assumed to be about
+ * halfway done.
+ */
 export function horizonOf({ takenSteps, maxSteps }: StreamConditions): number {
   return maxSteps ? maxSteps / 2 : DOUBLING_PASS / 4 + takenSteps;
 }
 
-/** Returns the factors by which a plan's costs lengthen the run, relative to `free`, the plan for cost-free syncs. */
+/**
+ * Returns the factor by which each bottleneck lengthens the run. The baseline is `free`, the plan that would be best if
+ * syncs took no time.
+ */
 export function slowdownsOf(plan: RoundPlan, free: RoundPlan, conditions: StreamConditions): RoundPlan['slowdowns'] {
   const { isAccelerated, maxSteps } = conditions;
   const stepMs = Math.max(conditions.stepMs, Number.EPSILON);
@@ -90,8 +103,8 @@ export function slowdownsOf(plan: RoundPlan, free: RoundPlan, conditions: Stream
 }
 
 /**
- * Returns the sync work that the loop itself does per round, as an equivalent number of parameters. The time for which
- * the loop pauses is proportional to this work.
+ * Returns the sync work that the loop itself does per round, in parameters. Each call counts as `CALL_PARAMETERS`. The
+ * loop's pauses are proportional to this work.
  */
 export function loopWorkOf({ steps, passRounds, collectSteps = steps }: RoundPlan, parameters: number): number {
   return (CALL_PARAMETERS * steps) / collectSteps + parameters / passRounds;
@@ -118,7 +131,7 @@ export function roundShare(parameters: number, share: number, threads: number): 
 }
 
 /**
- * Returns the number of updates that a peer receives, relative to a swarm of four peers, and at least 1. Each update
+ * Returns `max(1, receivers / 3)`: how many times as many updates a peer receives as in a swarm of four. Each update
  * may be smaller by this factor.
  */
 export function sendersFactorOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
@@ -126,8 +139,8 @@ export function sendersFactorOf({ receivers }: Pick<PlanningConditions, 'receive
 }
 
 /**
- * Returns the exponent that converts the speed-up of four peers to the speed-up of a smaller swarm. A smaller swarm has
- * less speed-up to lose, so a poor plan affects it less.
+ * Returns the exponent `e` in `speed-up = (speed-up of four peers) ** e`. It is below 1 for two or three peers, and 1
+ * otherwise. Such a small swarm has less speed-up to lose, so a poor plan affects it less.
  */
 export function sensitivityOf({ receivers }: Pick<PlanningConditions, 'receivers'>): number {
   return Math.min(1, Math.log(1 + receivers) / Math.log(MEASURED_PEERS)) || 1;
@@ -140,12 +153,13 @@ function relativeSteps(plan: RoundPlan, conditions: StreamConditions): number {
   // `age` is the number of steps until other peers use a change. The change waits until its partition is synced, then
   // crosses the link, and then waits until the receiver applies it.
   const age = steps * passRounds + (waits ? 0 : (steps + collectSteps) / 2);
-  // A peer that is alone syncs only for checkpoints and for peers that join later. Both miss the last `age` steps of
-  // its training.
+  // If the peer is alone, penalize only the fraction of its steps that is not synced yet. Its syncs serve only
+  // checkpoints and peers that join later, and both miss the last `age` steps.
   if (receivers === 0) return 1 + age / (1 + takenSteps);
   // Penalize `age` more in a short run, where one long pass would be a large part of the training.
   const urgency = 1 / horizonOf(conditions);
-  // Short passes are not penalized without streaming, because the loop then receives updates only when it syncs.
+  // `shortfall` is the number of steps by which the pass is shorter than the best pass. It is 0 if the model is never
+  // streamed, because the loop then receives updates only when it syncs.
   const shortfall =
     streaming === 'never' ? 0 : Math.max(0, (isSkewed ? BEST_SKEWED_PASS : BEST_PASS) - steps * passRounds);
   const sparsity = (DOUBLING_RATE * Math.sqrt(steps * passRounds)) / (rate * passRounds * sendersFactorOf(conditions));
@@ -160,9 +174,9 @@ function overheadPerStep(plan: RoundPlan, conditions: StreamConditions): { loopM
   const { steps, passRounds, collectSteps = steps } = plan;
   const loopMs = fixedMs * (loopWork ? loopWorkOf(plan, parameters) / loopWork / steps : 1 / collectSteps);
   const busyMs = sidecarPassMs(plan, conditions) / (steps * passRounds);
-  // A sync of the whole model blocks the loop, so all of the sidecar's time counts. When streaming, a loop on the CPU
-  // is still slowed down, because it shares its cores with the sidecar.
+  // A sync of the whole model blocks the loop, so all of the sidecar's time counts.
   if (passRounds === 1) return { loopMs, sidecarMs: busyMs };
+  // A streamed sync runs in the background, but still slows a loop on the CPU, which shares its cores with the sidecar.
   if (!isAccelerated) return { loopMs, sidecarMs: Math.max(busyMs * (streamCosts.cpuShare ?? 1), busyMs - stepMs) };
   return { loopMs, sidecarMs: Math.max(0, busyMs / MAX_BUSY_SHARE - stepMs - loopMs) };
 }

@@ -1,16 +1,16 @@
 /** A peer stops waiting for the others' updates once the mean wait exceeds this fraction of a round. */
 const MAX_WAITED_SHARE = 0.1;
 /**
- * One wait counts as at most this fraction of a round. Peers need one long wait to align their rounds, and that wait
- * alone should not suspend waiting.
+ * Each wait is capped at this fraction of a round before it enters the mean. Peers need one long wait to align their
+ * rounds, and that wait alone should not suspend waiting.
  */
 const MAX_COUNTED_SHARE = 0.5;
 const SMOOTHING = 0.1;
-/** The first suspension lasts this many rounds, and each later one twice as long as the previous one. */
+/** The number of rounds for which waiting is first suspended. Each later suspension is twice as long as the last. */
 const FIRST_PAUSE_ROUNDS = 32;
 
 /**
- * Stops a peer from waiting for the other peers' updates between rounds, for a while, if a slow peer makes those waits
+ * Temporarily stops this peer from waiting for the other peers' updates between rounds, if a slow peer makes the waits
  * too long.
  */
 export class WaitingLimit {

@@ -8,7 +8,7 @@ import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 import { type EntrySums, partOf, releaseAll, type SparseUpdate, sumEntries, type UpdateQueue } from './update-queue.ts';
 
-/** A job takes at least this many entries, unless its tensor has fewer. */
+/** A tensor's queued entries are split into jobs of at least this many entries. The last job may have fewer. */
 const JOB_ENTRIES = 2 ** 16;
 
 /** Consecutive entries in the output of `collectEntries` that belong to one tensor. Their indices are distinct. */
@@ -40,8 +40,8 @@ export interface CollectTarget {
 }
 
 /**
- * The queued updates that one job sums, grouped by block of the queue. The job writes its sums to the output from index
- * `at` on, where `room` entries are reserved for it.
+ * The queued updates that one job sums. `blocks` has one list of updates per block of the `UpdateQueue`. The job writes
+ * its sums to the `room` entries of the output that start at index `at`.
  */
 interface Group {
   readonly tensor: number;
@@ -68,9 +68,9 @@ export interface CollectSource {
 }
 
 /**
- * Moves the queued entries in `ranges`, which must be ascending, to `into` until `into` is full. The loop then adds
- * these entries to its weights. The entries are also added to this peer's copy of the loop's weights, so that they are
- * not mistaken for training steps.
+ * Moves the queued entries in `ranges` to `into`, until `into` is full. `ranges` must be in ascending order. The loop
+ * then adds these entries to its weights. This function also adds them to `handedOut`, so that they are not mistaken
+ * for training steps.
  */
 export function* collectEntries(
   source: CollectSource,
@@ -87,8 +87,8 @@ export function* collectEntries(
       into: partOf(into, at, at + room),
     }),
     conclude: (count, { tensor, blocks, at }) => {
-      // Entries at the same position are summed into one, so an earlier job may not have filled its reserved space.
-      // Move this job's output down to close the gap.
+      // Move this job's output down to close any gap before it. Entries at the same position are summed into one, so an
+      // earlier job may not have filled its `room`.
       if (total < at) for (const array of [into.positions, into.values]) array.copyWithin(total, at, at + count);
       if (count > 0) counts.set(tensor, (counts.get(tensor) ?? 0) + count);
       total += count;
@@ -124,7 +124,8 @@ function removeGroups(
 
 /**
  * Converts a tensor's fixed-point sums to weight changes, in place, and adds them to `handedOut`. Each change is
- * rounded to the tensor's precision and added exactly as the loop will add it, so rounding never counts as a step.
+ * rounded to the tensor's precision, and is added exactly as the loop will add it. Rounding is therefore never mistaken
+ * for a training step.
  */
 function handOutEntries(
   { positions, values: changes }: EntrySums,

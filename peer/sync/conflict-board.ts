@@ -3,8 +3,8 @@ import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes } from '../membership/member.ts';
 
 /**
- * Even with IID shards, some peers detect a conflict by mistake. These false alarms add up to about `level` for each
- * peer beyond the first `peers`.
+ * Even with IID shards, some peers detect a conflict by mistake. In a swarm of `n` peers, the levels of these false
+ * alarms sum to about `level * (n - peers)`.
  */
 const CHANCE = { peers: 4, level: 1 / 16 };
 

@@ -15,15 +15,16 @@ const JUMP_BITS = 8;
 type Flush = (partition: number, rate: number) => Promise<void>;
 
 /**
- * Publishes the parts of the residual that must arrive in full, however slow the link is: values that were clipped to
- * fit in an update, and "jumps", which are weight edits outside the optimizer, such as loading a checkpoint.
+ * Publishes the parts of the residual that must arrive in full, however slow the link is:
+ * - Values that were clipped to fit in an update.
+ * - Jumps, which are weight edits outside the optimizer, such as loading a checkpoint.
  */
 export class Flusher implements BackgroundWork {
   readonly added = new Notifier();
   readonly #engine: Engine;
   readonly #flush: Flush;
   readonly #size: number;
-  /** The number of updates that cover the model. */
+  /** The number of equal partitions of the model. Each flush publishes one. */
   readonly #partitions: number;
   /** For each partition with a weight edit, the bits per parameter that are still to be published. */
   readonly #jumpBits = new Map<number, number>();
@@ -60,7 +61,7 @@ export class Flusher implements BackgroundWork {
     return this.#overlaps(range).some(({ partition }) => this.#jumpBits.has(partition));
   }
 
-  /** Records an update of a range with `rate` bits per parameter. */
+  /** Records that `range` has been published at `rate` bits per parameter. */
   published(range: Range, rate: number): void {
     for (const { partition, share } of this.#overlaps(range)) {
       const owed = (this.#jumpBits.get(partition) ?? 0) - share * rate;
@@ -74,8 +75,8 @@ export class Flusher implements BackgroundWork {
   addClipped(range: Range): void {
     for (const { partition } of this.#overlaps(range)) {
       this.#clipped.add(partition);
-      // Large values leave a large quantization error. While closing, no later round corrects that error, so send twice
-      // as many bits as for a weight edit.
+      // If closing, treat the partition as a weight edit with twice the usual bits. Large values leave a large
+      // quantization error, and no later round will correct it.
       if (this.#isClosing) this.#jumpBits.set(partition, 2 * JUMP_BITS);
     }
     this.added.notify();

@@ -7,11 +7,11 @@ import type { SyncedTensor } from './synced-tensor.ts';
 /** The buffer from which the training loop reads its next weights. */
 export interface Destination {
   readonly values: Float32Array;
-  /** If true, `values` holds a copy of the loop's weights, and is overwritten with the new weights minus that copy. */
+  /** If true, `values` holds a copy of the loop's weights on input, and `new weights - that copy` on output. */
   readonly isCorrection: boolean;
 }
 
-/** Computed weights, with the precision to round them to and the place to write them for the loop. */
+/** The input of `deliver`: the computed weights, the precision to round them to, and the buffer to write them to. */
 export interface Finishing {
   readonly weights: Float32Array;
   readonly precision: SyncedTensor['precision'];
@@ -21,15 +21,15 @@ export interface Finishing {
 interface HandOutInput extends WeightParts, Finishing {
   readonly unit: number;
   /**
-   * Whether to keep the pages of `start` mapped. If only a few rows are read, mapping the pages again at each sync
-   * would take most of the time.
+   * Whether to keep the memory pages of `start` mapped. Set if a sync reads only a few rows, because mapping the pages
+   * again would then take most of the sync's time.
    */
   readonly keepsPages: boolean;
   /** A temporary offset to subtract from the weights, or null for none. */
   readonly setback: Float32Array | null;
 }
 
-/** Computes the weights that the loop trains on next ("hands them out"), for a part of one tensor. */
+/** Computes the loop's next weights for a part of one tensor. Giving these weights to the loop is "handing out". */
 export const handOutJob: Job<HandOutInput, void> = {
   name: 'handOut',
   run(input) {

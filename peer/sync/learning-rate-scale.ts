@@ -29,12 +29,12 @@ export interface SgdMeasures {
 }
 
 /**
- * Returns the learning rate scale for SGD, from `least` to 1. SGD may be unstable on one peer's batch, so the scale
- * limits the learning rate to a multiple of the Polyak step size.
+ * Returns the learning rate scale for SGD, from `least` to 1. The scale limits the learning rate to `STABLE_MULTIPLE`
+ * times the Polyak step size, because SGD may otherwise be unstable on one peer's batch.
  */
 export function sgdScaleOf({ loss, squares, effectiveRate, hasBatchNorm }: SgdMeasures, least: number): number {
-  // With batch norm, large steps grow the weights and shrink the gradient, so the Polyak step size overestimates the
-  // stable rate. Cap the scale at `sqrt(least)`.
+  // With batch norm, cap the scale at `sqrt(least)`. Large steps then grow the weights and shrink the gradient, so the
+  // Polyak step size overestimates the stable rate.
   const most = hasBatchNorm ? Math.sqrt(least) : 1;
   const stable = squares ? (STABLE_MULTIPLE * loss) / (effectiveRate * squares) : 1;
   return Math.max(least, Math.min(most, stable));

@@ -21,21 +21,22 @@ import type { ControlVariates } from './variates/control-variates.ts';
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
 /**
- * Below this many bits per entry, updates mostly carry old steps that have accumulated in the residual. At twice as
- * many bits, updates carry the latest steps.
+ * `swing` is 0 up to this many bits per entry, because such sparse updates mostly carry old steps from the residual. It
+ * reaches its full value at twice this rate, where updates carry the latest steps.
  */
 const BACKLOG_RATE = 0.3;
 /**
- * Once this loop has applied all updates of a finished peer, each further step multiplies that peer's weight in the
- * final average by this factor. The further steps remove any overshoot from both peers having learned the same thing,
- * so this replica gradually becomes the average of the two replicas by itself.
+ * The factor per step by which a finished peer's weight in the final average decays. The decay starts once this loop
+ * has applied all updates of that peer. If both peers have learned the same thing, the sum overshoots, and this loop's
+ * further steps remove that overshoot. This replica thus gradually becomes the average of the two by itself.
  */
 const FINISHED_RETENTION = 0.5;
 
 /** How a loop's training has ended. */
 export interface Ending {
-  /** The number of steps since the last sync. `roundSteps` is the number of steps in a full round. */
+  /** The number of steps since the last sync. */
   readonly lastSteps: number;
+  /** The number of steps in a full round. */
   readonly roundSteps: number;
   /** Whether the other loops are ending too, because the swarm has been stopped or has completed its steps. */
   readonly isRunOver: boolean;
@@ -77,9 +78,9 @@ export class LoopFairness {
   }
 
   /**
-   * How strongly the peers' updates oppose each other, from 0 for IID shards to 1, excluding the part that control
-   * variates correct. All peers use the swarm's mean, because a peer that reacted to the conflict before the others
-   * would send far more than they do, and would dominate the shared sum.
+   * The conflict that control variates leave uncorrected, from 0 for IID shards to 1. It is based on the swarm's mean
+   * conflict, so that all peers react together. A peer that reacted before the others would send far more than they do,
+   * and would dominate the shared sum.
    */
   get conflict(): number {
     return this.#conflicts.mean * (1 - (this.#variates?.coverage ?? 0));
@@ -102,7 +103,7 @@ export class LoopFairness {
   }
 
   /**
-   * Returns how strongly the shared weights oscillate ("swing") toward whichever peer published last, from 0 to 1. The
+   * Returns the swing, from 0 to 1: how strongly the shared weights move toward whichever peer published last. The
    * swing is nonzero only if the shards are non-IID and the updates are dense enough to carry the latest steps.
    */
   swing({ rate = 0, passRounds }: PlannedRound): number {
@@ -135,9 +136,9 @@ export class LoopFairness {
   }
 
   /**
-   * Returns the total weight of the other peers' replicas in the final model, relative to the weight of this peer's
-   * replica. A peer's weight depends on how much it has trained recently. A peer that is still training counts at least
-   * as much as this peer.
+   * Returns the total weight of the other replicas in the final average, where this replica has a weight of 1. A peer's
+   * weight depends on how much it has trained recently. If a peer is still training, it counts at least as much as this
+   * peer.
    */
   weightOfOthers({ lastSteps, roundSteps, isRunOver }: Ending): number {
     const { conflict, skew } = this;
@@ -168,9 +169,9 @@ export class LoopFairness {
 }
 
 /**
- * Returns the number of equally fast peers that the swarm is equivalent to (Kish's effective sample size). A slow peer
- * adds little to the sum, so it should hardly lower the gain of the other peers. Slow peers never reduce the result
- * below `LINEAR_PEERS`.
+ * Returns the number of equally fast peers that the swarm is equivalent to: `sum(speeds)^2 / sum(speeds^2)`, which is
+ * Kish's effective sample size. A slow peer adds little to the shared sum, so it should hardly lower the gain of the
+ * other peers. Slow peers never reduce the result below `LINEAR_PEERS`.
  *
  * @param speeds The speeds that have been measured, in any unit. A member without a speed counts as one full peer.
  */

@@ -17,12 +17,13 @@ import type { ReplicaPhase } from './replica-schedule.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
 import { type EntrySums, UpdateQueue } from './update-queue.ts';
 
-/** The maximum number of values in a chunk, which is what the main thread processes at once. */
+/** The maximum number of values in a chunk. The main thread processes one chunk at a time. */
 export const CHUNK_VALUES = 2 ** 18;
 
 /**
- * Allocates a buffer for chunks, offset by about half a 4 KiB page. On AMD processors, the OS copies six times more
- * slowly if the destination's offset within its page is just above the source's.
+ * Allocates a buffer for chunks that starts about half a 4 KiB page into its allocation. The shift avoids a slow case
+ * on AMD processors: the OS copies six times more slowly if the destination's offset within its page is just above the
+ * source's.
  */
 export function createChunk(values = CHUNK_VALUES): Float32Array {
   const shift = 500;
@@ -57,14 +58,15 @@ export interface HandOutTerms {
 }
 
 /**
- * Converts between a training loop's weights and its peer's replica. The loop is given ("handed out"):
+ * Converts between a training loop's weights and its peer's replica. The weights that the loop is given ("handed out")
+ * are:
  *
  *     weights = start + shared sum + lookahead * residual - setback
  *
  * `start` is the initial weights. The setback is a temporary offset from the learning rule, and is usually zero.
  *
- * A peer that compresses its replica prunes and quantizes these weights first. The loop's change is measured from the
- * weights that it was given, so masks and rounding never enter the residual.
+ * If this peer compresses its replica, it prunes and quantizes these weights before handing them out. The loop's change
+ * is measured from the handed-out weights, so masks and rounding never enter the residual.
  *
  * The shared sum, the residual and the handed-out weights take 12 bytes per parameter. `start` stays in a file.
  */
@@ -73,7 +75,10 @@ export class LoopWeights {
   readonly #start: (() => Region) | null;
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #replica: Replica;
-  /** The weights that the loop was last given, in its precision, so that rounding is never mistaken for a step. */
+  /**
+   * The weights that the loop was last given. They are rounded to the loop's precision, so that rounding is never
+   * mistaken for a training step.
+   */
   readonly #handedOut: Float32Array;
   readonly #startChunk: Float32Array;
   /** Received updates that a streaming loop has not yet added to its weights. */
@@ -97,8 +102,8 @@ export class LoopWeights {
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = allocateFloats(pool, layout.size);
     adviseHugePages(this.#handedOut);
-    // Touch the memory now, because page faults would make the first pass several times slower. The largest models do
-    // not touch it, so that their frozen tensors take no memory.
+    // Touch the memory now, because page faults would make the first pass several times slower. Skip this for models
+    // larger than `SLICE_SIZE`, so that their frozen tensors take no memory.
     if (start !== null && layout.size <= SLICE_SIZE)
       for (const vector of [replica.residual, replica.sum.values]) vector.fill(0);
   }
@@ -117,9 +122,9 @@ export class LoopWeights {
   }
 
   /**
-   * Shrinks the residual so that the residual and the queued updates together add up to at most the loop's change. The
+   * Shrinks each entry of the residual so that `residual + queued updates` does not go beyond the loop's change. The
    * loop has not seen the queued updates, so it may have learned the same thing as their authors. Call this in the last
-   * sync, where the residual is `shareAt` times the loop's change.
+   * sync, where `residual = shareAt(position) * change`.
    */
   limitByQueued(range: Range, shareAt: (position: number) => number): void {
     const { residual, unit } = this.#replica;
@@ -173,7 +178,7 @@ export class LoopWeights {
     }
   }
 
-  /** Removes a change from this peer's copy of the loop's weights, because the loop did not apply it. */
+  /** Subtracts `change` from the handed-out weights. Call this if the loop did not apply that change. */
   takeBack(change: Float32Array, offset: number): void {
     addScaled(this.#handedOut.subarray(offset, offset + change.length), change, -1);
   }
@@ -253,7 +258,10 @@ export class LoopWeights {
     return weights;
   }
 
-  /** Returns a chunk of the initial weights plus `change`, including the shared sum's overflow beyond 32 bits. */
+  /**
+   * Returns one chunk of `initial weights + carries + change`. The carries are the part of the shared sum that
+   * overflows 32 bits.
+   */
   startPlus(change: Float32Array, offset: number, count: number): Float32Array {
     const weights = this.#readBase(offset, this.#startChunk.subarray(0, count));
     addScaled(weights, change.subarray(offset, offset + count), 1);
@@ -261,8 +269,8 @@ export class LoopWeights {
   }
 
   /**
-   * Call if the change in `weights`, or its norm, is not finite. Throws TRAINING_DIVERGED after clearing the residual,
-   * because a checkpoint with a non-finite residual could not be resumed.
+   * Clears the residual and throws TRAINING_DIVERGED. Call this if the change in `weights`, or its norm, is not finite.
+   * The residual is cleared because a checkpoint with a non-finite residual could not be resumed.
    */
   reject(weights: Float32Array, offset: number): never {
     this.#replica.discardResidual();
@@ -311,8 +319,8 @@ export class LoopWeights {
   }
 
   /**
-   * Reads the initial weights plus the part of the shared sum that overflows 32 bits (its carries). The caller adds the
-   * low 32 bits of the shared sum.
+   * Reads `initial weights + carries` into `chunk`. The carries are the part of the shared sum that overflows 32 bits.
+   * The caller adds the low 32 bits.
    */
   #readBase(offset: number, chunk: Float32Array): Float32Array {
     this.#readStart(offset, chunk);

@@ -31,8 +31,8 @@ export class PartitionCursor {
   }
 
   /**
-   * Moves the cursor past a partition. All peers start with the same partition, so that their first steps can be
-   * compared.
+   * Moves the cursor past a partition. The first call instead moves it to `phase`. All peers thus sync the same
+   * partition first, so that their first steps can be compared.
    *
    * @param phase The position of this peer's second partition, as a fraction of the model. Each peer has a different
    *   phase, so that the peers sync different partitions from then on.
@@ -42,7 +42,10 @@ export class PartitionCursor {
     this.#isStaggered = true;
   }
 
-  /** Returns how many steps the least recently synced part of a range is behind the latest sync. */
+  /**
+   * Returns the number of steps between the last sync of a range and the latest sync of any range. If the parts of the
+   * range were synced at different times, the oldest part counts.
+   */
   stepsSince({ low, high }: Range): number {
     let earliest = this.#steps;
     for (let bucket = this.#bucketOf(low), last = this.#bucketOf(high - 1); bucket <= last; bucket++)

@@ -44,7 +44,7 @@ export interface PartitionSyncComponents {
   readonly progress: () => ReplicaProgress;
   /** Awaited between two updates, so that the network and the loop can run. */
   readonly pause: () => Promise<void>;
-  /** Reports the failure of a task that runs in the background. */
+  /** Watches a background task, and reports it if it fails. */
   readonly supervise: (task: Promise<void>) => void;
 }
 
@@ -58,13 +58,13 @@ export interface PartitionSyncInit extends LoopFairnessInit {
 export interface NextSync {
   readonly steps: number;
   /**
-   * The range that the loop uploads and downloads after it has collected the received updates. Null if the sync covers
-   * the whole model.
+   * The range to sync, or null for the whole model. The loop first collects the received updates, and then uploads and
+   * downloads this range.
    */
   readonly partition: Range | null;
   /** If `partition` is set, the loop also collects the received updates every `collectSteps` steps until the sync. */
   readonly collectSteps: number;
-  /** The partitions of the following syncs, if those syncs may begin before this sync has ended. */
+  /** The partitions of the following syncs that may begin before this sync has ended. */
   readonly later: readonly Range[];
 }
 
@@ -103,7 +103,7 @@ export class PartitionSync {
   readonly fairness: LoopFairness;
   readonly schedule: ReplicaSchedule;
   readonly flusher: Flusher;
-  /** Null if peers are untrusted, because their announced mean gradients could be neither limited nor checked. */
+  /** Null if peers are untrusted, because the mean gradients that such peers announce cannot be limited or checked. */
   readonly variates: ControlVariates | null;
   readonly cursor: PartitionCursor;
   /** The partition of the current or last sync. Null stands for the whole model. */
@@ -120,7 +120,7 @@ export class PartitionSync {
   #adoptions = 0;
   /** This peer's sample count, as sent with its last published round. */
   #publishedSamples = 0;
-  /** Set for the last sync: the total weight of the other replicas in the final model, relative to this one. */
+  /** The result of `LoopFairness.weightOfOthers`. Null until the last sync is planned. */
   #finalOthers: number | null = null;
   #isFirstPass = true;
   #uncorrectedSteps = 0;
@@ -181,9 +181,9 @@ export class PartitionSync {
   }
 
   /**
-   * Publishes the uploaded range, and plans the next sync. If the link or a receiver cannot keep up, or if the replica
-   * is busy (for example, with a checkpoint), the range's change stays in the residual until the next pass. May throw
-   * TRAINING_DIVERGED.
+   * Publishes the uploaded range, and plans the next sync. The range's change instead stays in the residual until the
+   * next pass if the link or a receiver cannot keep up, or if the replica is busy (for example, with a checkpoint). May
+   * throw TRAINING_DIVERGED.
    */
   async commit(report: RoundReport, needsWholeModel = false): Promise<CommittedSync> {
     const { engine, clock, host } = this.#components;
@@ -209,7 +209,7 @@ export class PartitionSync {
     return { ...this.planNext(needsWholeModel), passEnergy, encodingMs: sent.encodingMs };
   }
 
-  /** Writes the weights to train on next, for the synced range or a chunk of it. */
+  /** Writes the loop's next weights to `destination`. `range` is the synced range or a chunk of it. */
   download(range: Range, destination: Destination): SlicedTask {
     return this.rule.handOut(range, destination);
   }
@@ -285,7 +285,7 @@ export class PartitionSync {
     return this.planNext(false);
   }
 
-  /** Plans the next sync. `commit` calls this method itself, unless `commit` throws. */
+  /** Plans the next sync. A successful `commit` already calls this method, but a `commit` that throws does not. */
   planNext(needsWholeModel: boolean): RoundConditions {
     const { engine, host } = this.#components;
     const { config, depth } = this.#init;
@@ -311,8 +311,8 @@ export class PartitionSync {
   }
 
   /**
-   * Records an upload's steps, and returns `CommittedSync.passEnergy`. Call this instead of `commit` for the last
-   * upload, which the closing passes publish.
+   * Records an upload's steps, and returns `CommittedSync.passEnergy`. For the last upload, call this instead of
+   * `commit`, because the closing passes publish that upload.
    */
   count(report: RoundReport): number | null {
     const { planner, rounds } = this.#components.engine;
@@ -321,8 +321,8 @@ export class PartitionSync {
     if (this.partition !== null) this.fairness.advance(steps);
     const lacksVariates = (this.variates?.lacksGradients ?? true) && this.conflicts.mean >= LASTING_CONFLICT.level;
     this.#uncorrectedSteps = lacksVariates ? this.#uncorrectedSteps + steps : 0;
-    // Update `trainsTables` throughout the first pass too, because that pass may take a third of the run if the loop
-    // runs faster than its syncs.
+    // Update `trainsTables` at the end of each pass, and after every sync of the first pass. If the loop runs faster
+    // than its syncs, the first pass may take a third of the run.
     if (endsPass || this.#isFirstPass) planner.trainsTables = this.rule.trainsTables;
     if (endsPass) {
       this.#isFirstPass = false;

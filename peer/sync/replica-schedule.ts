@@ -7,8 +7,8 @@ import { contributes, type Member } from '../membership/member.ts';
 const PHASE_STEPS = 48;
 const MIN_PHASE_PASSES = 2;
 /**
- * If the skew (0 for IID shards, 1 for non-IID shards) exceeds this value, peers do not stop publishing to fine-tune
- * privately, because the shared model would forget their data.
+ * A peer enters its private phase only if the skew (0 for IID shards, 1 for non-IID shards) is at most this value. With
+ * more skew, the shared model would forget the data of a peer that stopped publishing.
  */
 const MAX_PRIVATE_SKEW = 0.25;
 
@@ -71,9 +71,9 @@ export class ReplicaSchedule implements ReplicaPhase {
   }
 
   /**
-   * The fraction of its fine-tuning that a peer publishes when its private phase ends. If no other peer has a larger
-   * replica now, the fine-tuning is averaged over the peers whose replicas have the same size. Otherwise the peer
-   * publishes none of it, because the fine-tuning would pull the dense weights toward its compressed replica.
+   * The fraction of its fine-tuning that this peer publishes when its private phase ends. If no other peer has a larger
+   * replica, the fraction is `1 / (number of peers with this replica size)`, which averages their fine-tuning.
+   * Otherwise it is 0, because the fine-tuning would pull the dense weights toward this peer's compressed replica.
    */
   get fineTuningShare(): number {
     const equals = this.#partners().filter((member) => bitsOf(member) === this.size?.bitsPerWeight);
@@ -101,12 +101,13 @@ export class ReplicaSchedule implements ReplicaPhase {
   }
 
   /**
-   * The factor that scales this peer's steps if this peer has stopped publishing, or if all other peers have. Otherwise
-   * null.
+   * The factor on this peer's steps while they are not summed with those of other peers. That is the case if this peer
+   * has stopped publishing, or if all other peers have. Null otherwise.
    */
   get soloFactor(): number | null {
     const peers = this.#node.split.contributing();
-    // In an extended run, the replica has already recovered from pruning, so smaller steps reduce its noise.
+    // If the run has been extended, scale the steps by `1 / peers`. The replica has already recovered from pruning, and
+    // smaller steps reduce its noise.
     if (this.isPrivate) return this.#extraSteps > 0 ? 1 / peers : 1;
     // If only this peer publishes, scale its steps down. At full size, they would bring back the noise that the swarm
     // has averaged out.
@@ -118,7 +119,8 @@ export class ReplicaSchedule implements ReplicaPhase {
     { steps, maxSteps, extraSteps = 0, pace }: ReplicaProgress,
     { passSteps, skew }: { passSteps: number; skew: number },
   ): void {
-    // A very sparse replica never trains the dense weights, because it needs all of its steps to recover from pruning.
+    // Skip the schedule if the replica is very sparse. Such a replica never trains the dense weights, because it needs
+    // all of its steps to recover from pruning.
     if (this.size === null || !regrows(this.size.density)) return;
     const own = this.size.bitsPerWeight;
     const partners = this.#partners();
@@ -132,15 +134,16 @@ export class ReplicaSchedule implements ReplicaPhase {
     this.#extraSteps = extraSteps;
     if (this.#stage !== before) this.#node.announce();
 
-    // Peers alternate between dense and compressed phases, and half of them are in each phase at a time. The phase
-    // length is an odd multiple of `PHASE_STEPS`, so that peers with different lengths still mostly stay opposite.
+    // Peers alternate between dense and compressed phases, and half of them are in each phase at a time. `phaseSteps`
+    // is an odd multiple of `PHASE_STEPS`, so that two peers in opposite phases mostly stay opposite even if their
+    // `phaseSteps` differ.
     let phaseSteps = PHASE_STEPS;
     while (phaseSteps < MIN_PHASE_PASSES * passSteps * pace) phaseSteps *= 3;
     const hasCycle = 2 * phaseSteps <= (ALTERNATE_TO - ALTERNATE_FROM) * maxSteps;
     const rank = partners.filter(
       (member) => bitsOf(member) < largest && member.status!.shard! < this.#node.shard.number,
     ).length;
-    // The last phase is dense on all peers, because the shared weights hardly change after it.
+    // `phase` counts down to 0. Phase 0 is dense on all peers, because the shared weights hardly change after it.
     const phase = Math.floor(stepsLeft / phaseSteps);
     this.isDense = own < largest && hasCycle && stepsLeft > 0 && (phase === 0 || (phase + rank) % 2 === 0);
   }

@@ -7,7 +7,10 @@ import { PARTITION_PARAMETERS } from '../replica/replica-host.ts';
 
 /** Above this size, a model is always streamed, because copying it at once would block the loop. */
 const MAX_WHOLE_PARAMETERS = 2 ** 23;
-/** Below this size, a model is streamed only on a slow link, because it learns more from a dense update per step. */
+/**
+ * Below this size, a model is streamed only on a slow link. Such a small model learns best from a dense update after
+ * every step.
+ */
 const MIN_PREFERRED_PARAMETERS = 2 ** 15;
 /** Below this size, a model is never streamed, because its updates would be mostly headers. */
 const MIN_STREAMED_PARAMETERS = 2 ** 11;

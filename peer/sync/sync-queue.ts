@@ -1,7 +1,7 @@
 import type { Partition, PartitionCursor } from './partition-cursor.ts';
 
 /**
- * The upcoming syncs that have been announced to the loop. Each sync is a partition, or null for the whole model. An
+ * The upcoming syncs that have been announced to the loop. Each entry is a partition, or null for the whole model. An
  * announced sync is never changed, because a loop on an accelerator begins a sync before the previous sync has ended.
  */
 export class SyncQueue {

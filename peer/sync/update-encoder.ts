@@ -85,8 +85,8 @@ export class UpdateEncoder {
     const { residual, unit } = host.replica;
     const slice = sliceContextOf(this.#config.layout, range, unit);
     if (encoding !== null && this.#runsOnPool(encoding)) {
-      // Lease one word per parameter, which is enough for a sparse update of up to half of the entries. The encoder
-      // allocates separate memory for a denser update.
+      // Lease one word per parameter for the output. That is enough for a sparse update with up to half of the entries.
+      // For a denser update, the encoder allocates separate memory.
       const lease = host.memory?.lease(range.high - range.low);
       const context = { ...narrowed(slice), into: lease?.words };
       const job = { residual: residual.subarray(context.base, range.high), rate: encoding.rate, context };

@@ -4,10 +4,10 @@ import { chunksOf, intersects, type Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
 import type { LeasedDelta } from '../replica/delta-memory.ts';
 
-/** The capacity in entries (8 bytes each) is this fraction of the parameter count, and at least `MIN_CAPACITY`. */
+/** The queue holds up to `max(MIN_CAPACITY, MAX_SHARE * parameters)` entries, of 8 bytes each. */
 const MAX_SHARE = 1 / 8;
 const MIN_CAPACITY = 2 ** 22;
-/** Entries are stored in blocks of this many positions. */
+/** The queue groups its entries by position, in blocks of this many positions. */
 export const BLOCK_POSITIONS = 2 ** 20;
 /** Updates are merged in strips of this many positions, so that the sums fit in the L2 cache. */
 export const STRIP_POSITIONS = 2 ** 16;
@@ -27,8 +27,8 @@ export interface EntrySums {
 }
 
 /**
- * The updates that are in the shared sum, but not yet in the loop's weights. An update that does not fit in the queue
- * is skipped. Its values reach the loop's weights at the next sync of their partition.
+ * The updates that are in the shared sum, but not yet in the loop's weights. If an update does not fit in the queue, it
+ * is skipped. Its values then reach the loop's weights at the next sync of their partition.
  */
 export class UpdateQueue {
   readonly #blocks: SparseUpdate[][];
@@ -83,8 +83,8 @@ export class UpdateQueue {
   }
 
   /**
-   * Like `drop`, but only at the positions for which `isDropped` returns true. The entries stay in the queue, and their
-   * values are set to zero in place.
+   * Sets the queued values to zero at the positions for which `isDropped` returns true. Unlike `drop`, this leaves the
+   * entries in the queue.
    */
   zero(range: Range, isDropped: (position: number) => boolean): void {
     for (const { low, high } of this.filledParts(range)) {

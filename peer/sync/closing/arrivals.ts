@@ -12,14 +12,14 @@ export interface ArrivalComponents {
   readonly rounds: RoundDriver;
 }
 
-/** Returns how many of the updates that a member reports having published have not been applied by this peer yet. */
+/** Returns the number of a member's updates that this peer has not applied yet, according to the member's status. */
 export function missingUpdates({ exchange }: SwarmNode, { status }: Member): number {
   return status === null ? 0 : Math.max(0, status.published - exchange.inbox.taken.get(status.origin));
 }
 
 /**
- * Waits until `hasArrived` holds for every live member, and then applies the received updates. As at shutdown, the wait
- * times out only while no updates are being transferred. Throws the signal's reason if it is aborted.
+ * Waits until `hasArrived` holds for every live member, and then applies the received updates. The wait also ends if no
+ * updates have been transferred for `drainTimeoutMs`, as at shutdown. Throws the signal's reason if it is aborted.
  *
  * @param planned The planned number of peers. The timeout grows with it.
  */

@@ -19,8 +19,8 @@ const NOTICEABLE = 0.15;
 /** The passes are allowed at least this much time, however short the run was. */
 const FREE_MS = 5_000;
 /**
- * A pass that runs out of time still publishes its remaining partitions. It then uses the bit rate at which a whole
- * pass would take this long.
+ * The minimum time allotted to a pass. A pass that runs out of time still publishes its remaining partitions, at the
+ * bits per entry at which a whole pass would take this long.
  */
 const MIN_PASS_MS = 500;
 /**
@@ -77,9 +77,11 @@ export class ClosingPasses {
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
     for (; !isOver(); survey = await this.#survey()) {
       const untilMs = Math.min(limitMs, worthMs());
-      // A pass may achieve little because the link estimate was too low, so continue if the next pass gets more bits.
+      // `rate` is the bits per entry of the next pass. If it exceeds that of the last pass, continue even without
+      // progress, because the last pass may have had too low a link estimate.
       const { rate } = planOf(survey.partitions, (untilMs - this.#spentMs) * this.#bytesPerMs);
-      // A falling norm is progress too, because small tensors are quantized to zero until the large ones have shrunk.
+      // A pass has made progress if either `unpublished` or `norm` has fallen. `unpublished` alone can stall, because
+      // small tensors are quantized to zero until the large ones have shrunk.
       const isStuck: boolean =
         before !== null &&
         rate <= before.rate &&
@@ -139,8 +141,9 @@ export class ClosingPasses {
   }
 
   /**
-   * Publishes one partition, and returns the bytes sent. A large swarm can publish only a part of its residuals, so its
-   * sparse updates use the dead-zone codec, which gives small tensors more bits per entry.
+   * Publishes one partition, and returns the bytes sent. In a trusted swarm of more than `LINEAR_PEERS`, a sparse
+   * update uses the dead-zone codec. Such a swarm can publish only a part of its residuals, and this codec gives small
+   * tensors more bits per entry.
    */
   #publish({ index, tensorEntries }: SurveyedPartition, rate: number): Promise<number> {
     const { engine, partitions } = this.#components;

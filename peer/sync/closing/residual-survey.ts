@@ -13,18 +13,16 @@ export const surveyJob: Job<Parameters<typeof surveyBlocks>[0][], ReturnType<typ
 /** How much of one partition of the residual is left to publish. */
 export interface SurveyedPartition {
   readonly index: number;
-  /**
-   * The number of entries in the blocks whose residual is more than rounding error. `tensorEntries` is the number of
-   * this partition's entries in the tensors that contain those blocks.
-   */
+  /** The number of entries in changed blocks. A block counts as changed if its residual exceeds rounding error. */
   readonly blockEntries: number;
+  /** The number of this partition's entries in the tensors that have a changed block. */
   readonly tensorEntries: number;
 }
 
 export interface ResidualSurvey {
   /**
-   * The fraction of the replica's total change that is still unpublished, by L2 norm. All changed tensors have equal
-   * weight, so that a large backbone does not hide a small head.
+   * The fraction of the replica's total change that is still unpublished, by L2 norm. It is computed per changed
+   * tensor, and then averaged (root mean square), so that a large backbone does not hide a small head.
    */
   readonly unpublished: number;
   /** The L2 norm of the whole residual. */
@@ -37,7 +35,10 @@ export interface SurveyInit {
   readonly layout: TensorLayout;
   readonly pool: JobPool;
   readonly partitions: number;
-  /** Returns the factor by which the last sync scaled a tensor's unpublished change, to average it across peers. */
+  /**
+   * Returns the fraction of a tensor's unpublished change that the last sync put in the residual. The fraction is below
+   * 1 if the change is averaged across peers.
+   */
   readonly shareOf: (tensor: number) => number;
 }
 

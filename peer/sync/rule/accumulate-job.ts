@@ -11,7 +11,7 @@ import type { Measures, TensorState } from './tensor-state.ts';
 
 /** What has happened to a block since its last sync. */
 export interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
-  /** Whether the change is a jump: far too large for training steps, as after `load_state_dict`. */
+  /** Whether the change is a jump, that is, far too large to come from training steps. `load_state_dict` causes one. */
   readonly isJump: boolean;
   /** Whether the block has never been synced. */
   readonly isFirst: boolean;
@@ -43,7 +43,10 @@ export interface Accumulated {
   isFinite: boolean;
   readonly energy: { tables: number; total: number };
   readonly response: Response;
-  /** Filled only in the final sync: for each row, the fraction of the unpublished change that this peer publishes. */
+  /**
+   * Each block with its `shares`: for each row, the fraction of the unpublished change that this peer publishes. Empty
+   * except in the final sync.
+   */
   readonly concluded: { readonly block: Block & BlockHistory; readonly shares: Float32Array }[];
 }
 
@@ -84,15 +87,16 @@ function accumulateBlock(
   result.isFinite = Number.isFinite(energy);
   if (!result.isFinite) return;
   if (conditions.finalOthers !== null) before.set(after);
-  // A block's first change cannot be compared with earlier changes, so treat it as an edit that all peers have made.
-  // The exception is a tensor in which the other peers update none of the rows that this peer trains.
+  // Treat a block's first change as an edit that all peers have made, because there are no earlier changes to compare
+  // it with. Do not do so if `overlap` is 0, which means that no other peer updates the rows that this peer trains.
   const synced = { ...block, ...difference, residual, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
   if (conditions.soloFactor !== null) rule.keepAll(synced, conditions.soloFactor);
   else if (conditions.finalOthers === null) {
     const setback = rule.accumulate(synced, conditions);
     if (setback !== null) partOf(input.setback!).set(setback.values);
   } else {
-    // Weight all peers equally for an edit, even peers that stopped training long ago, so that their shares sum to 1.
+    // If the block holds a jump, weight all peers equally, even those that stopped training long ago. Their shares of
+    // the jump then sum to 1.
     const ending = block.isJump ? { ...conditions, finalOthers: conditions.members - 1 } : conditions;
     result.concluded.push({ block, shares: rule.conclude(synced, ending).slice() });
     return;

@@ -4,26 +4,26 @@ import type { Response } from './measured-gain.ts';
 import { type Measures, SAMPLED_RUNS, sampledRecords, type TensorState } from './tensor-state.ts';
 
 /**
- * Even independent steps of different peers can have a correlation of up to this value, because they share a signal. A
- * correlation of twice this value counts as identical changes.
+ * `correlation` is 0 up to this measured correlation, which is normal because even independent steps share a signal. It
+ * rises to 1 (the changes are treated as identical) at twice this value.
  */
 const INDEPENDENT = 0.4;
 /**
- * The residuals of different peers can ordinarily have a correlation of up to this value, because they share their
- * dominant part. A correlation halfway between this value and 1 counts as identical residuals (a `consensus` of 1).
+ * `consensus` is 0 up to this correlation, which is normal because the peers' residuals share their dominant part. It
+ * rises to 1 (the residuals are treated as identical) halfway between this value and 1.
  */
 const CONSENSUS = 0.7;
 /**
- * In ordinary training, the energy of a change may grow by this factor between syncs. A change that has grown by twice
- * this factor counts fully as an edit of the weights.
+ * `surge` is 0 if the energy of a change grows by up to this factor between syncs, which is normal in training. It
+ * rises to 1 (the change is treated as an edit of the weights) at twice this factor.
  */
 const GROWTH = 3;
 /** The fraction of an earlier measurement that still counts at the next sync. */
 const RETENTION = 0.8;
 
 /**
- * Detects when peers make the same change to a tensor even outside its dominant directions, so that a sum would
- * overshoot. This happens after an edit of the weights, or if each peer converges on its own between two syncs. All
+ * Detects when peers make the same change to a tensor even outside its dominant directions. Summing such changes would
+ * overshoot. They occur after an edit of the weights, or if each peer converges on its own between two syncs. All
  * measures range from 0 (ordinary steps, which are summed) to 1 (identical changes, which are averaged).
  */
 export class Agreement {
@@ -31,7 +31,10 @@ export class Agreement {
   readonly #period: number;
   /** At each sampled entry, the sum of the updates that have arrived since that entry's last sync. */
   readonly #received: Float32Array;
-  /** At each sampled entry, the value that `#received` had at that entry's last sync. It covers the previous pass. */
+  /**
+   * At each sampled entry, the sum of the updates that arrived during the previous pass. Each sync copies it from
+   * `#received`.
+   */
   readonly #moved: Float32Array;
   readonly #measures: Measures;
 
@@ -52,8 +55,9 @@ export class Agreement {
   }
 
   /**
-   * Adds a block's terms to the dot products in a `Response`. `contributionAt` returns what this peer adds to its
-   * residual at an index, in fixed-point units. Call this before `measure`.
+   * Adds a block's terms to the dot products in `into`. Call this before `measure`.
+   *
+   * @param contributionAt Returns what this peer adds to its residual at an index of the block, in fixed-point units.
    */
   addResponse(into: Response, range: Range, contributionAt: (index: number) => number): void {
     for (const { low, high, shift } of this.#runsIn(range)) {
@@ -86,8 +90,9 @@ export class Agreement {
   }
 
   /**
-   * Returns the surge, from 0 to 1: how far the mean square of the change in the last `steps` steps exceeds its recent
-   * peak. Growth that a linear learning rate warm-up over `takenSteps` would explain does not count.
+   * Returns the surge, from 0 to 1: how far `meanSquare` exceeds its recent peak. `meanSquare` is the mean square of
+   * the change in the last `steps` steps. The peak is first scaled up by the growth that a linear learning rate warm-up
+   * over `takenSteps` would cause.
    */
   surge(meanSquare: number, steps: number, takenSteps: number): number {
     if (meanSquare === 0) return 0;
@@ -99,9 +104,9 @@ export class Agreement {
   }
 
   /**
-   * Estimates the correlation between this peer's values and the other peers' residuals, of which only the top-k
-   * entries were received. The magnitude of the estimate is reduced by two standard errors. Returns null if no sampled
-   * entry is nonzero in both.
+   * Estimates the correlation between this peer's values and the other peers' residuals. Only the top-k entries of
+   * those residuals have been received. To discount noise, the estimate is moved toward 0 by two standard errors.
+   * Returns null if no sampled entry has both a nonzero value and a nonzero received sum.
    */
   #alignment(range: Range, valueAt: (index: number) => number): number | null {
     const products = { signed: 0, absolute: 0, squares: 0 };
@@ -124,8 +129,8 @@ export class Agreement {
       }
     }
     if (products.absolute === 0) return null;
-    // If the correlation were perfect, the received top-k entries would lie where this peer's values are largest.
-    // `largest` estimates the magnitude of those values.
+    // `largest` estimates the magnitude of this peer's `received.count` largest values. If the correlation were
+    // perfect, the received top-k entries would lie at those values.
     const mean = own.absolute / own.count;
     const variance = Math.max(0, own.squares / own.count - mean ** 2);
     const largest = mean + Math.sqrt(2 * variance * Math.log(own.count / received.count));
@@ -133,7 +138,7 @@ export class Agreement {
     return (Math.sign(products.signed) * significant) / Math.max(products.absolute, largest * received.absolute);
   }
 
-  /** Yields the runs of sampled entries within a range. A position plus `shift` is its index in the sample. */
+  /** Yields the stretches of consecutive sampled entries in a range. An entry's sample index is `position + shift`. */
   *#runsIn(range: Range): Generator<Range & { readonly shift: number }> {
     let run = Math.floor((range.low - this.#offset) / this.#period);
     for (let start = this.#offset + run * this.#period; start < range.high; run++, start += this.#period) {

@@ -3,10 +3,16 @@ import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { RowGrid } from '../../replica/row-magnitudes.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 
-/** The most entries in a block, and the most rows or columns. These limits bound the kernels' memory. */
+/**
+ * A block has at most `BLOCK_ENTRIES` entries, and at most `MAX_SIDE` rows or columns. These limits bound the kernels'
+ * memory.
+ */
 export const BLOCK_ENTRIES = 2 ** 20;
 export const MAX_SIDE = 2 ** 16;
-/** A tensor is a stack of matrices only if its last two axes are at least this long, unlike a convolution kernel. */
+/**
+ * A tensor counts as a stack of matrices only if its last two axes are at least this long. This excludes convolution
+ * kernels, whose last two axes are short.
+ */
 const MIN_STACKED_SIDE = 32;
 
 /**
@@ -32,8 +38,8 @@ export function matrixViewOf({ shape, offset, size, outputAxis }: Placed<SyncedT
   const sides = shape.filter((side) => side > 1);
   const [first = 1, height = 1, width = 1] = [sides[0], sides.at(-2), sides.at(-1)];
   const isStack = sides.length > 2 && Math.min(height, width) >= Math.max(MIN_STACKED_SIDE, first);
-  // A tensor with four or more axes and its outputs last is a convolution. A tensor with three axes may instead be an
-  // attention weight of shape (inputs, heads, outputs per head).
+  // A tensor is a convolution if its output axis is last and it has at least four axes. Three axes are not enough,
+  // because the tensor may be an attention weight of shape (inputs, heads, outputs per head).
   const isConvolution = outputAxis === 'last' && sides.length > 3;
   const columns = isStack || isConvolution || (outputAxis === 'last' && width >= first) ? width : size / first;
   if (sides.length < 2 || columns > MAX_SIDE)

@@ -19,7 +19,7 @@ import { rowFactorsOf, type Similarity } from './row-factors.ts';
 import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
 import { createTensorState, rowRecord, type TensorState } from './tensor-state.ts';
 
-/** With non-IID shards, a replica starts each pass at the shared weights minus this fraction of its last change. */
+/** With non-IID shards, a replica starts each pass at `shared weights - SETBACK * its last change`. */
 const SETBACK = 0.5;
 
 export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight'> {
@@ -90,7 +90,7 @@ export class DampedSum {
   readonly agreement: Agreement;
   /** For each row, the multiple of the residual that the replica adds to the shared weights. */
   readonly lookahead: Float32Array;
-  /** Rows of the gradient for the current sync, if the optimizer orthogonalizes its steps, as Muon does. */
+  /** Rows of the gradient for the current sync. Null unless the optimizer orthogonalizes its steps, as Muon does. */
   gradient: Float32Array | null = null;
   /**
    * The `gain` in the formula of docs/concepts/exchange.md. `MeasuredGain` adapts it from the dot products that are
@@ -103,7 +103,7 @@ export class DampedSum {
   /** The energy in each row of the residual before it was last published. */
   readonly #offered: Float32Array;
 
-  /** @param unit The value of one fixed-point step. */
+  /** @param unit The fixed-point resolution of the shared sum. */
   constructor(tensor: Placed<SyncedTensor>, unit: number, state = createTensorState(tensor)) {
     this.state = state;
     this.#unit = unit;
@@ -154,16 +154,16 @@ export class DampedSum {
     addDamped(residual, change, change, (row) => {
       const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]!];
       shares[row] = shareAmong(peers);
-      // A lookahead above 1 means that this residual also represents the residuals of other peers. So share it among at
-      // least `lookahead` peers, even if no other peer seems to train the row now.
+      // Divide the old residual among at least `lookahead` peers, even if no other peer seems to train the row now. A
+      // lookahead above 1 means that this residual also represents the residuals of other peers.
       return { decay: holdsEdit ? 1 : shareAmong(Math.max(peers, lookahead)) * lookahead, gain: shares[row]! };
     });
     return shares;
   }
 
   /**
-   * Sets the residual to `replica - shared weights`, for a peer that trains on its own. `ofSteps` scales the latest
-   * change, unless that change is an edit.
+   * Sets the residual to `replica - shared weights`, for a peer that trains on its own. The latest change is multiplied
+   * by `ofSteps`, unless that change is an edit.
    */
   keepAll({ change, residual, firstRow, isEdit }: SyncedBlock, ofSteps: number): void {
     const lookahead = this.lookahead.subarray(firstRow, firstRow + change.rows);
@@ -173,7 +173,7 @@ export class DampedSum {
 
   #measureRows(block: SyncedBlock, conditions: SyncConditions): RowShares {
     const { energies, change, steps } = block;
-    // Skip the surge for a block that is only a part of a row, because it is too small to compare with earlier changes.
+    // Update the surge only if the block has whole rows. A part of a row is too small to compare with earlier changes.
     if (block.columns === this.view.columns)
       this.state.measures.surge = this.agreement.surge(
         sumOf(energies) / change.values.length,
@@ -220,10 +220,11 @@ export class DampedSum {
   }
 
   /**
-   * Overwrites the change with the setback, which is an offset that is subtracted from the loop's next weights. The
-   * setback has two terms. With non-IID shards, a positive term moves the replica back, so that the next pass is
-   * centered on the shared weights. While updates are in flight, a negative term moves the replica ahead by their
-   * expected effect.
+   * Overwrites `block.change` with the setback and returns it, or returns null if there is no setback. The setback is
+   * subtracted from the loop's next weights, and has two terms:
+   * - With non-IID shards, a multiple of `change` moves the replica back, so that the next pass is centered on the
+   *   shared weights.
+   * - While updates are in flight, a negative multiple of `dominant` moves the replica ahead by their expected effect.
    */
   #setback(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, shares: Float32Array): Matrix | null {
     const { members, conflict, swing, inFlight } = conditions;
@@ -237,14 +238,15 @@ export class DampedSum {
   }
 }
 
-/** Returns 0 for a row that only this peer trains, whose share is 1, and returns 1 for a row that all peers train. */
+/** Maps a row's share to 0 if only this peer trains the row (`share` is 1), and to 1 if all peers do. */
 function commonnessOf(share: number, members: number): number {
   return members === 1 ? 0 : (1 - share) / (1 - 1 / members);
 }
 
 /**
- * Returns the formula's `1 / p`, given the fraction of the residual's energy that the last update left unpublished.
- * That fraction is capped at `exp(-rate)`, so that the result stays finite if the last update was skipped.
+ * Returns the formula's `1 / p`, where `p = 1 - unpublished`. `unpublished` is the fraction of the residual's energy
+ * that the last update left. It is capped at `exp(-rate)`, so that the result stays finite if the last update was
+ * skipped.
  */
 function backlogOf(unpublished: number, rate: number): number {
   return Number.isFinite(unpublished) && rate > 0 ? 1 / (1 - Math.min(unpublished, Math.exp(-rate))) : 1;

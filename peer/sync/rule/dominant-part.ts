@@ -29,9 +29,9 @@ export interface DominantPartOptions {
 
 /**
  * Returns the part of a change that lies in its top singular directions. A direction with energy `e` (its squared
- * singular value) is weighted by `e / (e + knee * mean energy)`. The mean energy is the total energy divided by the
- * length of the block's shorter side, or by 32 if that is larger. Uses one step of randomized subspace iteration, and
- * keeps no state.
+ * singular value) is weighted by `e / (e + knee * meanEnergy)`, where
+ * `meanEnergy = total energy / max(32, min(rows, columns))`. Uses one step of randomized subspace iteration, and keeps
+ * no state.
  */
 export function dominantPart(
   { change, energies }: Pick<Difference, 'change' | 'energies'>,
@@ -41,7 +41,7 @@ export function dominantPart(
   // Treat the whole change as dominant if its energy is so extreme that the Gram matrices would underflow or overflow.
   if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
   const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
-  // The factor has few rows, and about the same top singular values and right singular vectors as the change.
+  // `factor` has few rows, and about the same top singular values and right singular vectors as `change`.
   const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
   // Up to a rotation, `directions` is `sqrt(damping) * V.T`, so `dominant` is `change @ V * damping @ V.T`.
   const directions = whitenRows(factor, knee * meanEnergy);
@@ -54,8 +54,8 @@ export function dominantPart(
 }
 
 /**
- * Returns the matrix product to use for a block. At the highest rank it is the int16 product, which saves the most time
- * there. Gram matrices must always use float32 instead.
+ * Returns `int16Matmul` if the block has the highest rank, where int16 saves the most time, and `matmul` otherwise. Do
+ * not use the result for Gram matrices, which need float32.
  */
 function productFor(block: Matrix): typeof int16Matmul {
   return rankOf(block) === RANK.most ? int16Matmul : matmul;
@@ -87,7 +87,10 @@ function countSketch(matrix: Matrix, rows: number, seed: number): Matrix {
   return sketch;
 }
 
-/** Returns `W` with `W'W = M'(MM' + ridge)^-1 M`. With no ridge, `W` is an orthonormal basis of the rows of `M`. */
+/**
+ * Returns `W` such that `W.T @ W = M.T @ inv(M @ M.T + ridge * I) @ M`, where `M` is `matrix`. If `ridge` is 0, the
+ * rows of `W` are an orthonormal basis of the rows of `M`.
+ */
 export function whitenRows(matrix: Matrix, ridge: number): Matrix {
   return matmul(inverseCholesky(matmul(matrix, transpose(matrix)), ridge), matrix);
 }

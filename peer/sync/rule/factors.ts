@@ -1,10 +1,10 @@
 import { lerp } from '../../../src/support/lerp.ts';
 
-/** In a swarm of up to this many peers, each additional peer adds as much to the sum as the first peer does. */
+/** The largest swarm that scales linearly: each peer adds as much to the shared sum as a single peer would. */
 export const LINEAR_PEERS = 4;
 /**
- * The highest gain. It is above 1 because the dominant part, which is averaged, also includes some of the change in the
- * weak directions.
+ * The highest gain. It is above 1 to make up for the change in the weak directions that leaks into the dominant part,
+ * where it is averaged instead of summed.
  */
 export const GAIN = 1.3;
 /** The constant 3 in `knee = 3 / (n * p)`. `MUON_KNEE` replaces it for Muon. */
@@ -42,7 +42,7 @@ export interface Swarm {
   /** The formula's `1 / p`: the number of updates that it would take to publish the residual. */
   readonly backlog: number;
   readonly weight: number;
-  /** See `SyncConditions` for `conflict` and `swing`. Both are 0 for IID shards. */
+  /** See `LoopFairness.conflict` and `LoopFairness.swing`. Both are 0 for IID shards. */
   readonly conflict: number;
   readonly swing: number;
 }
@@ -99,8 +99,8 @@ function ofMatrix(swarm: Swarm): Factors {
 }
 
 /**
- * Muon's steps are as long in the gradient's weak directions as in its strong directions, so these factors damp more
- * directions.
+ * Returns the factors for Muon, which damp more directions than `ofMatrix` does. Muon's steps are as long in the
+ * gradient's weak directions as in its strong directions.
  */
 function ofMuon(swarm: Swarm): Factors {
   const matrix = ofMatrix(swarm);
@@ -109,8 +109,8 @@ function ofMuon(swarm: Swarm): Factors {
 }
 
 /**
- * Returns the factors for a sparse table. No other peer would learn a rarely trained row again, so the replica keeps
- * its whole residual, without decay.
+ * Returns the factors for a sparse table. The replica includes its whole residual (`lookahead` is 1), and the residual
+ * does not decay. A rarely trained row's change must not be lost, because no other peer would learn it again.
  */
 function ofTable(swarm: Swarm): Factors {
   const dominantGain = Math.sqrt(sparsityOf(swarm));
@@ -118,8 +118,8 @@ function ofTable(swarm: Swarm): Factors {
 }
 
 /**
- * The whole change of a vector counts as dominant, so the change is averaged. The residual does not decay, because all
- * peers are assumed to have the same residual for a vector (a `consensus` of 1).
+ * Returns the factors for a vector. Its whole change counts as dominant, and is therefore averaged. All peers are
+ * assumed to have the same residual for a vector (a `consensus` of 1), so `rowFactorsOf` does not decay that residual.
  */
 function ofVector(swarm: Swarm): Factors {
   return { ...withNonIidShards(ofMatrix(swarm), swarm), gain: 1, dominantGain: 1, lookahead: LOOKAHEAD };
@@ -140,7 +140,10 @@ function withNonIidShards(factors: Factors, swarm: Swarm): Factors {
   };
 }
 
-/** Returns the factor by which the rule weakens its own damping, because sparse updates already damp the sum. */
+/**
+ * Returns a factor of at least 1 that grows as updates get sparser. The rule weakens its damping by this factor,
+ * because sparse updates already damp the sum.
+ */
 function sparsityOf({ peers, backlog }: Swarm): number {
   return Math.max(1, backlog * Math.min(1, LINEAR_PEERS / peers));
 }

@@ -41,16 +41,18 @@ export class LearningRule {
   /** Buffers the chunks of the loop's weights until they cover one job per thread. */
   readonly #assembly: Scratch;
   readonly #setbacks: Scratch;
-  /** Maps the index of each tensor that is synced only in part to its row mask, in which 1 means skipped. */
+  /** Maps a tensor's index to its row mask, if this sync skips some of its rows. In the mask, 1 marks a skipped row. */
   readonly #sparse = new Map<number, Float32Array>();
   /** The tensors whose measures a job has already updated in this sync. */
   readonly #measured = new Set<number>();
-  /** For each tensor, the largest mean of the row shares in any of its blocks in the final sync. See `RowShares`. */
+  /**
+   * For each tensor, its share in the final sync: the maximum over its blocks of the mean row share. See `RowShares`.
+   */
   readonly #finalShares = new Map<number, number>();
   /**
    * The setback for the synced range, or null for none. A setback is a temporary offset that is subtracted from the
-   * loop's next weights. With non-IID shards, it centers the next pass on the shared weights. It also adds the expected
-   * effect of updates that are still in flight.
+   * loop's next weights. With non-IID shards, it centers the next pass on the shared weights. While updates are in
+   * flight, it moves the weights ahead by their expected effect.
    */
   #setback: Float32Array | null = null;
   #energy = { tables: 0, total: 0 };
@@ -170,8 +172,8 @@ export class LearningRule {
   }
 
   /**
-   * Returns the mean measured gain of all matrices other than sparse tables, weighted by size, or null if there are
-   * none. It does not include the adjustments for non-IID shards and Muon.
+   * Returns the mean measured gain of the matrices, weighted by size. Sparse tables are excluded, and the result is
+   * null if no matrix remains. The gain is taken before the adjustments for non-IID shards and Muon.
    */
   meanGain(): number | null {
     let [sum, entries] = [0, 0];
@@ -183,7 +185,7 @@ export class LearningRule {
     return entries === 0 ? null : sum / entries;
   }
 
-  /** Returns how much the other peers update the rows of a tensor that this peer trains, from 0 to 1. */
+  /** Returns a tensor's overlap, from 0 to 1: how much the other peers update the rows that this peer trains. */
   overlapOf(tensor: number): number {
     return this.#tensors[tensor]!.state.measures.overlap;
   }

@@ -1,11 +1,14 @@
 import { lerp } from '../../../src/support/lerp.ts';
 import { crowdingOf, GAIN } from './factors.ts';
 
-/** The gain settles at the value at which each pass of the swarm undoes this fraction of the previous movement. */
+/**
+ * The gain adapts until the overshoot equals this value. Each pass then undoes this fraction of the weights' movement
+ * in the previous pass.
+ */
 const TARGET_OVERSHOOT = 0.1;
 /**
- * The weight of the latest pass in the moving average of the overshoot, and also the rate at which the gain adapts to
- * that average.
+ * The weight of the latest pass in the moving average of the overshoot. It is also the step size with which `log(gain)`
+ * adapts to that average.
  */
 const ADAPTATION = 0.45;
 
@@ -26,7 +29,7 @@ export interface Response {
 export class MeasuredGain {
   /** Accumulates the dot products of the current pass. */
   readonly response: Response = { along: 0, energy: 0 };
-  /** The fraction of its last movement that the swarm would undo if all peers contributed as this one does. */
+  /** The fraction of `moved` (see `Response`) that the swarm would undo if all peers contributed as this one does. */
   #overshoot = 0;
   /**
    * The gain as a multiple of the initial gain for the current swarm size. Storing this ratio makes the gain change at
@@ -34,7 +37,7 @@ export class MeasuredGain {
    */
   #ratio = 1;
 
-  /** Returns the gain for a swarm of this size. For up to four peers, both of its bounds equal `GAIN`. */
+  /** Returns the gain for a swarm of this size. For up to four peers, the result is always `GAIN`. */
   of(peers: number): number {
     const crowding = crowdingOf(peers);
     return Math.min(GAIN, Math.max(GAIN / crowding ** 4, (this.#ratio * GAIN) / crowding));

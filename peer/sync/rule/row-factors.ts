@@ -9,7 +9,7 @@ export interface Row {
   readonly share: number;
   /** 0 for a private row, and 1 for a row that all peers train. */
   readonly commonness: number;
-  /** The row's lookahead since its last sync. */
+  /** The lookahead that the row was given at its last sync. */
   readonly lookahead: number;
   /** Whether the row's change is only weight decay, which all peers apply alike. */
   readonly isWeightDecay: boolean;
@@ -36,8 +36,8 @@ export type RowFactors = Pick<Factors, 'decay' | 'gain' | 'dominantGain' | 'look
  */
 export function rowFactorsOf(block: Factors, similarity: Similarity, row: Row): RowFactors {
   const lookahead = lookaheadOf(block, similarity, row);
-  // If `copies` exceeds 1, this peer's residual represents the residuals of that many peers. The row's change must then
-  // be averaged, and its residual must not decay.
+  // `copies` is the number of peers whose residuals this peer's residual represents. If it exceeds 1, the row's change
+  // must be averaged, and its residual must not decay.
   const copies = lookahead / lerp(crowdingOf(row.peers), 1, similarity.consensus);
   const gain = row.isWeightDecay ? row.share : gainOf(block, similarity, row, copies);
   const dominantGain = Math.min(gain, block.dominantGain * row.share);

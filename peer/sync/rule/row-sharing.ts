@@ -17,8 +17,8 @@ const RETENTION = 0.9;
  */
 const IDLE_ENERGY = 0.01;
 /**
- * The other peers' updates are overweighted by this factor when counting the peers that train a row, because a share
- * that is too large harms training more than a share that is too small.
+ * When counting the peers that train a row, received updates are multiplied by this factor. This biases the count up
+ * and the row's share down, because too large a share harms training more than too small a share.
  */
 const CAUTION = 4;
 /** If the cosine between a row's change and its weights is below this value, the change is pure weight decay. */
@@ -34,8 +34,8 @@ export interface SwarmCounts {
 }
 
 /**
- * For each row, the number of peers that train the row, and the row's share, which is the factor on the dominant part
- * of its change. The share is `1 / n` if all `n` peers train the row, and 1 if only this peer does.
+ * Two arrays with an element per row. `peers` is the number of peers that train the row. `shares` is the factor on the
+ * dominant part of the row's change: `1 / n` if all `n` peers train the row, and 1 if only this peer does.
  */
 export type RowShares = Record<'peers' | 'shares', Float32Array>;
 
@@ -86,10 +86,11 @@ export class RowSharing {
     const frequency = this.#frequency.subarray(firstRow, firstRow + rows);
     this.#measures.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
     const { isTable, surge, overlap } = this.#measures;
-    // With non-IID shards, each peer trains some rows of a layer more than others, but depends on all of the rows. So
-    // all rows move toward the same share, `pooled`, as the conflict rises.
+    // As the conflict rises, move the shares of all rows toward one value, `pooled`, except in a table. With non-IID
+    // shards, each peer trains some rows of a layer more than others, but depends on all of them.
     const [pooling, pooled] = [isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, overlap)];
-    // For a table's rarely trained rows, the received updates show whether other peers have just trained them too.
+    // In a table, the share of a rarely trained row depends on `recent`, the number of other peers that have just
+    // changed that row.
     const followsUpdates = isTable && mayBeTable;
     for (let row = 0; row < rows; row++) {
       const often = frequency[row]!;
@@ -123,18 +124,19 @@ export class RowSharing {
       if (energies[row]! > idle) trained++;
       if (energies[row]! > 0 || published[row]! > 0) common += received[row]!;
     }
-    // Measure the overlap over the whole block, because a rarely trained row has no history of its own. If the other
-    // peers update none of the rows that this peer trains, every row counts as trained by this peer alone.
+    // `overlap` measures how much of the received mass lies in rows that this peer trains. It is measured over the
+    // whole block, because a rarely trained row has no history of its own. If it is 0, every row counts as trained by
+    // this peer alone.
     const total = sumOf(received);
     if (total > 0) this.#measures.overlap = Math.min(1, (CAUTION * common) / total);
     const most = (members - 1) * (total > 0 || this.#measures.overlap === 0 ? this.#measures.overlap : 1);
-    // A lack of updates for a row is evidence only once the other peers have completed two passes each, because their
-    // first pass may skip rows.
+    // A peer's first pass may skip rows, so missing updates do not yet show that it never trains a row. Use the per-row
+    // estimate only after receiving an average of two passes per peer.
     const isCovered = receivedPasses >= 2 * (members - 1);
-    // A sparse update may miss a row by chance, so each peer is assumed to have sent one more entry.
+    // Add `prior`, the mass of one entry, to each row for each peer, because a sparse update may miss a row by chance.
     const prior = this.#measures.entryMass;
-    // A sync without a change, such as one whose steps were discarded, leaves the frequencies as they are, because it
-    // is no evidence that rows are rarely trained.
+    // If no row has changed, for example because the steps were discarded, leave the frequencies as they are (`renewal`
+    // is 0). Such a sync does not show that rows are rarely trained.
     const [initial, renewal] = trained === 0 ? [1, 0] : [Math.min(1, (2 * trained) / energies.length), 1 - RETENTION];
     for (let row = 0; row < energies.length; row++) {
       const others = (CAUTION * (received[row]! + (members - 1) * prior)) / (published[row]! + prior);

@@ -3,7 +3,7 @@ import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { matrixViewOf } from './blocks.ts';
 
-/** Received updates are sampled at 64 runs of 64 consecutive entries per tensor. */
+/** Each tensor's received updates are sampled in this many stretches, each of this many consecutive entries. */
 export const SAMPLED_RUNS = 64;
 
 const ROW_RECORDS = [
@@ -80,8 +80,8 @@ export function sampledRecords({ records, rows }: TensorState): [Float32Array, F
 }
 
 /**
- * Merges the measures of two jobs of one sync. Evidence that all peers have made the same change counts if either job
- * has found it.
+ * Merges the measures of two jobs of one sync. `peak`, `correlation` and `consensus` take the maximum, so that evidence
+ * of identical changes counts if either job has found it. The other measures come from `later`.
  */
 export function mergeMeasures(earlier: Measures, later: Measures): Measures {
   const highest = (name: 'peak' | 'correlation' | 'consensus') => Math.max(earlier[name], later[name]);

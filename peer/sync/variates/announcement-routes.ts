@@ -17,8 +17,8 @@ export interface AnnouncementRoutesComponents {
   readonly clock: Clock;
   readonly node: SwarmNode;
   /**
-   * Called with each new announcement. This peer's own announcement is encoded and decoded first, so that it equals
-   * what the other peers receive.
+   * Called with each new announcement, including this peer's own. This peer's announcement is encoded and decoded
+   * first, so that it equals what the other peers receive.
    */
   readonly deliver: (author: PeerName, announcement: Announcement) => void;
   readonly supervise: (task: Promise<void>) => void;

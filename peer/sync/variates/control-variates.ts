@@ -23,7 +23,7 @@ import { ShardDifference } from './shard-difference.ts';
 
 /** The number of steps between two announcements of a peer's mean gradient. */
 const INTERVAL_STEPS = 8;
-/** An announcement expires after this many times `INTERVAL_STEPS`. */
+/** An announcement expires after `LIFETIME * INTERVAL_STEPS` steps. */
 const LIFETIME = 6;
 /** In gossip, the correction is recomputed at most once in this many steps. */
 const GOSSIP_CORRECTION_STEPS = INTERVAL_STEPS / 2;
@@ -41,8 +41,8 @@ const MIN_RANK = 2;
 const MAX_MAGNITUDE = 1e18;
 
 /**
- * What the loop has to do after a sync. Each list has one entry per trainable tensor, which is the rank of that
- * tensor's low-rank approximation.
+ * What the loop has to do after a sync. Each list holds one rank per trainable tensor, for that tensor's low-rank
+ * approximation.
  */
 export interface VariateOrders {
   /**
@@ -69,7 +69,10 @@ export interface ControlVariatesComponents {
 /** An announcement, with this peer's step count at its arrival. */
 type Held = Measured & { readonly step: number };
 
-/** Corrects each gradient by the difference between the swarm's mean gradient and this peer's. See README.md. */
+/**
+ * Computes the gradient correction, `swarm's mean gradient - this peer's mean gradient`, from the peers' announcements.
+ * See README.md.
+ */
 export class ControlVariates {
   /** The low-rank factors of the latest gradient correction. */
   correction: Float32Array = new Float32Array(0);
@@ -116,8 +119,8 @@ export class ControlVariates {
   takeOrders(): VariateOrders {
     this.#expire();
     const announce = this.#step >= this.#requestedStep + INTERVAL_STEPS ? this.#request() : null;
-    // A correction has one term per peer, so in a gossip swarm, recomputing it for every announcement would be too
-    // slow.
+    // In gossip, recompute the correction at most every `GOSSIP_CORRECTION_STEPS` steps. The correction has one term
+    // per peer, so recomputing it for every announcement would be too slow.
     const isDue = !this.#routes.isGossip || this.#step >= this.#correctedStep + GOSSIP_CORRECTION_STEPS;
     const correction = this.#hasChanged && isDue ? this.#correct() : null;
     return { ...(announce && { announce }), ...(correction && { correction }) };

@@ -26,8 +26,8 @@ export function measure(announcement: Announcement, sides: readonly Sides[]): Me
 }
 
 /**
- * Returns the fraction of the difference between their mean gradients that two peers correct. The fraction shrinks if
- * either mean gradient is an outlier.
+ * Returns the strength of the correction between two peers: the fraction of the difference between their mean gradients
+ * that is corrected. It is the mean of their two strengths, reduced if either mean gradient is an outlier.
  */
 export function strengthOf(a: Measured, b: Measured): number {
   const likeness = (MAX_RATIO * Math.min(a.norm, b.norm)) / Math.max(a.norm, b.norm) || 0;
@@ -35,9 +35,9 @@ export function strengthOf(a: Measured, b: Measured): number {
 }
 
 /**
- * Returns the correction that a peer adds to its gradients: the weighted mean of all announcements minus its own
- * announcement. The two peers of any pair use the same strength, and both skip a tensor that either of them has
- * omitted. The weighted corrections therefore sum to zero over the swarm.
+ * Returns the correction that a peer adds to its gradients: `weighted mean of all announcements - own announcement`.
+ * The weighted corrections of all peers sum to zero, because each pair of peers is symmetric. Both peers use the same
+ * strength, and both skip a tensor that either of them has omitted.
  */
 export function correctionOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): LowRankFactors {
   const ours = byTensor(own, sides);

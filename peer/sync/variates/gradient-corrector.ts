@@ -34,8 +34,8 @@ export class GradientCorrector {
   }
 
   /**
-   * Adds `scale * gradient` to the running mean, and corrects `gradient` in place by `correction / scale`. Entries that
-   * are zero stay zero, because they may be masked.
+   * Updates the running mean with `scale * gradient`, and then adds `correction / scale` to `gradient` in place.
+   * Entries that are zero stay zero, because they may be masked.
    */
   correct(gradient: Float32Array, scale: number): void {
     if (this.#mean !== null) {
@@ -56,8 +56,8 @@ export class GradientCorrector {
   }
 
   /**
-   * Returns low-rank factors of the mean gradient, or zeros if no gradient has been recorded yet. Turns the tracking of
-   * gradients on if any rank is above 0, and off otherwise.
+   * Returns low-rank factors of the mean gradient, or zeros if no gradient has been recorded yet. Also sets
+   * `isTracking` to whether any rank is above 0.
    */
   factorize(ranks: readonly number[], recorded = this.#mean): LowRankFactors {
     this.isTracking = ranks.some(Boolean);

@@ -1,8 +1,8 @@
 import { MovingAverage } from '../../../src/support/moving-average.ts';
 
 /**
- * The current gradient difference is compared with the difference from this many announcements ago, because the noise
- * in the two is nearly independent.
+ * The current gradient difference is compared with the one from this many announcements ago. At this lag, the noise in
+ * the two is nearly independent.
  */
 const LAG = 3;
 const SMOOTHING = 0.1;
