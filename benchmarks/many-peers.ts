@@ -58,7 +58,7 @@ function plotOf(results: readonly ScalingResult[]): string {
     ariaLabel: 'Speed-up against the number of peers at fixed uplinks, in short and long runs',
     x: {
       type: 'log',
-      domain: [3.5, 32],
+      domain: [3.5, 34],
       ticks: [4, 16],
       tickFormat: String,
       labelAnchor: 'center',
@@ -72,7 +72,8 @@ function plotOf(results: readonly ScalingResult[]): string {
       Plot.line(long, { ...at, stroke: color }),
       Plot.line(short, { ...at, stroke: color, strokeDasharray: '5 4' }),
       Plot.dot(points, { ...at, fill: color, r: 4 }),
-      Plot.text(points, Plot.selectMaxX({ ...at, text: 'label', fill: color, textAnchor: 'start', dx: 8 })),
+      Plot.text(long, Plot.selectMaxX({ ...at, text: 'label', fill: color, textAnchor: 'end', dx: -8, dy: -10 })),
+      Plot.text(short, Plot.selectMaxX({ ...at, text: 'label', fill: color, textAnchor: 'start', dx: 8 })),
     ],
   });
 }

@@ -122,7 +122,8 @@ class SettingRuns<R extends Run, Json extends object> {
   async #train(runner: Runner<R>, trial: Trial): Promise<R & Trial> {
     const { seed, length } = trial;
     const { lengthUnit } = this.#setting;
-    const lengthText = lengthUnit === null ? `length ${length}` : `${length} ${length === 1 ? lengthUnit.slice(0, -1) : lengthUnit}`;
+    const lengthText =
+      lengthUnit === null ? `length ${length}` : `${length} ${length === 1 ? lengthUnit.slice(0, -1) : lengthUnit}`;
     const run = await runner.run(trial, `${runner.name}, seed ${seed}${length === null ? '' : `, ${lengthText}`}`);
     if (run === null) throw new Interrupted();
     this.#spentMs += run.tookMs;
