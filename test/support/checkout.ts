@@ -4,7 +4,19 @@ import { fileURLToPath } from 'node:url';
 
 export const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 
-const SOURCE_FOLDERS = ['api', 'bin', 'peer', 'protocols', 'python', 'runner', 'scenarios', 'src', 'test', 'trainer'];
+const SOURCE_FOLDERS = [
+  'api',
+  'bin',
+  'peer',
+  'protocols',
+  'python',
+  'runner',
+  'scenarios',
+  'scripts',
+  'src',
+  'test',
+  'trainer',
+];
 
 /** Copies what a build needs. Building in the checkout would replace the files that other tests are running. */
 export async function copySources(target: string): Promise<void> {
