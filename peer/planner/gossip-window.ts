@@ -89,8 +89,8 @@ export class GossipWindow {
   /** Call at the start of each round. */
   update({ peers, queuedMs, bytes, computeMs, arrivedBytes }: GossipLoad): void {
     const nowMs = this.#clock.nowMs();
-    // If the uplink is congested (`isFull`), do not add this round to `#dilation`. The delayed round would raise the
-    // dilation, and the planner would then send even more.
+    // Do not update `#dilation` while the uplink is congested. Congestion lengthens the round and would raise the
+    // dilation. The planner multiplies its send rate by the dilation, so it would send even more.
     const isFull = queuedMs > QUEUE_MS + QUEUE_MS_PER_PEER * peers;
     if (this.#last !== null && !isFull)
       this.#dilation.add(Math.max(1, (nowMs - this.#last.atMs) / this.#last.computeMs));

@@ -12,15 +12,15 @@ import type { PartitionSync } from '../partition-sync.ts';
 import { LINEAR_PEERS } from '../rule/factors.ts';
 import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
 
-/** The passes stop once at most this fraction of the peer's training is unpublished. */
+/** The passes stop when the unpublished fraction of the weight changes falls to this value or below. */
 const NEGLIGIBLE = 0.01;
 /** The peer warns if more than this fraction of its training is still unpublished at the end. */
 const NOTICEABLE = 0.15;
 /** The passes are allowed at least this much time, however short the run was. */
 const FREE_MS = 5_000;
 /**
- * The minimum time allotted to a pass. A pass that runs out of time still publishes its remaining partitions, at the
- * bits per entry at which a whole pass would take this long.
+ * The minimum time budget of a pass. Even after the deadline, each remaining partition is published, with as many bits
+ * as fit in its share of this time.
  */
 const MIN_PASS_MS = 500;
 /**

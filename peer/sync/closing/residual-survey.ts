@@ -15,7 +15,7 @@ export interface SurveyedPartition {
   readonly index: number;
   /** The number of entries in changed blocks. A block counts as changed if its residual exceeds rounding error. */
   readonly blockEntries: number;
-  /** The number of this partition's entries in the tensors that have a changed block. */
+  /** The total size of this partition's tensor slices that contain a changed block. */
   readonly tensorEntries: number;
 }
 

@@ -31,8 +31,9 @@ export interface Similarity {
 export type RowFactors = Pick<Factors, 'decay' | 'gain' | 'dominantGain' | 'lookahead'>;
 
 /**
- * Adapts a block's factors to one row. An ordinary row, which all peers train with independent steps, keeps the block's
- * factors, except that its `dominantGain` becomes `1 / n`. For a private row, all factors are 1.
+ * Adapts a block's factors to one row. A row that all peers train with independent steps uses the block's factors, with
+ * `dominantGain` divided by `n`. A row that only this peer trains is neither damped nor decayed. In both cases, the
+ * gains are multiplied by `block.weight`.
  */
 export function rowFactorsOf(block: Factors, similarity: Similarity, row: Row): RowFactors {
   const lookahead = lookaheadOf(block, similarity, row);
