@@ -121,8 +121,9 @@ export class DampedSum {
     const kind = this.#kindOf(block, conditions);
     const left = energyOf({ values: block.residual, columns: block.columns });
     const factors = withEdit(factorsOf(kind, this.#swarmOf(block, conditions, left)), block);
-    const dominant = this.#dominantPartOf(block, kind, factors.knee);
-    if (dominant !== block.change && conditions.effectivePeers > LINEAR_PEERS)
+    const isLargeSwarm = conditions.effectivePeers > LINEAR_PEERS;
+    const dominant = this.#dominantPartOf(block, kind, factors.knee, isLargeSwarm);
+    if (dominant !== block.change && isLargeSwarm)
       this.#measureResponse(block, dominant, factors.gain, 1 / conditions.effectivePeers);
     const similarity = this.#measureSimilarity(block, conditions, dominant, left);
     const lookaheads = this.lookahead.subarray(block.firstRow);
@@ -196,10 +197,12 @@ export class DampedSum {
     return { ...conditions, peers: conditions.effectivePeers, gain: this.gain, backlog };
   }
 
-  #dominantPartOf(block: SyncedBlock, kind: BlockKind, knee: number): Matrix {
+  #dominantPartOf(block: SyncedBlock, kind: BlockKind, knee: number, mayPool: boolean): Matrix {
     if (kind === 'table' || kind === 'vector') return block.change;
     const gradient = this.gradient && matrixOf(this.gradient, block.columns);
-    return dominantPart(block, { knee, gradient, seed: this.state.measures.syncs++ });
+    const { pooled: factor, rows, measures } = this.state;
+    const pooled = mayPool && factor.length > 0 && block.change.rows < rows ? { factor, rows } : null;
+    return dominantPart(block, { knee, gradient, pooled, seed: measures.syncs++ });
   }
 
   #measureResponse(block: SyncedBlock, { values: dominant }: Matrix, gain: number, share: number): void {

@@ -1,3 +1,4 @@
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import {
   addRows,
   type Difference,
@@ -15,6 +16,8 @@ import { mixedBits } from '../../../src/support/random.ts';
 
 /** The number of damped directions is `perSide * sqrt(block size)`, clamped between `least` and `most`. */
 const RANK = { least: 16, most: 32, perSide: 1 / 16 };
+/** A block with fewer rows than this is pooled with the preceding blocks of its matrix. See `pooledSpectrum`. */
+const POOLED_ROWS = 64;
 /** The relative rounding error of a Gram matrix in float32. */
 const EPSILON = 1e-5;
 
@@ -25,32 +28,78 @@ export interface DominantPartOptions {
   readonly gradient: Matrix | null;
   /** Seeds the random projection. */
   readonly seed: number;
+  /** If set, a block with few rows is pooled with the preceding blocks of its matrix. */
+  readonly pooled?: PooledBlocks | null;
+}
+
+/** A summary of the latest blocks of a matrix. */
+export interface PooledBlocks {
+  /** Their low-rank factor, scaled to a total energy of 1. It is all zeros before the first block. */
+  readonly factor: Float32Array;
+  /** The number of rows in the whole matrix. */
+  readonly rows: number;
+}
+
+/** Describes a matrix by its top singular directions. */
+interface Spectrum {
+  /** Has few rows, and about the same top singular values and right singular vectors as the matrix. */
+  readonly factor: Matrix;
+  /** The total energy and the number of rows of the matrix. */
+  readonly energy: number;
+  readonly rows: number;
+}
+
+/** Returns the length of `PooledBlocks.factor`. It is 0 for a wide matrix, whose blocks are never pooled. */
+export function pooledLength(columns: number): number {
+  return RANK.perSide * Math.sqrt(POOLED_ROWS * columns) <= RANK.least ? RANK.least * columns : 0;
 }
 
 /**
  * Returns the part of a change that lies in its top singular directions. A direction with energy `e` (its squared
  * singular value) is weighted by `e / (e + knee * meanEnergy)`, where
- * `meanEnergy = total energy / max(32, min(rows, columns))`. Uses one step of randomized subspace iteration, and keeps
- * no state.
+ * `meanEnergy = total energy / max(32, min(rows, columns))`. Uses one step of randomized subspace iteration.
  */
 export function dominantPart(
   { change, energies }: Pick<Difference, 'change' | 'energies'>,
-  { knee, gradient, seed }: DominantPartOptions,
+  { knee, gradient, seed, pooled }: DominantPartOptions,
 ): Matrix {
   const energy = gradient ? energyOf(gradient) : sumOf(energies);
   // Treat the whole change as dominant if its energy is so extreme that the Gram matrices would underflow or overflow.
   if (!(energy > 2 ** -80 && energy < 2 ** 80)) return change;
-  const meanEnergy = energy / Math.max(RANK.most, Math.min(change.rows, change.columns));
-  // `factor` has few rows, and about the same top singular values and right singular vectors as `change`.
-  const factor = gradient ?? lowRankFactor(change, rankOf(change), seed);
+  // Pool only a small block. A tensor's large blocks run in parallel jobs, which must not share `pooled`.
+  const spectrum: Spectrum =
+    pooled && !gradient && rankOf(change) <= RANK.least
+      ? pooledSpectrum(change, energy, pooled, seed)
+      : { factor: gradient ?? lowRankFactor(change, rankOf(change), seed), energy, rows: change.rows };
+  const meanEnergy = spectrum.energy / Math.max(RANK.most, Math.min(spectrum.rows, change.columns));
   // Up to a rotation, `directions` is `sqrt(damping) * V.T`, so `dominant` is `change @ V * damping @ V.T`.
-  const directions = whitenRows(factor, knee * meanEnergy);
+  const directions = whitenRows(spectrum.factor, knee * meanEnergy);
   const multiply = productFor(change);
   const dominant = multiply(multiply(change, transpose(directions)), directions);
   // Zero the result wherever the change is zero. A projection is dense, and would move entries that the loop has
   // masked.
   maskRows(dominant, change);
   return dominant;
+}
+
+/**
+ * Returns the spectrum of a block together with the preceding blocks, and updates `pooled`. The top directions of only
+ * a few rows are mostly noise, but all rows of a layer share the directions of that layer's inputs.
+ */
+function pooledSpectrum(change: Matrix, ownEnergy: number, pooled: PooledBlocks, seed: number): Spectrum {
+  const { columns } = change;
+  const isFirst = energyOf({ values: pooled.factor, columns }) === 0;
+  const rows = isFirst ? change.rows : Math.max(change.rows, Math.min(POOLED_ROWS, pooled.rows));
+  const energy = (ownEnergy * rows) / change.rows;
+  let sample = change;
+  if (rows > change.rows) {
+    sample = empty(change.rows + RANK.least, columns);
+    sample.values.set(change.values);
+    addScaled(sample.values.subarray(change.values.length).fill(0), pooled.factor, Math.sqrt(energy - ownEnergy));
+  }
+  const factor = lowRankFactor(sample, rankOf(change), seed);
+  addScaled(pooled.factor.fill(0).subarray(0, factor.values.length), factor.values, 1 / Math.sqrt(energy));
+  return { factor, energy, rows };
 }
 
 /**

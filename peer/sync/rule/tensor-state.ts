@@ -2,6 +2,7 @@ import { allocateFloats, inlinePool, type JobPool } from '../../../src/kernels/j
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { matrixViewOf } from './blocks.ts';
+import { pooledLength } from './dominant-part.ts';
 
 /** Each tensor's received updates are sampled in this many stretches, each of this many consecutive entries. */
 export const SAMPLED_RUNS = 64;
@@ -45,11 +46,15 @@ export interface Measures {
 export interface TensorState {
   readonly records: Float32Array;
   readonly rows: number;
+  /** See `PooledBlocks.factor`. It is empty unless the tensor is a single matrix. */
+  readonly pooled: Float32Array;
   readonly measures: Measures;
 }
 
 export function createTensorState(tensor: Placed<SyncedTensor>, pool: JobPool = inlinePool): TensorState {
-  const rows = Math.ceil(tensor.size / matrixViewOf(tensor).columns);
+  const { columns, entries, isVector } = matrixViewOf(tensor);
+  const rows = Math.ceil(tensor.size / columns);
+  const pooled = allocateFloats(pool, isVector || entries < tensor.size ? 0 : pooledLength(columns));
   const records = allocateFloats(pool, ROW_RECORDS.length * rows + 2 * Math.min(SAMPLED_RUNS ** 2, tensor.size));
   const measures = {
     syncs: 0,
@@ -62,7 +67,7 @@ export function createTensorState(tensor: Placed<SyncedTensor>, pool: JobPool = 
     peak: 0,
     length: 1,
   };
-  const state = { records, rows, measures };
+  const state = { records, rows, pooled, measures };
   rowRecord(state, 'frequency').fill(Number.NaN);
   rowRecord(state, 'lookahead').fill(1);
   return state;

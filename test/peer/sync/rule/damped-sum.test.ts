@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
 import { DampedSum, type SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
-import { dominantPart } from '../../../../peer/sync/rule/dominant-part.ts';
+import { dominantPart, pooledLength } from '../../../../peer/sync/rule/dominant-part.ts';
 import { matrixOf, rowEnergies } from '../../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../../src/kernels/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -49,6 +49,42 @@ describe.each([SIDE, 520])('the dominant part of a matrix with %i rows', (side) 
     const gradient = spike.subarray(0, 8 * side);
     expect(multipleOf(spike, partOf(spike, gradient))).toBeCloseTo(1, 1);
     expect(multipleOf(other, partOf(other, gradient))).toBeLessThan(0.1);
+  });
+});
+
+describe('a block of 16 rows that is pooled with the preceding blocks of its matrix', () => {
+  const columns = 128;
+  const draw = seededRandom('pooled blocks');
+  const sample = (length: number) => Float32Array.from({ length }, () => draw.normal());
+  const inputs = sample(columns);
+  const newPool = () => ({ factor: new Float32Array(pooledLength(columns)), rows: 128 });
+
+  /** Returns how much of the shared direction and of the noise is in the dominant part of the last block. */
+  function sharesOf(scales: number[], pooled: ReturnType<typeof newPool> | null, rows = 16) {
+    const shares = scales.map((scale, seed) => {
+      const [outputs, noise] = [sample(rows), sample(rows * columns)];
+      const signal = noise.map((_, at) => outputs[Math.floor(at / columns)]! * inputs[at % columns]!);
+      const change = signal.map((value, at) => scale * (value + noise[at]!));
+      const part = withWorkspace(() =>
+        dominantPart(differenceOf(change, columns), { knee: 0.75, gradient: null, seed, pooled }).values.slice(),
+      );
+      const rest = part.map((value, at) => value / scale - signal[at]!);
+      return { signal: multipleOf(signal, part) / scale, noise: multipleOf(noise, rest) };
+    });
+    return shares.at(-1)!;
+  }
+
+  test('has the shared direction in its dominant part, and about as little noise as a block of 64 rows', () => {
+    const scales = Array<number>(8).fill(1);
+    const [alone, tall, pooled] = [sharesOf([1], null), sharesOf([1], null, 64), sharesOf(scales, newPool())];
+    expect(pooled.signal).toBeCloseTo(1, 1);
+    expect(pooled.noise).toBeLessThan((alone.noise + tall.noise) / 2);
+  });
+
+  test('is not affected by the scale of those blocks', () => {
+    const { signal, noise } = sharesOf([1, 1, 1, 1, 1, 1e6, 1e6, 1e-6], newPool());
+    expect(signal).toBeCloseTo(1, 1);
+    expect(noise).toBeLessThan(0.4);
   });
 });
 
