@@ -115,7 +115,7 @@ function againstBaselines(comparison: Comparison, rows: readonly Row[]): Answer 
   const doubts = contrasts.flatMap((each) => each.doubts);
   if (doubts.length > 0) return doubts;
   const { row, baseline } = contrasts[0]!;
-  const best = row.seconds === null ? 'no swarm gets there' : `${formatSeconds(row.seconds.mean)} with ${row.name}`;
+  const best = row.seconds === null ? missText(row) : `${formatSeconds(row.seconds.mean)} with ${row.name}`;
   return {
     outcome: 'does-not-pay',
     verdict: [`The swarm does not pay: ${timeText(comparison, baseline)}, and ${best}.`, ...misses].join(' '),
@@ -140,6 +140,12 @@ function amongStrategies(comparison: Comparison, fastest: Row, others: readonly 
 
 function timeText({ target }: Comparison, { name, seconds }: Row): string {
   return `${goalText(target)} takes ${formatSeconds(seconds?.mean ?? null)} with ${name}`;
+}
+
+function missText({ name, results }: Row): string {
+  const misses = results.filter(({ seconds }) => seconds === null).length;
+  if (misses === results.length) return 'no swarm gets there';
+  return `${misses} of ${results.length} seeds miss the target with ${name}`;
 }
 
 function speedText(row: Row, other: Row): string {
