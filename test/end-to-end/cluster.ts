@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, symlink } from 'node:fs/promises';
 import { split } from 'shlex';
 import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest';
@@ -73,11 +73,15 @@ export class Cluster {
     return until(() => this.names.every((host) => this.processesOn(host).length === 0));
   }
 
-  /** Returns what the agents have recorded, without a connection to their hosts. */
+  /** Returns what the agents have recorded of the latest launch, without a connection to their hosts. */
   async journals(): Promise<string[]> {
     const read = async (host: HostName) => {
-      const file = (await this.leftOn(host)).find((name) => name.endsWith('.journal'));
-      return file === undefined ? '' : readFile(this.#workplace.path(`${host}/${RUNS}/${file}`), 'utf8');
+      // A resumed run shares its folder with the journals of the earlier launches.
+      const files = (await this.leftOn(host))
+        .filter((name) => name.endsWith('.journal'))
+        .map((name) => this.#workplace.path(`${host}/${RUNS}/${name}`));
+      const [latest] = files.toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
+      return latest === undefined ? '' : readFile(latest, 'utf8');
     };
     return Promise.all(this.names.map(read));
   }
