@@ -12,7 +12,7 @@ import { colorOf, svgOf } from './svg.ts';
 export const manyPeers: Benchmark = {
   name: 'many-peers',
   page: DETAILS_PAGE,
-  minutes: 40,
+  minutes: 70,
   isOptional: true,
   async run(options) {
     const file = join(options.out, 'many.jsonl');

@@ -16,6 +16,7 @@ from speed_up import WORKLOADS, Benchmark, Run, argument_parser, speed_up, swarm
 # A long run has four times the steps, and one machine's best learning rate for them.
 MANY_PEERS_WORKLOADS: list[tuple[str, dict[str, Any]]] = [
     ("diffusion", {"steps": 3200, "rate": 0.002}),
+    ("gpt", {"steps": 2400, "rate": 0.008}),
     *((name, {}) for name in ("diffusion", "gpt", "resnet")),
 ]
 # Each run of the swarm comes with the lengths of one machine's runs. Each of those is twice the one before.
