@@ -144,7 +144,7 @@ function timeText({ target }: Comparison, { name, seconds }: Row): string {
 
 function missText({ name, results }: Row): string {
   const misses = results.filter(({ seconds }) => seconds === null).length;
-  if (misses === results.length) return 'no swarm gets there';
+  if (misses === results.length) return 'no swarm reaches the target';
   return `${misses} of ${results.length} seeds miss the target with ${name}`;
 }
 

@@ -90,6 +90,7 @@ function pooledSpectrum(change: Matrix, ownEnergy: number, pooled: PooledBlocks,
   const { columns } = change;
   const isFirst = energyOf({ values: pooled.factor, columns }) === 0;
   const rows = isFirst ? change.rows : Math.max(change.rows, Math.min(POOLED_ROWS, pooled.rows));
+  // Give the earlier rows the same mean energy as the block's rows, so that their scale does not matter.
   const energy = (ownEnergy * rows) / change.rows;
   let sample = change;
   if (rows > change.rows) {

@@ -15,7 +15,7 @@ test.each([
   [[null], [20], 'pays', /more than 2\.5 times/],
   [[40, 40, 40, 40, 40], [10, 11, null, 12, 10], 'pays', /3\.\d times/],
   [[20], [30], 'does-not-pay', /20.0 s with one machine, and 30.0 s with 4 peers/],
-  [[20], [null], 'does-not-pay', /no swarm gets there/],
+  [[20], [null], 'does-not-pay', /no swarm reaches the target/],
   [[20, 20, 20], [48, null, 49], 'does-not-pay', /1 of 3 seeds miss the target with 4 peers/],
   [[null], [49], 'cannot-tell', /one machine ends before the target.*--epochs '\{length\}'$/],
   [[null], [null], 'cannot-tell', /no system reaches loss <= 2/],
