@@ -32,10 +32,7 @@ GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
         (Run("large-gpt", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
         (Run("large-diffusion", "swarm", 200, 0.0005, bits=0.35, batch_factor=0.5), (2, 4)),
     ],
-    "long": [
-        (replace(swarm_run("gpt", 0.05), steps=2400), (1, 2)),
-        (replace(swarm_run("muon", 0.05), steps=1200), (1, 2)),
-    ],
+    "long": [(replace(swarm_run("muon", 0.05), steps=1200), (1, 2))],
 }
 
 
