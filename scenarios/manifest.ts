@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { strategyOf } from '../peer/strategies/registry.ts';
+import { resolveExchange } from '../peer/strategies/registry.ts';
 import { perfect } from '../src/config/metrics.ts';
 import { modelAtFault, requireMatchingShapes } from '../trainer/data/check-sample-shape.ts';
 import { taskForData } from '../trainer/data/task-for-data.ts';
@@ -100,8 +100,7 @@ function trainingOf({
 }
 
 function exchangeOf({ exchange: { untrusted, ...exchange } }: Scenario): Manifest['exchange'] {
-  const { fixed } = strategyOf(exchange);
-  return { ...exchange, ...fixed, ...(untrusted && { untrusted }) };
+  return resolveExchange({ ...exchange, ...(untrusted && { untrusted }) });
 }
 
 export interface DataRemarks {

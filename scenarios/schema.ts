@@ -174,9 +174,9 @@ export const scenarioSchema = z.strictObject({
       localSteps: exchange.shape.localSteps
         .default(defaultExchange.localSteps)
         .meta({ doc: 'Optimizer steps between two updates.' }),
-      partitions: exchange.shape.partitions
-        .default(defaultExchange.partitions)
-        .meta({ doc: 'Number of slices of the model. Each update covers one of them.' }),
+      partitions: exchange.shape.partitions.optional().meta({
+        doc: 'Number of slices of the model. Each update covers one of them. The default is 4, except that `ako` derives it from the link.',
+      }),
       density: exchange.shape.density.default(defaultExchange.density).meta({
         doc: "Fraction of a partition's entries that an update sends. `trellis` sends the same number of bytes.",
       }),

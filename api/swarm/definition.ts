@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { CreateLearner, LearnerSetup } from '../../peer/learner/learner.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { resolveExchange } from '../../peer/strategies/registry.ts';
 import { check } from '../../scenarios/check.ts';
 import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
 import type { Goal } from '../../src/config/metrics.ts';
@@ -60,7 +60,7 @@ const settingsSchema = z.strictObject({
   batchSize: z.int().min(1),
   limits: limitsSchema,
   target: targetSchema,
-  exchange: exchangeSchema.omit({ untrusted: true }),
+  exchange: exchangeSchema.omit({ untrusted: true }).partial({ partitions: true }),
   seed: z
     .int()
     .min(0)
@@ -74,14 +74,12 @@ export function resolveSwarm({ tensors, shapes = {}, createLearner, ...given }: 
     ...given,
     limits: { seconds: 3600, ...given.limits },
     target: { metric: 'loss', value: 0, replicaBytes: null, ...given.target },
-    exchange: { ...defaultExchange, ...withExchangeDefaults(given).exchange },
+    exchange: { ...defaultExchange, partitions: undefined, ...withExchangeDefaults(given).exchange },
   };
   const naming = { name: 'the swarm definition', hint: (field: string) => `set ${field} in the swarm definition` };
   const { batchSize, ...settings } = check(settingsSchema, withDefaults, naming);
-  const strategy = strategyOf(settings.exchange);
-
   const layout = layoutOfTensors(tensors, new Map(Object.entries(shapes)));
-  const exchange = { ...settings.exchange, ...strategy.fixed };
+  const exchange = resolveExchange(settings.exchange);
   const start = initialSum(tensors, layout, fixedPointUnit(exchange.latticeBits));
   const everySamples = Math.ceil(settings.limits.samples / EVALUATIONS_PER_RUN);
   const shared = { ...settings, exchange, evaluation: { everySamples, samples: EVALUATION_SAMPLES } };

@@ -58,7 +58,7 @@ export class Engine {
     const { config, planning, run, shard, identity, checkpointSeconds = DEFAULT_CHECKPOINT_SECONDS } = init;
     const node = new SwarmNode(components, {
       ...init,
-      sendsReceipts: planning.pinned === undefined,
+      sendsReceipts: planning.pinned === undefined || planning.measuresLink === true,
       statePlace: store?.place,
       onArrival: (origin, { to, publishedAtMs }, bytes) => {
         this.#forwarder.arrived(origin, to, bytes);

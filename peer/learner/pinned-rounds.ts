@@ -13,7 +13,8 @@ import { ResidualSelector } from '../replica/residual-selector.ts';
 import { clipUpdate, type EncodedUpdate, type UpdatePart } from '../replica/update-frames.ts';
 import type { Coordinator } from '../strategies/coordinator.ts';
 import { PlainRule } from '../strategies/plain-rule.ts';
-import type { Strategy } from '../strategies/strategy.ts';
+import { measuresLink, type Strategy } from '../strategies/strategy.ts';
+import { PartitionCursor } from '../sync/partition-cursor.ts';
 import type { HostedLearner } from './hosted-learner.ts';
 import type { Upload } from './learner-runner.ts';
 import type { PeerComponents, Rounds, RoundsInit } from './rounds.ts';
@@ -37,6 +38,8 @@ export class PinnedRounds implements Rounds {
   readonly #strategy: Strategy;
   readonly #rule: PlainRule;
   readonly #age = new ResidualAge();
+  /** Null unless the number of partitions follows the link. */
+  readonly #cursor: PartitionCursor | null;
   #coordinator: Coordinator = {};
   /** Created once the shard, which seeds it, is known. */
   #selector: ResidualSelector | undefined;
@@ -53,12 +56,14 @@ export class PinnedRounds implements Rounds {
     this.#init = init;
     this.#strategy = strategy;
     this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.replica);
+    this.#cursor = measuresLink(strategy, config.exchange) ? new PartitionCursor(config.layout.size) : null;
     this.engine = new Engine(
       { ...components, replica: host, reader: host, yieldThread: pause },
       {
         ...init,
         planning: {
           pinned: strategy.settings(config),
+          measuresLink: this.#cursor !== null,
           partitions: 1,
           maxRate: MAX_SPARSE_RATE,
           budget: config.exchange.budgetBytesPerSecond,
@@ -122,13 +127,7 @@ export class PinnedRounds implements Rounds {
     await learner.expel(conditions);
     const { localSteps, partitions } = rounds.plan;
     const samples = localSteps * this.#init.config.batchSize;
-    const { counters, swarm } = node.metrics;
-    // Peers cycle through the partitions at different offsets, so that the swarm updates all of them in every round.
-    const part = {
-      partition: (counters.rounds + node.shard.number) % partitions,
-      partitions,
-      samples: swarm.own + samples,
-    };
+    const part = { partition: this.#nextPartition(partitions), partitions, samples: node.metrics.swarm.own + samples };
     const round: RoundSteps = { loss: 0, computeMs: 0, mask: null };
     let outcome: { update: EncodedUpdate; discarded?: string };
     try {
@@ -144,8 +143,18 @@ export class PinnedRounds implements Rounds {
     const { update, ...discarded } = outcome;
     const harmful = await learner.findHarmful(round.loss, samples);
     if (harmful !== null) node.exchange.expulsions!.accuse(harmful);
-    rounds.end({ ...round, ...discarded, samples, localSteps, lookahead: this.#rule.label });
+    const pausedMs = Math.max(0, this.#clock.nowMs() - beganMs - round.computeMs);
+    rounds.end({ ...round, ...discarded, samples, localSteps, pausedMs, lookahead: this.#rule.label });
     await this.#publish(update);
+  }
+
+  /** Peers cycle through the partitions at different offsets, so that the swarm updates all of them in every round. */
+  #nextPartition(partitions: number): number {
+    const { shard, metrics } = this.engine.node;
+    if (this.#cursor === null) return (metrics.counters.rounds + shard.number) % partitions;
+    const next = this.#cursor.peek(partitions);
+    this.#cursor.take(next, (shard.number / this.#init.config.peers) % 1);
+    return next.index;
   }
 
   /** Adds the round's steps to the residual, and records them in `round`. Throws TRAINING_DIVERGED. */
@@ -220,7 +229,8 @@ export class PinnedRounds implements Rounds {
     const { delta } = update;
     await rounds.exclusively(async () => {
       if (!isShared) host.replica.publish(delta);
-      uplink.send(isShared ? (await host.publish([update], !isCollective))[0]! : null);
+      const bytes = uplink.send(isShared ? (await host.publish([update], !isCollective))[0]! : null);
+      if (this.#cursor !== null) uplink.settle(bytes, this.#clock.nowMs());
     });
     this.#rule.published(delta);
     const isSparse = delta.positions !== null && rounds.plan.density <= SPARSE_DENSITY;

@@ -58,6 +58,8 @@ export interface PlanningConditions {
   readonly isSkewed?: boolean;
   /** The codec's highest rate, in bits per parameter. Defaults to `MAX_RATE`. */
   readonly maxRate?: number;
+  /** The most bytes per step that a receiver gets, including the overhead of rounds. Defaults to no limit. */
+  readonly maxBytesPerStep?: number;
 }
 
 export interface RoundPlan {
@@ -85,11 +87,15 @@ export function streamCodingCost(rate: number): number {
   return rate >= MIN_DENSE_RATE ? 1 : 0.2 + 2.5 * rate;
 }
 
-/** Returns the bits per parameter that the link, the budget and the update log allow for a round of `steps`. */
+/**
+ * Returns the bits per parameter that the link, the budget, `maxBytesPerStep` and the update log allow for a round of
+ * `steps`.
+ */
 export function linkRate(steps: number, conditions: PlanningConditions): number {
   const { parameters, receivers, copies = receivers, link, budget, logBytes, stepMs, fixedMs } = conditions;
   const budgetPerMs = budget === null ? Number.POSITIVE_INFINITY : (BUDGET_SHARE * budget) / 1000 / Math.max(1, copies);
-  const allowed = Math.min(LINK_SHARE * link.bytesPerMs, budgetPerMs) * Math.max(1, steps * stepMs + fixedMs);
+  const carried = Math.min(LINK_SHARE * link.bytesPerMs, budgetPerMs) * Math.max(1, steps * stepMs + fixedMs);
+  const allowed = Math.min(carried, steps * (conditions.maxBytesPerStep ?? Number.POSITIVE_INFINITY));
   const bytes = Math.max(1, allowed - ROUND_OVERHEAD_BYTES);
   return Math.min(conditions.maxRate ?? MAX_RATE, rateOf(Math.min(bytes, logBytes / (receivers + 2)), parameters));
 }

@@ -9,6 +9,7 @@ import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
+import { DensityCeiling } from './density-ceiling.ts';
 import { type ExchangeEstimate, estimateOf } from './estimate.ts';
 import { GossipWindow } from './gossip-window.ts';
 import { LinkEstimate, type MeasuredLink } from './link-estimate.ts';
@@ -20,6 +21,7 @@ import {
   ROUND_OVERHEAD_BYTES,
   type RoundPlan,
 } from './round-plan.ts';
+import { StepCapacity } from './step-capacity.ts';
 import { StreamCostMeter } from './stream-cost-meter.ts';
 import { planStream } from './stream-plan.ts';
 import { loopWorkOf, type Streaming } from './time-to-result.ts';
@@ -35,6 +37,7 @@ const NOTICED_FACTOR = 1.25;
 const REFUTING_DELAY_MS = 500;
 /** The step time that is assumed until one has been measured. It is long, so that the first round has one step. */
 const FIRST_STEP_MS = 60_000;
+const FLOAT_BITS = 32;
 
 export interface RoundPlannerComponents {
   readonly clock: Clock;
@@ -49,11 +52,10 @@ export interface RoundPlannerComponents {
 }
 
 export interface RoundPlannerInit extends Pick<PlanningConditions, 'parameters' | 'logBytes' | 'isAccelerated'> {
-  /**
-   * Returns a round's settings, given the number of samples that the swarm has trained on. If this function is set, the
-   * planner uses it instead of planning from measurements.
-   */
-  readonly pinned?: (swarmSamples: number) => ExchangeSetting;
+  /** If set, the planner uses this plan instead of its own. */
+  readonly pinned?: PinnedPlan;
+  /** Whether a pinned plan depends on the link, which then has to be measured. */
+  readonly measuresLink?: boolean;
   readonly batchSize: number;
   /** The number of updates that a planned round is split into. */
   readonly partitions: number;
@@ -81,6 +83,12 @@ export interface ExchangeSetting {
   readonly rate?: number | undefined;
 }
 
+/**
+ * Returns a round's settings, given the samples that the swarm has trained on, and the bytes that the link carries to each
+ * receiver during a step. The latter is omitted unless the link is measured.
+ */
+export type PinnedPlan = (swarmSamples: number, linkBytesPerStep?: number) => ExchangeSetting;
+
 export interface PlannedRound extends ExchangeSetting, Pick<RoundPlan, 'waits' | 'passRounds' | 'collectSteps'> {}
 
 /** A forwarder's name, and the rate at which it lets this peer publish. */
@@ -96,11 +104,13 @@ export interface ForwarderOffer {
 export class RoundPlanner {
   readonly link: LinkEstimate;
   readonly streamCosts: StreamCostMeter;
+  readonly ceiling = new DensityCeiling();
   readonly #components: RoundPlannerComponents;
   readonly #init: RoundPlannerInit;
   readonly #stepMs = new MovingAverage(SMOOTHING);
   readonly #fixedMs = new MovingAverage(SMOOTHING);
   readonly #loopWork = new MovingAverage(SMOOTHING);
+  readonly #stepCapacity = new StepCapacity();
   readonly #waitingLimit = new WaitingLimit();
   /** Congestion control for gossip. Null if the peers connect directly, or if the plan is pinned. */
   readonly #window: GossipWindow | null;
@@ -233,9 +243,21 @@ export class RoundPlanner {
 
   plan(swarmSamples: number): PlannedRound {
     const { pinned, partitions } = this.#init;
-    if (pinned !== undefined) return { ...pinned(swarmSamples), waits: false, passRounds: 1 };
+    if (pinned !== undefined) return { ...this.#pinnedPlan(pinned, swarmSamples), waits: false, passRounds: 1 };
     const { steps, ...plan } = this.#measuredPlan(swarmSamples);
     return { ...plan, localSteps: steps, partitions, density: densityAtRate(plan.rate * plan.passRounds) };
+  }
+
+  #pinnedPlan(pinned: PinnedPlan, swarmSamples: number): ExchangeSetting {
+    if (!this.#init.measuresLink || this.copies === 0) return pinned(swarmSamples);
+    const roundMs = Math.max(1, this.stepMs + (this.#fixedMs.value ?? 0));
+    const setting = pinned(
+      swarmSamples,
+      this.#stepCapacity.next(this.link, roundMs, (FLOAT_BITS / 8) * this.#init.parameters),
+    );
+    const { localSteps: steps, partitions } = setting;
+    this.#report({ steps, rate: FLOAT_BITS / partitions, waits: false, passRounds: 1 }, setting);
+    return setting;
   }
 
   #allowedOn({ bytesPerMs }: MeasuredLink): number {
@@ -271,8 +293,7 @@ export class RoundPlanner {
     };
     const whole = this.#components.budget() ?? Number.POSITIVE_INFINITY;
     const reserved = (1000 * this.reservedBytesPerStep) / Math.max(this.stepMs, Number.EPSILON) / BUDGET_SHARE;
-    const unreserved = Math.max(whole / 2, whole - reserved);
-    const budget = receivers === 0 ? null : unreserved;
+    const budget = receivers === 0 ? null : unreserved(whole, reserved);
     const conditions = {
       ...this.#init,
       ...times,
@@ -287,23 +308,24 @@ export class RoundPlanner {
     const measuredBytesPerMs = this.#pathAt(
       this.link.isMeasured ? this.link.bandwidth : Number.POSITIVE_INFINITY,
     ).bytesPerMs;
-    const plan = planStream(
-      {
-        ...conditions,
-        takenSteps,
-        measuredBytesPerMs,
-        probingRoundMs: this.#window?.maxRoundMs(receivers + 1),
-        trainsTables: this.trainsTables,
-      },
-      this.estimate?.plan,
-    );
+    const streamed = {
+      ...conditions,
+      takenSteps,
+      measuredBytesPerMs,
+      probingRoundMs: this.#window?.maxRoundMs(receivers + 1),
+      trainsTables: this.trainsTables,
+    };
+    this.ceiling.update(streamed);
+    const maxBytesPerStep = unreserved(this.ceiling.bytesPerStep, this.reservedBytesPerStep / Math.max(1, receivers));
+    const plan = planStream({ ...streamed, maxBytesPerStep }, this.estimate?.plan);
     this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
     // Check the budget as if the shards were IID. IID shards can look non-IID for a few passes, which would cause a
     // false warning that the budget is too low.
     const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };
     this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
     this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
-    if (receivers > 0) this.#report(plan);
+    const partitions = plan.passRounds > 1 ? plan.passRounds : this.#init.partitions;
+    if (receivers > 0) this.#report(plan, { partitions, density: densityAtRate(plan.rate * plan.passRounds) });
     if (this.estimate !== null) {
       const bytes = (copies * (this.#bytesOf(plan) + ROUND_OVERHEAD_BYTES)) / LINK_SHARE;
       const computeMs = Math.max(1, plan.steps * this.stepMs);
@@ -334,7 +356,7 @@ export class RoundPlanner {
     return (rate * this.#init.parameters) / 8;
   }
 
-  #report(plan: RoundPlan): void {
+  #report(plan: RoundPlan, { partitions, density }: Pick<ExchangeSetting, 'partitions' | 'density'>): void {
     const { clock, delays, reporter } = this.#components;
     const last = this.#reported;
     const atMs = clock.nowMs();
@@ -344,8 +366,8 @@ export class RoundPlanner {
     reporter.emit({
       type: 'tuned',
       localSteps: plan.steps,
-      partitions: plan.passRounds > 1 ? plan.passRounds : this.#init.partitions,
-      density: densityAtRate(plan.rate * plan.passRounds),
+      partitions,
+      density,
       bitsPerParameter: plan.rate,
       waits: plan.waits,
       reason: 'egress',
@@ -355,6 +377,11 @@ export class RoundPlanner {
       residueShare: this.residualShare,
     });
   }
+}
+
+/** Returns what is left of a limit for updates. They always get at least half of it. */
+function unreserved(limit: number, reserved: number): number {
+  return Math.max(limit / 2, limit - reserved);
 }
 
 const NO_LINK = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY, maxRoundBytes: Number.POSITIVE_INFINITY };

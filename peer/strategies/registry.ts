@@ -1,4 +1,4 @@
-import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
+import { defaultExchange, type ExchangeConfig } from '../../src/config/swarm-config.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';
@@ -37,4 +37,14 @@ export type StrategyName = (typeof entries)[number][0];
 /** Returns the strategy that `exchange.strategy` names. Throws CONFIG_INVALID if the name is unknown. */
 export function strategyOf({ strategy }: Pick<ExchangeConfig, 'strategy'>): Strategy {
   return lookUpRegistered(strategies, strategy, 'exchange.strategy');
+}
+
+/** The exchange settings as a user gives them. */
+type GivenExchange = Omit<ExchangeConfig, 'partitions'> & { readonly partitions?: number | undefined };
+
+/** Fills in the number of partitions, and applies the settings that the strategy overrides. Throws CONFIG_INVALID. */
+export function resolveExchange(given: GivenExchange): ExchangeConfig {
+  const { fixed, followsLink } = strategyOf(given);
+  const exchange = { ...given, partitions: given.partitions ?? defaultExchange.partitions, ...fixed };
+  return followsLink && given.partitions === undefined ? { ...exchange, control: 'auto' } : exchange;
 }

@@ -1,7 +1,7 @@
 import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import type { Members } from '../membership/members.ts';
-import type { ExchangeSetting } from '../planner/round-planner.ts';
+import type { PinnedPlan } from '../planner/round-planner.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ResidualSelector } from '../replica/residual-selector.ts';
@@ -39,8 +39,10 @@ export interface Strategy {
   readonly isAdjustable: boolean;
   /** Exchange settings that the strategy overrides. */
   readonly fixed: Partial<ExchangeConfig>;
-  /** Returns the pinned plan: a function from the swarm's sample count to a round's settings. */
-  settings(config: SwarmConfig): (swarmSamples: number) => ExchangeSetting;
+  /** Whether the number of partitions follows the measured link, unless it is set. Such a run has `control: 'auto'`. */
+  readonly followsLink?: boolean;
+  /** Returns the pinned plan. */
+  settings(config: SwarmConfig): PinnedPlan;
   /** Set this if the strategy exchanges weights with its own protocol. */
   readonly createCoordinator?: CreateCoordinator;
   /** Set this if the peers do not learn of each other's progress from updates. */
@@ -50,6 +52,11 @@ export interface Strategy {
 /** Whether a run uses the default exchange, whose rounds are planned from the measured link. */
 export function isPlanned({ isAdjustable }: Strategy, { control }: ExchangeConfig): boolean {
   return isAdjustable && control === 'auto';
+}
+
+/** Whether a baseline takes its number of partitions from the measured link. */
+export function measuresLink({ followsLink = false }: Strategy, { control }: ExchangeConfig): boolean {
+  return followsLink && control === 'auto';
 }
 
 /** Whether peers may wait for each other after every round, so that one peer's pause delays all of them. */

@@ -402,7 +402,9 @@ export class PartitionSync {
     const { schedule } = this;
     const { localSteps, passRounds } = engine.rounds.plan;
     const wasPrivate = schedule.isPrivate;
-    schedule.update(progress(), { passSteps: localSteps * passRounds, skew: this.fairness.skew });
+    const now = progress();
+    schedule.update(now, { passSteps: localSteps * passRounds, skew: this.fairness.skew });
+    engine.planner.ceiling.density = schedule.trainedDensity(now);
     weights.phase = schedule;
     if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(schedule.fineTuningShare);
   }

@@ -1,5 +1,11 @@
 import type { ReplicaStage, Status } from '../../protocols/status/messages.ts';
-import { ALTERNATE_FROM, ALTERNATE_TO, regrows } from '../../src/compression/schedule.ts';
+import {
+  ALTERNATE_FROM,
+  ALTERNATE_TO,
+  compressionProgress,
+  densityAt,
+  regrows,
+} from '../../src/compression/schedule.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes, type Member } from '../membership/member.ts';
 
@@ -112,6 +118,12 @@ export class ReplicaSchedule implements ReplicaPhase {
     // If only this peer publishes, scale its steps down. At full size, they would bring back the noise that the swarm
     // has averaged out.
     return this.publishers === 1 && peers > 1 ? 1 / peers : null;
+  }
+
+  /** Returns the density of the weights that this peer trains in its current phase. */
+  trainedDensity({ steps, maxSteps }: ReplicaProgress): number {
+    if (this.size === null || this.isDense) return 1;
+    return densityAt(compressionProgress(steps / maxSteps, this.isMixed), this.size.density);
   }
 
   /** Updates the phase. Call before computing the loop's next weights. `skew` is from 0 (IID) to 1 (non-IID). */

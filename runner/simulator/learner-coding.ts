@@ -29,13 +29,18 @@ export function withCodingTime(send: SendCall, coding: CodingTime, activity: () 
 }
 
 /** Makes a learner of a pinned plan or a baseline pay for each round. */
-export function withPinnedCodingTime(send: SendCall, clock: Clock, config: SwarmConfig, coding: Coding): SendCall {
-  const settingAt = strategyOf(config.exchange).settings(config);
+export function withPinnedCodingTime(
+  send: SendCall,
+  clock: Clock,
+  config: SwarmConfig,
+  coding: Coding,
+  currentSetting: () => ExchangeSetting,
+): SendCall {
   return async (call) => {
     const result = await send(call);
     if (call.method !== 'train') return result;
-    const { steps, swarmSamples } = call.argument as StepsRequest;
-    const setting = settingAt(swarmSamples);
+    const { steps } = call.argument as StepsRequest;
+    const setting = currentSetting();
     const share = steps / setting.localSteps;
     const codingMs = share * roundCodingMs(config, coding, setting, (result as StepsResult).tookMs / share);
     if (codingMs > 0) await sleep(clock, codingMs);

@@ -178,7 +178,7 @@ export class VirtualPeer {
           estimate: this.#peer?.engine.planner.estimate ?? null,
           peersInReach: this.#peer?.engine.node.members.contributing() ?? 1,
         }))
-      : withPinnedCodingTime(timed, clock, config, coding);
+      : withPinnedCodingTime(timed, clock, config, coding, () => this.#peer!.engine.rounds.plan);
     return new HostedLearner(
       { clock, reader, createReplica, onPublished, send, storeModel, pause: async () => {} },
       { config, start: trainers.start, origin: identity.origin },

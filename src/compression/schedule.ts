@@ -12,9 +12,8 @@ export const REFRESHES = 150;
 export const PRUNE_BELOW = 0.9;
 export const RESTORE_ABOVE = 1.1;
 /**
- * At this density or higher, pruned weights keep training (straight-through) so that they can regrow. This uses no more
- * bandwidth than an unpruned run. At lower densities their gradients, which never shrink, would dominate the updates.
- * See docs/concepts/compressed-replicas.md.
+ * At this density or higher, pruned weights keep training (straight-through) so that they can regrow. At lower
+ * densities their gradients, which never shrink, would dominate the updates. See docs/concepts/compressed-replicas.md.
  */
 const REGROWS_FROM = 0.2;
 
@@ -25,7 +24,7 @@ export function regrows(density: number): boolean {
 
 /** The cubic pruning schedule: density falls from 1 to `density`, fastest at the start. */
 export function densityAt(progress: number, density: number): number {
-  const left = 1 - Math.min(1, (progress - PRUNE_FROM) / (PRUNE_TO - PRUNE_FROM));
+  const left = 1 - Math.min(1, Math.max(0, progress - PRUNE_FROM) / (PRUNE_TO - PRUNE_FROM));
   return density + (1 - density) * left ** 3;
 }
 

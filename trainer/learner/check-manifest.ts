@@ -22,7 +22,8 @@ export function requireKnownParts({
   exchange,
   compression,
   task,
-}: Pick<Manifest, 'peers' | 'training' | 'exchange' | 'compression'> & {
+}: Pick<Manifest, 'peers' | 'training' | 'compression'> & {
+  readonly exchange: Pick<Manifest['exchange'], 'strategy' | 'untrusted'>;
   readonly data: Omit<Manifest['data'], 'path'>;
   readonly task?: { readonly name: string | null } | undefined;
 }): void {

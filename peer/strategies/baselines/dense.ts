@@ -1,5 +1,6 @@
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
+import { MAX_PARTITIONS } from '../../../src/config/swarm-config.ts';
 import { fixedPointValues } from '../../../src/sum/fixed-point.ts';
 import type { CodedDelta } from '../../replica/update-frames.ts';
 import type { PlannedPart, Strategy } from '../strategy.ts';
@@ -23,14 +24,22 @@ export function allEntries({ config, replica, range }: PlannedPart, codec: Updat
   };
 }
 
-/** Ako: after every step, a peer sends one whole partition of its accumulated steps. */
+/**
+ * Ako: after every step, a peer sends one whole partition of its accumulated steps. By default, it has the fewest
+ * partitions that fit the link (Watcharapichat et al., SoCC 2016).
+ */
 export const ako: Strategy = {
   isShared: true,
   isAdjustable: false,
+  followsLink: true,
   fixed: { control: 'fixed', localSteps: 1, density: 1, warmup: [], lookahead: 1 },
   settings:
-    ({ exchange }) =>
-    () => ({ localSteps: 1, partitions: exchange.partitions, density: 1 }),
+    ({ exchange, layout: { size } }) =>
+    (_, linkBytesPerStep = Number.POSITIVE_INFINITY) => {
+      const fitting = Math.ceil((Float32Array.BYTES_PER_ELEMENT * size) / linkBytesPerStep);
+      const measured = Math.max(1, Math.min(fitting, size, MAX_PARTITIONS));
+      return { localSteps: 1, partitions: exchange.control === 'auto' ? measured : exchange.partitions, density: 1 };
+    },
   encode: allEntries,
 };
 

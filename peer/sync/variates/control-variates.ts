@@ -178,7 +178,7 @@ export class ControlVariates {
 
   #affordableRanks(): number[] | null {
     const { engine, isCommon } = this.#components;
-    const { sustainedBytesPerSecond, copies, stepMs } = engine.planner;
+    const { sustainedBytesPerSecond, copies, stepMs, ceiling } = engine.planner;
     const perReceiver = (sustainedBytesPerSecond * Math.min(1, copies / this.#routes.receivers.length)) / 1000;
     // Skip long vectors, because a low-rank approximation cannot compress them. Skip embeddings too, because a
     // correction would move their unused rows.
@@ -190,7 +190,10 @@ export class ControlVariates {
     const share = Math.min(1, MAX_DIRECT_PEERS / this.#routes.receivers.length);
     for (let rank = Math.max(MIN_RANK, Math.floor(share * MAX_RANK)); rank >= MIN_RANK; rank--) {
       const ranks = ranksUpTo(rank, this.#sides).map((each, tensor) => (isWanted[tensor] ? each : 0));
-      if (announcementBytes(ranks, this.#sides) <= LINK_SHARE * perReceiver * stepMs * INTERVAL_STEPS) return ranks;
+      // The ceiling of a pruned peer lowers the rank, but never turns the correction off.
+      const bytesPerStep =
+        rank === MIN_RANK ? perReceiver * stepMs : Math.min(perReceiver * stepMs, ceiling.bytesPerStep);
+      if (announcementBytes(ranks, this.#sides) <= LINK_SHARE * bytesPerStep * INTERVAL_STEPS) return ranks;
     }
     return null;
   }

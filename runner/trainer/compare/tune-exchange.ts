@@ -1,6 +1,7 @@
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { requireTarget } from '../../../scenarios/task.ts';
 import type { Goal } from '../../../src/config/metrics.ts';
+import { defaultExchange } from '../../../src/config/swarm-config.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { Progress } from '../../compare/progress.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
@@ -46,7 +47,7 @@ export async function tuneExchange(
   const contestant = strategyContestant('partial');
   const manifest = await manifestFor(scenario, working);
   const target = { ...manifest.target, ...requireTarget(manifest) };
-  const { localSteps, partitions, density } = scenario.exchange;
+  const { localSteps, partitions = defaultExchange.partitions, density } = scenario.exchange;
   const search = { metric: target.metric, trials, seed: scenario.seed };
   const made = await exchangeTrials({ localSteps, partitions, density }, search, (setting) => {
     const cell = { ...scenario, control: null, exchange: { ...scenario.exchange, ...setting } };

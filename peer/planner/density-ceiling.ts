@@ -1,0 +1,29 @@
+import { ROUND_OVERHEAD_BYTES, type RoundPlan } from './round-plan.ts';
+import { planStream } from './stream-plan.ts';
+import type { StreamConditions } from './time-to-result.ts';
+
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+/** Limits a pruned peer to its density times the bytes per step that a dense peer would send on an unlimited link. */
+export class DensityCeiling {
+  /** The density of the weights that the peer is training. It is 1 before pruning and in dense phases. */
+  density = 1;
+  /** The most bytes per step and receiver, as of the last `update`. */
+  bytesPerStep = UNLIMITED;
+  #densePlan: RoundPlan | null = null;
+
+  update(conditions: StreamConditions): void {
+    // Tables are not pruned, so the density says nothing about a change that is mostly in them.
+    const applies = this.density < 1 && conditions.receivers > 0 && !conditions.trainsTables;
+    this.bytesPerStep = applies ? this.density * this.#denseBytesPerStep(conditions) : UNLIMITED;
+  }
+
+  #denseBytesPerStep(conditions: StreamConditions): number {
+    const link = { latencyMs: conditions.link.latencyMs, bytesPerMs: UNLIMITED, maxRoundBytes: UNLIMITED };
+    // Non-IID shards get longer passes, but their control variates take the bytes that this saves.
+    const dense = { ...conditions, link, measuredBytesPerMs: UNLIMITED, budget: null, isSkewed: false };
+    this.#densePlan = planStream(dense, this.#densePlan);
+    const { rate, steps } = this.#densePlan;
+    return ((rate * conditions.parameters) / 8 + ROUND_OVERHEAD_BYTES) / steps;
+  }
+}
