@@ -125,7 +125,9 @@ export class Members {
     if (!this.#members.has(name) && this.#members.size >= MAX_MEMBERS) return false;
     const member = this.#members.get(name) ?? this.#add(name);
     member.met = true;
-    this.#revive(member);
+    // In gossip, a handshake can end after the peer has announced its departure, and no closed connection would undo a
+    // revival. A peer that has restarted is revived by its next status.
+    if (!this.#byGossip || member.status?.state !== 'left') this.#revive(member);
     const status = this.#unmetPeers.take(name);
     if (status !== undefined) this.onStatus(name, status);
     this.changes.notify();

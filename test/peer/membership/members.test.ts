@@ -206,6 +206,15 @@ describe('in the gossip topology', () => {
     members = new Members(clock, ({ name }, change) => changes.push(`${name} ${change}`), true);
   });
 
+  test('a late handshake does not revive a peer that has left, but the status of its next process does', () => {
+    members.onStatus('a', statusOf('a'));
+    members.onStatus('a', statusOf('a', { state: 'left' }));
+    members.admit('a');
+    expect(members.isLive('a')).toBe(false);
+    members.onStatus('a', statusOf('a', { origin: `${statusOf('a').origin}2` }));
+    expect(changes).toEqual(['a joined', 'a left', 'a back']);
+  });
+
   test('a status message makes a peer a member, live until it falls silent', () => {
     members.onStatus('a', statusOf('a'));
     expect([members.isLive('a'), members.contributing()]).toEqual([true, 2]);
