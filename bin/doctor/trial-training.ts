@@ -1,4 +1,4 @@
-import type { LearnerSetup } from '../../peer/learner/learner.ts';
+import type { LearnerSetup, LocalRound } from '../../peer/learner/learner.ts';
 import { LearnerRunner, type StepsResult } from '../../peer/learner/learner-runner.ts';
 import type { WeightChanges } from '../../peer/learner/weight-store.ts';
 import type { LowRankFactors } from '../../protocols/variates/messages.ts';
@@ -27,6 +27,7 @@ export interface TrialInit {
   readonly backend: BackendName;
   readonly topology: unknown;
   readonly training: ScenarioDefinition['training'];
+  readonly compression?: ScenarioDefinition['compression'];
 }
 
 /** Trains a model on noise as a peer of the default exchange does, with a sync of made-up updates around every step. */
@@ -37,7 +38,7 @@ export class TrialTraining {
   #steps = 0;
 
   /** Throws BACKEND_UNAVAILABLE. */
-  static async create({ backend, topology, training }: TrialInit): Promise<TrialTraining> {
+  static async create({ backend, topology, training, compression }: TrialInit): Promise<TrialTraining> {
     const spec = modelSpecOf(topology);
     const dataset = noiseFor(spec);
     const scenario = resolveScenario({
@@ -45,6 +46,7 @@ export class TrialTraining {
       peers: 1,
       data: { kind: 'digits' },
       training,
+      compression,
       limits: { samples: 100_000 },
     });
     const manifest = { ...(await manifestOf(scenario, '.')), model: { name: 'trial', topology: spec.topology } };
@@ -74,7 +76,10 @@ export class TrialTraining {
     this.#changes = { replaced: { offset: 0, values: this.start.slice() }, added: [] };
   }
 
-  async step(correction: LowRankFactors | null = null): Promise<StepsResult> {
+  async step(
+    correction: LowRankFactors | null = null,
+    stage: Pick<LocalRound, 'phase' | 'compressionProgress'> = {},
+  ): Promise<StepsResult> {
     const partitionOf = (step: number) => partitionRange(step % PARTITIONS, PARTITIONS, this.start.length);
     const synced = partitionOf(this.#steps++);
     const round = {
@@ -82,6 +87,7 @@ export class TrialTraining {
       scale: { weight: 1, peers: 2 },
       swarmSamples: 10_000 + this.#steps,
       phase: { isMixed: false, isDense: false },
+      ...stage,
     };
     const result = await this.runner.train({ ...this.#changes, ...round, shared: null, correction, synced });
     const { low, high } = partitionOf(this.#steps + PARTITIONS / 2);

@@ -69,7 +69,10 @@ export function seededRandom(seed: number | bigint | string): Random {
   return new SeededRandom(`murmuration/${seed}`);
 }
 
-/** Hashes two integers to 32 pseudorandom bits with MurmurHash3's finalizer. Cheaper than forking a generator. */
+/**
+ * Hashes two integers to 32 pseudorandom bits with MurmurHash3's finalizer. Cheaper than forking a generator. The
+ * `DropoutMask` kernels of the GPU backends compute the same bits.
+ */
 export function mixedBits(seed: number, index: number): number {
   let bits = Math.imul(seed ^ Math.imul(index + 1, 0x9e3779b1), 0x85ebca6b);
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);

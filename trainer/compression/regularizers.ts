@@ -1,3 +1,4 @@
+import type * as tfjs from '@tensorflow/tfjs-core';
 import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { nativeLoop } from '../compute/native-loop.ts';
@@ -11,7 +12,12 @@ export interface Regularizer {
    * @param weights the weights at which the gradient was computed; pruned weights are zero and are not penalized
    */
   addGradient(gradient: Float32Array, weights: Float32Array, kernel: TensorSlot, factor: number): void;
+  /** Returns the same gradient for a weight tensor on a device. */
+  gradientOn(core: typeof tfjs, weights: tfjs.Tensor, factor: number): tfjs.Tensor;
 }
+
+/** A lower bound on a squared norm, to avoid division by zero. */
+const MIN_SQUARES = 1e-30;
 
 /** The L1 penalty, which pulls all weights toward zero equally. */
 const l1: Regularizer = {
@@ -19,6 +25,7 @@ const l1: Regularizer = {
   addGradient(gradient, weights, { offset, size }, factor) {
     addSigns(gradient.subarray(offset, offset + size), weights.subarray(offset, offset + size), factor);
   },
+  gradientOn: ({ mul, sign }, weights, factor) => mul(sign(weights), factor),
 };
 
 const addSigns = nativeLoop('addSigns', (into: Float32Array, weights: Float32Array, factor: number): void => {
@@ -44,6 +51,10 @@ const hoyerSquare: Regularizer = {
       gradient[i]! += factor * (Math.sign(weight) - (weight * sum) / squares);
     }
   },
+  gradientOn({ abs, div, maximum, mul, sign, square, sub, sum }, weights, factor) {
+    const ratio = div(sum(abs(weights)), maximum(sum(square(weights)), MIN_SQUARES));
+    return mul(sub(sign(weights), mul(weights, ratio)), factor);
+  },
 };
 
 /**
@@ -60,6 +71,11 @@ const groupLasso: Regularizer = {
     // Scale by the square root of the group size, so that a filter of equal weights gets the same gradient as with L1.
     const pulls = squares.map((sum) => (sum === 0 ? 0 : factor * Math.sqrt(size / columns / sum)));
     addScaledColumns(gradient.subarray(offset, offset + size), kernel, pulls);
+  },
+  gradientOn({ maximum, mul, reshape, rsqrt, square, sum }, weights, factor) {
+    const matrix = reshape(weights, [-1, weights.shape.at(-1)!]);
+    const pulls = mul(rsqrt(maximum(sum(square(matrix), 0), MIN_SQUARES)), factor * Math.sqrt(matrix.shape[0]!));
+    return reshape(mul(matrix, pulls), weights.shape);
   },
 };
 

@@ -51,6 +51,9 @@ export type Differentiate = (variables: readonly Tensor[], batch: Minibatch) => 
 export const backendNames = ['tensorflow-gpu', 'webgpu', 'native', 'tensorflow', 'wasm', 'cpu'] as const;
 export type BackendName = (typeof backendNames)[number];
 
+/** The default backend of a simulation. Single-threaded WebAssembly gives the same bits on every machine. */
+export const REPRODUCIBLE_BACKEND: BackendName = 'wasm';
+
 /** Returns whether a backend keeps its tensors in GPU memory. */
 export function isGpu(name: BackendName): boolean {
   return name === 'tensorflow-gpu' || name === 'webgpu';

@@ -20,15 +20,23 @@ export const nativeBuilds = {
 } as const satisfies Record<string, NativeBuild>;
 export type NativeBackend = keyof typeof nativeBuilds;
 
-/** Returns a build's entry files, first from npm and then from the user's `folder`. Empty if it is not installed. */
+/**
+ * Returns a build's entry files, first from the user's `folder` and then from npm, whose GPU build needs CUDA 11. Empty if
+ * it is not installed.
+ */
 export function locateBuild(name: NativeBackend, folder: string | null): string[] {
   const { packageName, folder: own } = nativeBuilds[name];
-  const places = [import.meta.url, ...(folder === null ? [] : [join(folder, own, 'package.json')])];
-  return places.flatMap((place) => resolvePackage(packageName, place) ?? []);
+  return locatePackage(packageName, folder && join(folder, own));
+}
+
+/** Returns a package's entry files: first the one that `murmur setup` has installed in `folder`, then that from npm. */
+export function locatePackage(packageName: string, folder: string | null): string[] {
+  const places = [...(folder === null ? [] : [join(folder, 'package.json')]), import.meta.url];
+  return [...new Set(places.flatMap((place) => resolvePackage(packageName, place) ?? []))];
 }
 
 /** Returns a package's entry file as resolved from the module at `from`, or null if it is not installed. */
-export function resolvePackage(packageName: string, from: string): string | null {
+function resolvePackage(packageName: string, from: string): string | null {
   try {
     return createRequire(from).resolve(packageName);
   } catch {

@@ -1,4 +1,6 @@
+import { existsSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { sep } from 'node:path';
 import util from 'node:util';
 import { findBackend } from '@tensorflow/tfjs-core';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -7,9 +9,11 @@ import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
 /** The build that this process has loaded. Two copies of the library cannot coexist in one process. */
 let loaded: NativeBackend | null = null;
+/** The entry file of that build. */
+let loadedFile = '';
 
 /**
- * Loads native TensorFlow from npm or from the user's `folder`, and registers it as `NATIVE_ENGINE`. The GPU build also
+ * Loads native TensorFlow from the user's `folder` or else from npm, and registers it as `NATIVE_ENGINE`. The GPU build also
  * serves as the `tensorflow` backend if it is the only one installed and finds no GPU.
  *
  * @throws BACKEND_UNAVAILABLE
@@ -22,17 +26,26 @@ export function loadNativeTensorFlow(name: NativeBackend, folder: string | null)
     const hint = `use --backend tensorflow-gpu, or run: ${nativeBuilds[name].setup}`;
     throw unavailable(name, 'the GPU build of TensorFlow is loaded and is using the GPU', hint);
   }
-  if (loaded === name) throw new NoGpu();
+  if (loaded === name) throw new NoGpu(folder !== null && isInside(folder, loadedFile) ? null : loadedFile);
   throw unavailable(name, `this process has already loaded ${loaded}`, 'use only one TensorFlow backend per process');
 }
 
 /** Thrown if the GPU build loads but finds no GPU. */
 export class NoGpu extends MurmurError {
-  constructor() {
-    const problem = 'TensorFlow found no usable GPU';
-    const hint = 'check that nvidia-smi lists a GPU with a recent driver, or use --backend tensorflow';
+  /** @param npmCopy The entry file of the loaded build, unless `murmur setup` has installed it. */
+  constructor(npmCopy: string | null) {
+    const problem = `TensorFlow found no usable GPU${npmCopy === null ? '' : `; it was loaded from ${npmCopy}`}`;
+    const hint =
+      npmCopy === null
+        ? 'check that nvidia-smi lists a GPU with a recent driver, or use --backend tensorflow'
+        : `the build from npm needs CUDA 11; run: ${nativeBuilds['tensorflow-gpu'].setup}`;
     super({ code: 'BACKEND_UNAVAILABLE', backend: 'tensorflow-gpu', problem, hint });
   }
+}
+
+function isInside(folder: string, file: string): boolean {
+  // Node resolves symbolic links in the paths of modules.
+  return existsSync(folder) && file.startsWith(realpathSync(folder) + sep);
 }
 
 function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
@@ -55,6 +68,7 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
     try {
       createRequire(import.meta.url)(path);
       installTensorFlowKernels();
+      loadedFile = path;
       return null;
     } catch (error) {
       const [cause] = String(error instanceof Error ? error.message : error).split('\n');

@@ -23,7 +23,7 @@ export interface StoredTensor {
 
 export interface NodeBackend {
   binding: Readonly<
-    Record<`TF_${'FLOAT' | 'INT32' | `ATTR_${'TYPE' | 'FLOAT' | 'BOOL' | 'STRING' | 'SHAPE'}`}`, number>
+    Record<`TF_${'FLOAT' | 'INT32' | 'INT64' | `ATTR_${'TYPE' | 'FLOAT' | 'BOOL' | 'STRING' | 'SHAPE'}`}`, number>
   > & {
     createTensor(shape: readonly number[], type: number, values: Float32Array | Int32Array): number;
     deleteTensor(id: number): void;

@@ -1,6 +1,7 @@
 /** The kernels of `fused` for TensorFlow. Each has a fallback of basic operations for the other backends. */
 
 import type { Tensor } from '@tensorflow/tfjs-core';
+import { DROPOUT_MASK, type MaskSettings } from '../models/layers/dropout.ts';
 import type { Handle } from './tensorflow-binding.ts';
 import { type Kernel, kernel, type Operators } from './tensorflow-operators.ts';
 
@@ -24,6 +25,20 @@ function polynomial(tf: Operators, x: Tensor, linear: number, cubic: number): Ha
     x,
     cubic === 0 ? linear : tf.op('AddV2', [tf.op('Mul', [tf.op('Square', [x]), cubic]), linear]),
   ]);
+}
+
+/** Computes `mixedBits` for the indices below `size`. It uses int64, because TensorFlow runs int32 arithmetic on the host. */
+function mixedBits(tf: Operators, seed: number, size: number): Handle {
+  // A signed factor keeps the product within 63 bits.
+  const times = (bits: Handle, factor: number) =>
+    tf.op('BitwiseAnd', [tf.op('Mul', [bits, tf.int64(factor | 0)]), tf.int64(0xffff_ffff)]);
+  const xorShift = (bits: Handle, shift: number) => {
+    const shifted = tf.op('RightShift', [tf.hold(bits), tf.int64(shift)]);
+    return tf.op('BitwiseXor', [tf.release(bits), shifted]);
+  };
+  const indices = tf.op('Range', [tf.int64(1), tf.int64(size + 1), tf.int64(1)]);
+  const seeded = tf.op('BitwiseXor', [times(indices, 0x9e3779b1), tf.int64(seed >>> 0)]);
+  return xorShift(times(xorShift(times(seeded, 0x85ebca6b), 13), 0xc2b2ae35), 16);
 }
 
 export const tensorFlowKernels: Readonly<Record<string, Kernel>> = {
@@ -89,6 +104,11 @@ export const tensorFlowKernels: Readonly<Record<string, Kernel>> = {
     tf.op('Mul', [saved0, tf.reshape(dy, [-1, 1])]),
     tf.op('ZerosLike', [targets]),
   ]),
+
+  [DROPOUT_MASK]: kernel<never, MaskSettings>((tf, _, { size, seed, threshold, scale }) => {
+    const isKept = tf.op('GreaterEqual', [mixedBits(tf, seed, size), tf.int64(threshold)]);
+    return tf.op('Mul', [tf.op('Cast', [isKept], { DstT: 'float32' }), scale]);
+  }),
 
   HalfSquaredNorm: kernel<'x'>((tf, { x }) => tf.op('L2Loss', [x])),
 

@@ -70,13 +70,24 @@ export class TensorHandles {
     const isFloat = values instanceof Float32Array;
     const key = isFloat ? new Int32Array(values.buffer, values.byteOffset, 1)[0]! : `${shape}:${values}`;
     const type = isFloat ? binding.TF_FLOAT : binding.TF_INT32;
-    const id = this.#constants.get(key) ?? binding.createTensor(shape, type, values.slice());
+    return this.#cached(key, () => binding.createTensor(shape, type, values.slice()));
+  }
+
+  /** Like `constant`, for an int64 scalar. */
+  int64(value: number): number {
+    const { binding } = this.#backend;
+    const words = () => new Int32Array(BigInt64Array.of(BigInt(value)).buffer);
+    return this.#cached(`int64:${value}`, () => binding.createTensor([], binding.TF_INT64, words()));
+  }
+
+  #cached(key: string | number, create: () => number): number {
+    const id = this.#constants.get(key) ?? create();
     this.#constants.delete(key);
     this.#constants.set(key, id);
     if (this.#constants.size > MAX_CONSTANTS) {
       const [oldest, unused] = this.#constants.entries().next().value!;
       this.#constants.delete(oldest);
-      binding.deleteTensor(unused);
+      this.#backend.binding.deleteTensor(unused);
     }
     return id;
   }

@@ -72,9 +72,20 @@ export class Operators {
     };
   }
 
+  /** Returns an int64 scalar. */
+  int64(value: number): Handle {
+    return { id: this.#handles.int64(value), shape: [] };
+  }
+
   /** Keeps a result until the kernel ends. */
   hold(result: Handle): Handle {
     this.#live.set(result, true);
+    return result;
+  }
+
+  /** Undoes `hold`. */
+  release(result: Handle): Handle {
+    this.#live.set(result, false);
     return result;
   }
 

@@ -13,7 +13,8 @@ export class DeviceModelSteps extends LocalSteps {
   }
 
   override async run({ localSteps, rate, minFactor, l1, clipNorm }: LocalStepsInit): Promise<number> {
-    const { minibatches, local, limit } = this.#parts;
+    const { minibatches, local, limit, compressor } = this.#parts;
+    await this.#model.setCompression(compressor.stepCompression());
     let total = 0;
     for (let step = 0; step < localSteps; step++) {
       const { loss, squares } = await this.#model.backward(minibatches.next(), l1);

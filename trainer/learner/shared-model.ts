@@ -6,6 +6,7 @@ import {
   trainableLayout,
   usesBatchStatistics,
 } from '../../src/config/variable-layout.ts';
+import type { Regularizer } from '../compression/regularizers.ts';
 import type { Compute, LayerInputs } from '../compute/compute.ts';
 import { DeviceModel } from '../compute/device/device-model.ts';
 import type { Minibatch } from '../data/dataset.ts';
@@ -88,13 +89,14 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
   }
 
   /** Returns this model with its state on the device. The backend and the optimizer must support that. */
-  deviceModel({ training }: Pick<Manifest, 'training'>, { state }: Optimizer): DeviceModel {
+  deviceModel({ training }: Pick<Manifest, 'training'>, { state }: Optimizer, regularizer: Regularizer): DeviceModel {
     const { backend, layout, differentiate } = this.#compute;
     return new DeviceModel({
       compute: { backend, layout, differentiate: differentiate! },
       parameters: this.#all,
       layout: this.layout,
       createOptimizer: (part) => optimizerOf(training).onDevice!(part, training),
+      regularizer,
       stateLengths: state.map(({ length }) => length),
     });
   }

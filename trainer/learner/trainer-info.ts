@@ -7,6 +7,7 @@ import { maxMicroBatchSize } from '../machine/memory-needs.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { countsBySize } from './peer-shard.ts';
+import { hostCopyWarnings } from './weight-placement.ts';
 
 /** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
 const MAX_BATCH_NORM_SKEW = 0.25;
@@ -41,6 +42,7 @@ export function describeTrainer(
       ...messages.map((message) => ({ code: 'DATA_VALUES', message })),
       ...(isMisled ? [BATCH_NORM_WARNING] : []),
       ...splitWarnings(compute, manifest),
+      ...hostCopyWarnings({ compute }, manifest, shard),
     ],
   };
 }

@@ -3,24 +3,21 @@ import type { LocalWeights } from '../../peer/learner/local-weights.ts';
 import type { LossProbe } from '../../peer/replica/guards/loss-probe.ts';
 import type { LearnerInfo } from '../../peer/replica/replica-client.ts';
 import type { StepScaling } from '../../peer/replica/step-scaling.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
-import { isPlanned } from '../../peer/strategies/strategy.ts';
 import type { ReplicaSize } from '../../peer/sync/replica-schedule.ts';
 import { REFRESHES } from '../../src/compression/schedule.ts';
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { budgetOf, compresses } from '../compression/model/budget.ts';
+import { budgetOf, compresses, regularizerFor } from '../compression/model/budget.ts';
 import { createCompressor } from '../compression/model/create-compressor.ts';
 import type { ModelCompressor } from '../compression/model/model-compressor.ts';
-import { type Compute, hasDeviceMemory, isGpu } from '../compute/compute.ts';
+import type { Compute } from '../compute/compute.ts';
 import type { DeviceModel } from '../compute/device/device-model.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { calibrationSamples, type EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
-import { modelSpecOf } from '../models/model-spec.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
 import { DeviceModelSteps } from './device-model-steps.ts';
@@ -36,9 +33,7 @@ import { SharedModel } from './shared-model.ts';
 import { startValues } from './start-values.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
 import { describeTrainer } from './trainer-info.ts';
-
-/** On a CPU, a step with fewer multiply-adds spends more on calls to TensorFlow's optimizer than it would on copies. */
-const MIN_DEVICE_WORK = 2 ** 23;
+import { keepsWeightsOnDevice } from './weight-placement.ts';
 
 /** What the trainers of one thread share. */
 export interface TrainerResources {
@@ -67,21 +62,6 @@ export function trainerSetupOf(components: TrainerResources, manifest: Manifest)
     createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
     hasWeightStore: (shard) => keepsWeightsOnDevice(components, manifest, shard),
   };
-}
-
-/** Pruners, quantizers, their regularizers and the momentum masking of pinned plans work in host memory. */
-function keepsWeightsOnDevice({ compute, isOnDevice }: TrainerResources, manifest: Manifest, shard: number): boolean {
-  const { exchange, training } = manifest;
-  const budget = budgetOf(manifest, shard);
-  const isPlain = !(budget?.student !== undefined && training.l1 > 0) && !compresses(budget);
-  const work = modelSpecOf(manifest.model.topology).multiplyAdds * training.batchSize;
-  const isSupported = compute.differentiate !== undefined && optimizerOf(training).onDevice !== undefined;
-  return (
-    (isOnDevice || isGpu(compute.backend) || (hasDeviceMemory(compute.backend) && work >= MIN_DEVICE_WORK)) &&
-    isPlanned(strategyOf(exchange), exchange) &&
-    isPlain &&
-    isSupported
-  );
 }
 
 interface TrainerParts extends TrainerResources {
@@ -130,7 +110,7 @@ class Trainer implements Learner {
     this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
     this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
     this.weightStore = keepsWeightsOnDevice(parts, manifest, shard)
-      ? model.deviceModel(manifest, optimizer)
+      ? model.deviceModel(manifest, optimizer, regularizerFor(budget))
       : undefined;
     this.#manifest = manifest;
     this.#model = model;
@@ -194,7 +174,7 @@ class Trainer implements Learner {
     const isDense = scope !== 'final' && this.#manifest.target.value !== null && this.#compressor.isPending;
     const isCompressed = isDense ? false : this.#export.finish(scope === 'final');
     // Finishing may have pruned more weights.
-    this.#clearPruned(this.#compressor.trainableMask());
+    await this.#clearPruned(this.#compressor.trainableMask());
     this.#export.restore(this.#scratch, isDense);
     const { scores, whole } = await this.#evaluator[scope](this.#scratch);
     const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
@@ -225,17 +205,20 @@ class Trainer implements Learner {
 
   async #localAccuracy(): Promise<number | null> {
     if (this.weightStore === undefined) this.#steps.writeWeights(this.#scratch);
-    else if (this.weightStore.hasWeights) await this.weightStore.readWeights(this.#scratch);
+    else if (this.weightStore.hasWeights) {
+      const weights = await this.weightStore.readWeights(this.#scratch);
+      if (this.replicaSize !== undefined) this.#compressor.compress(weights.slice(), this.#scratch);
+    }
     return (await this.#model.evaluate(this.#scratch, this.#samples.whole)).accuracy ?? null;
   }
 
   /** Recomputes pruning masks and codebooks when they are due. */
   async #updateMasks(swarmSamples: number): Promise<void> {
     this.#progress = Math.max(this.#progress, this.#schedule.progress(swarmSamples));
-    this.#clearPruned(await this.#export.updateMasks(this.#progress));
+    await this.#clearPruned(await this.#export.updateMasks(this.#progress));
   }
 
-  #clearPruned(mask: Uint8Array | null): void {
-    if (mask !== null) this.#optimizer.clearPruned(mask);
+  async #clearPruned(mask: Uint8Array | null): Promise<void> {
+    if (mask !== null) await (this.weightStore ?? this.#optimizer).clearPruned(mask);
   }
 }

@@ -1,10 +1,11 @@
 /** @module-tag slow */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { selectBackend } from '../../../trainer/compute/backend-selection.ts';
+import { locatePackage } from '../../../trainer/compute/native-builds.ts';
 import { runProbe } from '../../../trainer/compute/probe-process.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
 import { probeBackend } from '../../../trainer/machine/tensorflow-home.ts';
@@ -46,6 +47,14 @@ const probe = (code: string, timeoutMs?: number) =>
   probeBackend({ backend: 'tensorflow-gpu', topology, tensorflowFolder: installStandIn(code) }, timeoutMs);
 const invalidPtx = library({
   multiply: String.raw`throw new Error('Invalid TF_Status: 13\nMessage: CUDA_ERROR_INVALID_PTX');`,
+});
+
+it('prefers the installation of murmur setup to a copy from npm', () => {
+  const folder = mkdtempSync(join(root, 'folder-'));
+  const installed = join(realpathSync(folder), 'node_modules/zod/index.js');
+  mkdirSync(dirname(installed), { recursive: true });
+  writeFileSync(installed, '');
+  expect(locatePackage('zod', folder)).toEqual([installed, createRequire(import.meta.url).resolve('zod')]);
 });
 
 describe('the trial of a GPU backend', () => {

@@ -2,6 +2,8 @@ import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
 import type { Manifest } from '../../manifest.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import { damagePruner } from '../pruners/gradients.ts';
+import { prunerOf } from '../pruners/pruners.ts';
+import { type Regularizer, regularizerOf } from '../regularizers.ts';
 import { fileGoal } from './file-goal.ts';
 import type { CompressionBudget } from './model-compressor.ts';
 
@@ -37,6 +39,21 @@ export function budgetOf({ compression, model }: Compressed, shard: number): Com
   const budget = { ...small, ...aim };
   const steps = forShard(distillation);
   return steps && compresses(budget) ? { ...whole, student: { budget, steps } } : budget;
+}
+
+/** Returns the sparsity penalty of a peer's training. A teacher is trained with that of its student. */
+export function regularizerFor(budget: CompressionBudget | null): Regularizer {
+  return regularizerOf((budget?.student?.budget ?? budget)?.regularizer);
+}
+
+/** Names the pruner or the quantizer that needs all weights or gradients in host memory in every step. Null if neither does. */
+export function hostOnlyMethod(budget: CompressionBudget | null): string | null {
+  if (!compresses(budget)) return null;
+  const [pruner, quantizer] = [prunerOf(budget.pruner), quantizerOf(budget.quantizer)];
+  if (pruner.readsGradients && (budget.density < 1 || budget.bytes !== undefined)) return `the pruner ${pruner.name}`;
+  const needsWeights = quantizer.createLearned !== undefined || quantizer.sharesWindows === true;
+  const isOnHost = quantizer.round !== undefined || (needsWeights && budget.levels !== null);
+  return isOnHost ? `the quantizer ${quantizer.name}` : null;
 }
 
 /** Returns whether the budget prunes or quantizes the model during training. */

@@ -50,6 +50,11 @@ export class Codebooks {
     }
   }
 
+  /** The codebook of each tensor. A refresh replaces the list. */
+  get values(): readonly Float32Array[] {
+    return this.#values;
+  }
+
   get isEmpty(): boolean {
     return this.#values.length === 0;
   }

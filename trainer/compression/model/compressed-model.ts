@@ -16,6 +16,7 @@ import {
 } from '../../../src/compression/schedule.ts';
 import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
 import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
+import type { StepCompression } from '../../compute/device/device-compression.ts';
 import { nativeLoop } from '../../compute/native-loop.ts';
 import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
@@ -66,7 +67,8 @@ export class CompressedModel implements ModelCompressor {
   /** Null if codebook quantization is disabled. */
   readonly #codebooks: Codebooks | null;
   readonly #regularizer: Regularizer;
-  readonly #mask: Uint8Array;
+  /** Replaced by each pruning, so that a device can upload only the difference. */
+  #mask: Uint8Array;
   /** For each tensor, the flat-vector indices of its unpruned weights. */
   #kept: readonly Uint32Array[];
   /** The uncompressed weights from the most recent `compress` call. */
@@ -134,7 +136,7 @@ export class CompressedModel implements ModelCompressor {
   }
 
   learn(weights: Float32Array, gradient: Float32Array): void {
-    this.#scorer?.learn(weights, gradient);
+    this.#scorer?.learn?.(weights, gradient);
     if (this.#localWeights !== null) this.#codebooks?.learn(this.#localWeights, gradient, this.#kept);
   }
 
@@ -195,6 +197,15 @@ export class CompressedModel implements ModelCompressor {
     into.fill(0);
     if (codebooks !== null) codebooks.write(parameters, this.#kept, into);
     else for (const kept of this.#kept) copyAt(into, parameters, kept);
+  }
+
+  stepCompression(): StepCompression {
+    const isQuantized = !this.#phase.isDense && this.#codebooks?.isEmpty === false;
+    return {
+      mask: this.kept() && this.#mask,
+      codebooks: isQuantized ? this.#codebooks!.values : null,
+      freezesPruned: this.trainable() !== null,
+    };
   }
 
   kept(): UnprunedIndices {
@@ -274,6 +285,7 @@ export class CompressedModel implements ModelCompressor {
     const scores = this.#scoresOf(shared);
     const values = kernels.map(({ offset, size }) => scores.subarray(offset, offset + size));
     const thresholds = this.#pruner.thresholds(values, density);
+    this.#mask = this.#mask.slice();
     for (const [k, { offset, size }] of kernels.entries()) {
       // The first pruning uses no hysteresis, so a peer that joins late or restarts gets a mask like the others'.
       const pruneCutoff = (this.#isPruned ? pruneBelow : 1) * thresholds[k]!;

@@ -1,6 +1,6 @@
 import type { Layout } from '../../../src/config/variable-layout.ts';
-import { penalize, regularizerOf } from '../regularizers.ts';
-import { compresses } from './budget.ts';
+import { penalize } from '../regularizers.ts';
+import { compresses, regularizerFor } from './budget.ts';
 import { CompressedModel } from './compressed-model.ts';
 import type { FileSizer } from './file-size.ts';
 import type { CompressionBudget, ModelCompressor } from './model-compressor.ts';
@@ -15,7 +15,7 @@ export function createCompressor(
 }
 
 function identityCompressor(layout: Layout, budget: CompressionBudget | null): ModelCompressor {
-  const regularizer = regularizerOf(budget?.student?.budget.regularizer);
+  const regularizer = regularizerFor(budget);
   return {
     coder: budget?.coder,
     loss: budget?.loss,
@@ -31,6 +31,7 @@ function identityCompressor(layout: Layout, budget: CompressionBudget | null): M
     trim: () => {},
     isFinished: () => true,
     compress: (parameters, into) => into.set(parameters),
+    stepCompression: () => ({ mask: null, codebooks: null, freezesPruned: false }),
     kept: () => null,
     trainable: () => null,
     trainableMask: () => null,

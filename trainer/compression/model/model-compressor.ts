@@ -1,6 +1,7 @@
 import type { ReplicaPhase, ReplicaSize } from '../../../peer/sync/replica-schedule.ts';
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
+import type { StepCompression } from '../../compute/device/device-compression.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';
 
 /** The settings that control how a peer compresses its own model. */
@@ -66,6 +67,8 @@ export interface ModelCompressor {
   isFinished(shared: Float32Array): boolean;
   /** Writes the pruned and quantized weights to `into`. Pruned entries of `parameters` are not read. */
   compress(parameters: Float32Array, into: Float32Array): void;
+  /** Describes `compress` and `trainable` for steps on a device. See `hostOnlyMethod` for the methods that it omits. */
+  stepCompression(): StepCompression;
   /** Returns the indices of the unpruned weights. */
   kept(): UnprunedIndices;
   /**

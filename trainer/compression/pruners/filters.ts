@@ -51,7 +51,6 @@ type FilterScores = (
 export function filterScorer(layout: Layout, scoresOf: FilterScores): ImportanceScorer {
   const kernels = kernelsOf(layout);
   return {
-    learn: () => {},
     writeScores(parameters, into) {
       for (const kernel of kernels) {
         const columns = kernel.shape.at(-1)!;

@@ -13,6 +13,7 @@ const WINDOW = 1_000;
 export const damagePruner: Pruner = {
   name: 'optimal-brain-damage',
   thresholds: globalPruner.thresholds,
+  readsGradients: true,
   createScorer({ size }) {
     // Starting at 1 makes this magnitude pruning until the first gradient arrives.
     const squares = new Float32Array(size).fill(1);
@@ -40,6 +41,7 @@ const followSquares = nativeLoop('followSquares', (means: Float32Array, values: 
 export const movementPruner: Pruner = {
   name: 'movement',
   thresholds: evenPruner.thresholds,
+  readsGradients: true,
   createScorer({ size, tensors }) {
     const movements = new Float32Array(size);
     let hasLearned = false;

@@ -19,6 +19,7 @@ const STEEPNESS = 10;
 export const thresholdPruner: Pruner = {
   name: 'learned-thresholds',
   thresholds: globalPruner.thresholds,
+  readsGradients: true,
   createScorer({ tensors }) {
     const kernels = tensors.filter(({ role }) => role === 'kernel').map((slot) => ({ ...slot, threshold: 0 }));
     const normalizer = new GradientNormalizer(kernels.length);
@@ -75,6 +76,7 @@ const MAX_LOG_VARIANCE = 0;
 export const variationalPruner: Pruner = {
   name: 'variational-dropout',
   thresholds: globalPruner.thresholds,
+  readsGradients: true,
   createScorer({ size, tensors }) {
     let minibatch = 0;
     const kernels = tensors.filter(({ role }) => role === 'kernel');

@@ -9,6 +9,8 @@ import type { LayerInputs } from '../../compute/compute.ts';
 export interface Pruner extends MagnitudePruner {
   /** Creates the importance scorer. If omitted, a weight's importance is its magnitude. */
   readonly createScorer?: (layout: Layout) => ImportanceScorer;
+  /** Whether the scorer has `learn`, and so needs every gradient in host memory. */
+  readonly readsGradients?: true;
   /** Describes what this pruner requires but the model lacks, or returns null. If omitted, all models are supported. */
   readonly unmetRequirement?: (layout: Layout) => string | null;
 }
@@ -21,7 +23,7 @@ export interface ImportanceScorer {
   /** Adds noise to the weights before the forward pass. */
   addNoise?(weights: Float32Array): void;
   /** Called with each local gradient and the weights it was computed at. */
-  learn(weights: Float32Array, gradient: Float32Array): void;
+  learn?(weights: Float32Array, gradient: Float32Array): void;
   /** Collects layer activations. It is called before `writeScores`. */
   observe?(parameters: Float32Array, layerInputs: GetLayerInputs): Promise<void>;
   /** Writes one score per parameter to `into`. A score's magnitude is the parameter's importance. */

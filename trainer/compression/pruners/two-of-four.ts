@@ -14,7 +14,6 @@ export const twoOfFourPruner: Pruner = {
   name: '2:4',
   thresholds: (tensors, density) => evenPruner.thresholds(tensors, density < 1 ? DENSITY_MARGIN * density : 1),
   createScorer: (layout) => ({
-    learn: () => {},
     writeScores(parameters, into) {
       for (const { offset, size, shape } of kernelsOf(layout)) {
         const scores = into.subarray(offset, offset + size);

@@ -56,6 +56,11 @@ export class DeviceVector {
     this.#parts[bucket] = core.keep(part);
   }
 
+  free(bucket: number): void {
+    this.#parts[bucket]?.dispose();
+    this.#parts[bucket] = undefined;
+  }
+
   /** Returns the pieces of a range. */
   slices(range: Range): Tensor[] {
     return this.#overlaps(range).map(({ bucket, from, to }) => core.slice(this.get(bucket), from, to - from));

@@ -5,12 +5,14 @@ import { relativeStep } from '../../../peer/replica/guards/step-size.ts';
 import { MEAN_RATE } from '../../../peer/sync/variates/gradient-corrector.ts';
 import { isTrainable, type Layout } from '../../../src/config/variable-layout.ts';
 import type { Range } from '../../../src/sum/delta.ts';
+import type { Regularizer } from '../../compression/regularizers.ts';
 import type { Minibatch } from '../../data/dataset.ts';
-import { constantOf, type DeviceOptimizer } from '../../optimizers/device-optimizers.ts';
+import type { DeviceOptimizer } from '../../optimizers/device-optimizers.ts';
 import { onBackend } from '../backends.ts';
 import type { Compute, Differentiate } from '../compute.ts';
 import { applyChanges } from './apply-changes.ts';
 import { type Bucket, bucketsOf, DeviceVector, MAX_TRANSFER } from './buckets.ts';
+import { DeviceCompression, type StepCompression } from './device-compression.ts';
 
 /** The size of a step is measured on about this many weights. */
 const SAMPLES = 256;
@@ -22,17 +24,20 @@ export interface DeviceModelInit {
   /** The layout of the trainable tensors, which all vectors on the device have. */
   readonly layout: Layout;
   readonly createOptimizer: (layout: Layout) => DeviceOptimizer;
+  readonly regularizer: Regularizer;
   /** The length of each vector of `Optimizer.state`. */
   readonly stateLengths: readonly number[];
 }
 
-/** A model's weights, gradient and optimizer state, which stay on a device under the default exchange. */
+/** A model's weights, gradient, optimizer state, mask and codebooks, which stay on a device under the default exchange. */
 export class DeviceModel implements WeightStore {
   readonly #init: DeviceModelInit;
   readonly #buckets: readonly Bucket[];
   readonly #optimizers: readonly DeviceOptimizer[];
-  readonly #penalized: readonly ReturnType<typeof constantOf>[];
+  readonly #compression: DeviceCompression;
   readonly #weights: DeviceVector;
+  /** The pruned and quantized weights of the current step. Without compression, they share the memory of `#weights`. */
+  readonly #compressed: DeviceVector;
   readonly #gradient: DeviceVector;
   /** A vector of another length, such as AdamW's step count, has one bucket, which all share. */
   readonly #state: readonly { readonly vector: DeviceVector; readonly isShared: boolean }[];
@@ -48,8 +53,9 @@ export class DeviceModel implements WeightStore {
     this.#init = init;
     this.#buckets = buckets;
     this.#optimizers = buckets.map(({ layout }) => init.createOptimizer(layout));
-    this.#penalized = buckets.map(({ layout }) => constantOf(layout, ({ role }) => Number(role === 'kernel')));
+    this.#compression = new DeviceCompression(buckets);
     this.#weights = new DeviceVector(buckets);
+    this.#compressed = new DeviceVector(buckets);
     this.#gradient = new DeviceVector(buckets);
     this.#meanGradient = new DeviceVector(buckets);
     this.#correction = new DeviceVector(buckets);
@@ -75,16 +81,30 @@ export class DeviceModel implements WeightStore {
     });
   }
 
-  /** Computes the gradient with its L1 penalty. Returns the loss and the gradient's squared norm. */
+  /** Sets how the following steps prune and quantize the weights. */
+  setCompression(compression: StepCompression): Promise<void> {
+    return this.#run(() => this.#compression.update(compression));
+  }
+
+  /** Computes the gradient with its sparsity penalty. Returns the loss and the gradient's squared norm. */
   async backward(batch: Minibatch, l1: number): Promise<{ loss: number; squares: number }> {
-    const { add, concat, mul, reshape, sign } = core;
+    const { add, clone, concat, reshape } = core;
+    const { compute, regularizer } = this.#init;
     const [loss, squares] = await this.#read(() => {
-      const [value, ...gradients] = this.#init.compute.differentiate(this.#variables(), batch);
-      for (const [bucket, { layout }] of this.#buckets.entries()) {
-        const plain = concat(gradients.splice(0, layout.tensors.length).map((each) => reshape(each, [-1])));
-        const penalty = () => mul(sign(this.#weights.get(bucket)), mul(this.#penalized[bucket]!(core), l1));
-        this.#gradient.set(bucket, l1 === 0 ? plain : core.tidy(() => add(plain, penalty())));
-      }
+      this.#forEachBucket((bucket) =>
+        this.#compressed.set(bucket, clone(this.#compression.compress(bucket, this.#weights.get(bucket)))),
+      );
+      const variables = this.#variables();
+      const [value, ...gradients] = compute.differentiate(variables, batch);
+      const weights = variables.filter((_, index) => isTrainable(compute.layout.tensors[index]!));
+      this.#forEachBucket((bucket) => {
+        const parts = this.#buckets[bucket]!.layout.tensors.map(({ role }) => {
+          const [gradient, variable] = [gradients.shift()!, weights.shift()!];
+          const isPenalized = l1 !== 0 && role === 'kernel';
+          return reshape(isPenalized ? add(gradient, regularizer.gradientOn(core, variable, l1)) : gradient, [-1]);
+        });
+        this.#gradient.set(bucket, concat(parts));
+      });
       return [value, this.#squaredNorm()];
     });
     return { loss: loss![0]!, squares: squares![0]! };
@@ -113,12 +133,18 @@ export class DeviceModel implements WeightStore {
     return this.#run(() => {
       const [clip, rate] = core.unstack(core.tensor1d([numbers.clip, numbers.rate])) as [Tensor, Tensor];
       this.#forEachBucket((bucket) => {
-        const state = this.#state.map(({ vector, isShared }) => vector.get(isShared ? 0 : bucket));
-        const [weights, gradient] = [this.#weights.get(bucket), this.#gradient.get(bucket)];
+        const trainable = (values: Tensor) => this.#trainable(bucket, values);
+        const stored = this.#state.map(({ vector, isShared }) => vector.get(isShared ? 0 : bucket));
+        const state = stored.map((values, k) => (this.#state[k]!.isShared ? values : trainable(values)));
+        const [weights, gradient] = [this.#compressed.get(bucket), trainable(this.#gradient.get(bucket))];
         const [step, ...next] = this.#optimizers[bucket]!.step(core, { gradient, clip, weights, rate, state });
-        this.#weights.set(bucket, core.sub(weights, step));
-        for (const [k, { vector, isShared }] of this.#state.entries())
-          if (!isShared || bucket === this.#buckets.length - 1) vector.set(isShared ? 0 : bucket, next[k]!);
+        this.#weights.set(bucket, core.sub(this.#weights.get(bucket), trainable(step)));
+        for (const [k, { vector, isShared }] of this.#state.entries()) {
+          // A frozen weight keeps its state for the next dense phase.
+          const values = state[k] === stored[k] ? next[k]! : core.add(next[k]!, core.sub(stored[k]!, state[k]!));
+          if (!isShared || bucket === this.#buckets.length - 1) vector.set(isShared ? 0 : bucket, values);
+        }
+        this.#compressed.free(bucket);
       });
       this.#gradient.clear();
     });
@@ -166,6 +192,16 @@ export class DeviceModel implements WeightStore {
     return this.#run(() => (correction === null ? this.#correction.clear() : this.#correction.upload(correction)));
   }
 
+  /** Clears the optimizer state of the weights whose `mask` is 0. */
+  clearPruned(mask: Uint8Array): Promise<void> {
+    return this.#run(() => {
+      this.#compression.uploadMask(mask);
+      for (const { vector, isShared } of this.#state)
+        if (!isShared)
+          this.#forEachBucket((bucket) => vector.set(bucket, this.#compression.prune(bucket, vector.get(bucket))));
+    });
+  }
+
   /** Clears the optimizer state and the mean gradient. */
   reset(): void {
     for (const { vector } of this.#state) vector.clear();
@@ -176,9 +212,9 @@ export class DeviceModel implements WeightStore {
     const { compute, parameters } = this.#init;
     const trainable = this.#buckets.flatMap(({ layout: { tensors } }, bucket) =>
       tensors.length === 1
-        ? this.#weights.get(bucket)
+        ? this.#compressed.get(bucket)
         : core.split(
-            this.#weights.get(bucket),
+            this.#compressed.get(bucket),
             tensors.map(({ size }) => size),
           ),
     );
@@ -191,14 +227,19 @@ export class DeviceModel implements WeightStore {
     });
   }
 
+  /** Zeroes the entries of a bucket that the optimizer skips. */
+  #trainable(bucket: number, values: Tensor): Tensor {
+    return this.#compression.freezesPruned ? this.#compression.prune(bucket, values) : values;
+  }
+
   #squaredNorm(): Tensor {
     const isFused = core.getKernel('HalfSquaredNorm', core.getBackend()) !== undefined;
-    const sums = this.#buckets.map((_, bucket) => {
-      const x = this.#gradient.get(bucket);
-      return isFused
-        ? core.engine().runKernel<Tensor>('HalfSquaredNorm', { x })
-        : core.tidy(() => core.sum(core.square(x)));
-    });
+    const sums = this.#buckets.map((_, bucket) =>
+      core.tidy(() => {
+        const x = this.#trainable(bucket, this.#gradient.get(bucket));
+        return isFused ? core.engine().runKernel<Tensor>('HalfSquaredNorm', { x }) : core.sum(core.square(x));
+      }),
+    );
     return core.mul(core.sum(core.stack(sums)), isFused ? 2 : 1);
   }
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MurmurError } from '../../../src/support/errors.ts';
-import { resolvePackage } from '../native-builds.ts';
+import { locatePackage } from '../native-builds.ts';
 
 /** The backend's name in TensorFlow.js. */
 export const WEBGPU = 'webgpu';
@@ -28,12 +28,11 @@ export class NoAdapter extends MurmurError {
   }
 }
 
-/** Returns the entry files of both packages, from npm or from the user's `folder`. Null if either is missing. */
+/** Returns the entry files of both packages, from the user's `folder` or else from npm. Null if either is missing. */
 export function locateWebGpu(folder: string | null): { dawn: string; kernels: string } | null {
-  const places = [import.meta.url, ...(folder === null ? [] : [join(folder, WEBGPU_FOLDER, 'package.json')])];
-  const locate = (name: string) => places.map((place) => resolvePackage(name, place)).find(Boolean);
-  const dawn = locate(DAWN);
-  const kernels = locate(KERNELS);
+  const own = folder && join(folder, WEBGPU_FOLDER);
+  const [dawn] = locatePackage(DAWN, own);
+  const [kernels] = locatePackage(KERNELS, own);
   return dawn && kernels ? { dawn, kernels } : null;
 }
 

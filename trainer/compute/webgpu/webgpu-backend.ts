@@ -1,7 +1,8 @@
 import { createRequire } from 'node:module';
-import { env, findBackendFactory, registerBackend, removeBackend } from '@tensorflow/tfjs-core';
+import { env, findBackendFactory, registerBackend, registerKernel, removeBackend } from '@tensorflow/tfjs-core';
 import { openGpu, WEBGPU } from './adapter.ts';
 import { type GuardedBackend, guardDevice } from './device-guard.ts';
+import { dropoutMaskKernel } from './dropout-mask.ts';
 
 export { WEBGPU, WEBGPU_FOLDER, webGpuPackages } from './adapter.ts';
 
@@ -20,6 +21,7 @@ export async function loadWebGpu(folder: string | null, isForced: boolean): Prom
   Object.defineProperty(navigator, 'gpu', { value: gpu, configurable: true });
   Object.defineProperty(globalThis, 'navigator', { value: navigator, configurable: true });
   createRequire(import.meta.url)(kernels);
+  registerKernel(dropoutMaskKernel);
   // By default, TensorFlow.js would run operations on small tensors on the CPU.
   env().set('WEBGPU_CPU_FORWARD', false);
   const create = findBackendFactory(WEBGPU);

@@ -14,7 +14,7 @@ type Gradient = readonly [weights: readonly number[], gradient: readonly number[
 /** Returns a pruner's importance scores after it has seen these gradients. */
 function worths(name: string, parameters: readonly number[], gradients: readonly Gradient[] = []): number[] {
   const judge = pruners.get(name)!.createScorer!(layout);
-  for (const [weights, gradient] of gradients) judge.learn(Float32Array.from(weights), Float32Array.from(gradient));
+  for (const [weights, gradient] of gradients) judge.learn!(Float32Array.from(weights), Float32Array.from(gradient));
   const into = new Float32Array(layout.size);
   judge.writeScores(Float32Array.from(parameters), into);
   return [...into];
@@ -57,7 +57,7 @@ describe('learned thresholds', () => {
     const weights = Float32Array.of(1, 1, 1, 1, 1, 1, 1, 1, 1, 1);
     const judge = pruners.get('learned-thresholds')!.createScorer!(layout);
     const gradient = Float32Array.of(direction, direction, direction, direction, 0, 0, 0, 0, 0, 0);
-    for (let i = 0; i < 320; i++) judge.learn(weights, gradient);
+    for (let i = 0; i < 320; i++) judge.learn!(weights, gradient);
     const into = new Float32Array(layout.size);
     judge.writeScores(weights, into);
     return [into[0]!, into[4]!];
@@ -78,7 +78,7 @@ test('variational dropout adds noise to insensitive weights and scores them lowe
     const weights = own.slice();
     judge.addNoise!(weights);
     // The loss depends only on the second tensor, and rises steeply as its weights change.
-    judge.learn(
+    judge.learn!(
       weights,
       weights.map((weight, k) => (k < 4 ? 0 : 1000 * (weight - own[k]!))),
     );
