@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os';
+import { resolve } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { constantImports } from './test/run/constant-imports.ts';
 import { Journal } from './test/run/journal.ts';
@@ -63,6 +64,7 @@ type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 function project({ exclude = [], ...options }: Options): TestProjectInlineConfiguration {
   return {
     plugins: [plantedBugsPlugin, constantImports],
+    resolve: { alias: [{ find: /^murmuration$/, replacement: resolve('api/index.ts') }] },
     test: {
       exclude: [...skipped, ...exclude],
       tags: TAGS.map((name) => ({ name, description: `Needs ${NEEDS[name]}.` })),

@@ -15,6 +15,7 @@ export { type Failure, type FailureCode, MurmurError } from '../src/support/erro
 export type { BackendName } from '../trainer/compute/compute.ts';
 export type { Evaluation } from '../trainer/inference/evaluate-path.ts';
 export { type LayerCalls, type Network, type NetworkNode, network } from '../trainer/models/network.ts';
+export { type TransformerShape, transformer } from '../trainer/models/transformer.ts';
 export { type ComparisonResult, compare, type ScriptComparisonResult } from './compare.ts';
 export type { CompareOptions } from './compare-options.ts';
 export { AbortError } from './errors.ts';

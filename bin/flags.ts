@@ -110,7 +110,7 @@ export function parseLoss(text: string): number {
 }
 
 /** The help text of `--backend`, shared by all commands. */
-export const backendHelp = `compute backend: ${backendNames.join(', ')} (default: the fastest available)`;
+export const backendHelp = `compute backend: ${backendNames.join(', ')} (default: the fastest available; wasm in a simulation)`;
 
 export function parseBackend(text: string): BackendName {
   const name = backendNames.find((each) => each === text);

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { resolveScenario } from '../scenarios/define-scenario.ts';
-import { builtInNames, loadScenario } from '../scenarios/load.ts';
+import { builtInNames, builtInSources, loadScenario } from '../scenarios/load.ts';
 
 export const listCommand = new Command('list').description('list the built-in scenarios').action(async () => {
   const names = await builtInNames();
@@ -9,4 +9,6 @@ export const listCommand = new Command('list').description('list the built-in sc
     const { describe } = resolveScenario(await loadScenario(name));
     process.stdout.write(`${name.padEnd(width)}  ${describe}\n`);
   }
+  // Standard output has one line per scenario, for programs that read it.
+  process.stderr.write(`\nTo start from one, copy its file from ${builtInSources()}\n`);
 });

@@ -35,6 +35,11 @@ export async function builtInNames(): Promise<string[]> {
     .sort();
 }
 
+/** The folder with the TypeScript sources of the built-in scenarios, which users may copy. */
+export function builtInSources(): string {
+  return fileURLToPath(ownExtension === '.ts' ? scriptsFolder : new URL('../../scenarios/scripts/', import.meta.url));
+}
+
 /**
  * Loads a built-in scenario by name, or a script by path. Throws CONFIG_INVALID if neither exists, or if the script
  * fails or exports no scenario.

@@ -53,7 +53,9 @@ const stepSchema = z.strictObject({
   ms: z
     .union([ms, z.literal('measured')])
     .default(5)
-    .meta({ doc: 'Mean virtual time of one optimizer step. `measured` times a step on this machine.' }),
+    .meta({
+      doc: 'Mean virtual time of one optimizer step. `measured` times a step on this machine, with the backend that a real peer would use.',
+    }),
   spread: z
     .number()
     .min(0)

@@ -165,6 +165,8 @@ const { outputFiles, metafile } = await build({
   platform: 'node',
   target: 'node20',
   external: separate,
+  // The built-in scenarios import the package by its name, so that their copies run anywhere.
+  alias: { murmuration: './api/index.ts' },
   plugins: [placed, versionOnly, tensorFlow, optionalAddon],
   define: buildConstants(),
   legalComments: 'none',

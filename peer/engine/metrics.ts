@@ -165,6 +165,7 @@ export function reportOf(
     updateAgeSeconds: delays.ageSeconds(),
     published: publishedBy(network.self, inbox),
     applied: appliedOfOthers(network.self, vector),
+    deliveries: { ...inbox.deliveries },
     fingerprint,
     fingerprintHolds,
     vector: Object.fromEntries(vector),

@@ -120,6 +120,8 @@ export interface PeerReport extends ReportedScores {
   readonly updateAgeSeconds: Quantiles | null;
   readonly published: number;
   readonly applied: Readonly<Record<PeerName, number>>;
+  /** The updates that this process has received, and how many of them were relayed. Omitted by older versions. */
+  readonly deliveries?: { readonly received: number; readonly relayed: number } | undefined;
   /** The fingerprint of the shared sum, in hexadecimal. */
   readonly fingerprint: string;
   /** Whether the fingerprint matches the one derived from the applied updates. */

@@ -48,6 +48,8 @@ export class Inbox {
   readonly arrivals = new Notifier();
   /** The total size of all accepted frames, including this peer's own. */
   acceptedBytes = 0;
+  /** The number of frames that were accepted from feeds, and how many of them came through another peer than their author. */
+  readonly deliveries = { received: 0, relayed: 0 };
   readonly #clock: Clock;
   readonly #log: UpdateLog;
   readonly #identity: Identity;
@@ -88,6 +90,8 @@ export class Inbox {
     if (origin === this.#identity.origin) throw outOfOrder('is beyond what this peer itself has published');
     if (this.arrived.get(origin) === 0) this.#countOrigin(peerOf(origin));
     this.#keep(entry);
+    this.deliveries.received++;
+    if (feed.source !== peerOf(origin)) this.deliveries.relayed++;
     this.#queue.push({ entry, times: frame, feed });
     this.#init.onArrival(origin, frame, entry.bytes.length);
     this.arrivals.notify();

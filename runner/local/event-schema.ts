@@ -94,6 +94,7 @@ const report = z.object({
   complete: z.boolean().optional(),
   cutOff: z.boolean().optional(),
   model: z.enum(finalModels).optional(),
+  deliveries: z.object({ received: total, relayed: total }).optional(),
   unpublished: share.optional(),
   departure: text.optional(),
   limit: z.enum(limits).optional(),

@@ -1,4 +1,4 @@
-import { defineScenario } from '../define-scenario.ts';
+import { defineScenario } from 'murmuration';
 
 export default defineScenario({
   name: 'cifar10-cnn',

@@ -1,4 +1,4 @@
-import { defineScenario } from '../define-scenario.ts';
+import { defineScenario } from 'murmuration';
 
 const batchSize = 8;
 /** The sample limit per peer, regardless of `--peers`: 800 steps. */
@@ -6,7 +6,8 @@ const samples = 800 * batchSize;
 
 export default defineScenario({
   name: 'gossip-scale',
-  describe: '256 peers train on generated digits by gossip, within 30 kB/s each; meant for the simulator',
+  describe: '256 simulated peers train on generated digits by gossip, within 30 kB/s each',
+  mode: 'simulated',
   peers: 256,
   model: 'pooled-mlp-64',
   data: { kind: 'digits', train: 16_384, test: 2_000 },

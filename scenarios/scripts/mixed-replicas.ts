@@ -1,5 +1,4 @@
-import { transformer } from '../../trainer/models/transformer.ts';
-import { defineScenario } from '../define-scenario.ts';
+import { defineScenario, transformer } from 'murmuration';
 
 export default defineScenario({
   name: 'mixed-replicas',

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Summary } from '../../runner/results/summary/summary.ts';
 import { START_MS } from '../../scenarios/simulation.ts';
+import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
@@ -98,7 +99,10 @@ test('a measured step time is recorded, and reproduces the run when set explicit
   );
   const { step } = JSON.parse(text('simulation.json'));
   expect(step.ms).toBeGreaterThan(0);
-  expect(shown).toContain(`simulation.step.ms=${step.ms} to reproduce this run`);
+  // A real peer prefers the native kernels, but the simulation itself stays reproducible.
+  const real = await chooseBackend(null);
+  expect(shown).toContain(`on ${real}; set simulation.step.ms=${step.ms} to reproduce this run`);
+  expect(shown).toMatch(/^backend +wasm, the simulator's default/m);
   const fixed = await run('small.mjs', 'fixed', ...simulated, '--set', `simulation.step.ms=${step.ms}`);
   expect(fixed.summary).toEqual(summary);
   expect(fixed.files).toEqual(files);

@@ -44,6 +44,8 @@ test('the README has no command that these tests do not know', () => {
 test('npm start reaches its target, and prints the lines that the README shows', { tags: 'slow' }, async () => {
   const output = await shell(COMMANDS.start.replace('npm install && ', ''), { cwd: workplace.folder });
   expectTargetReached(output, 95);
+  expect(output).toMatch(/^relayed +[1-9]\d\.\d+ % of the updates/m);
+  expect(output).toMatch(/^backend +(native|wasm)$/m);
   const labelsOf = (text: string) => text.split('\n').map((line) => line.split('  ')[0]);
   expect(labelsOf(output)).toEqual(expect.arrayContaining(labelsOf(blocksOf('text')[0]!)));
 });

@@ -1,14 +1,15 @@
 /** @module-tag slow */
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
-import { builtInNames, loadScenario } from '../../scenarios/load.ts';
+import { builtInNames, builtInSources, loadScenario } from '../../scenarios/load.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
+import { isGossip } from '../../src/config/swarm-config.ts';
 
 let folder: string;
 beforeAll(async () => {
@@ -32,6 +33,17 @@ test('every built-in scenario loads, is named as its file, and makes a manifest'
     const scenario = resolveScenario(await loadScenario(name));
     expect(scenario).toMatchObject({ name, describe: expect.stringMatching(/./) });
     await manifestOf(scenario, '/');
+  }
+});
+
+test('the built-in scenarios do what their names say', async () => {
+  for (const name of await builtInNames()) {
+    const scenario = resolveScenario(await loadScenario(name));
+    const { compression, peers, mode, simulation } = scenario;
+    if (name.includes('pruned')) expect(compression.enabled && Number(compression.density) < 1, name).toBe(true);
+    if (/gossip|flock/.test(name)) expect(isGossip(await manifestOf(scenario, '/')), name).toBe(true);
+    if (name === 'faults') expect(simulation.faults).not.toEqual([]);
+    if (peers > 64 || simulation.faults.length > 0) expect(mode, name).toBe('simulated');
   }
 });
 
@@ -68,6 +80,16 @@ describe('a script outside the package', () => {
     expect(stderr).toBe('');
     expect(JSON.parse(stdout)).toMatchObject({ name: 'sequential', topology: { class_name: 'Sequential' } });
     expect(stdout).toContain('"units":7');
+  });
+
+  test('may be a copy of any built-in scenario', async () => {
+    await cp(builtInSources(), join(folder, 'copies'), { recursive: true });
+    const program = `
+      const { builtInNames, loadScenario } = await import(${JSON.stringify(load)});
+      for (const name of await builtInNames()) console.log((await loadScenario(name + '.ts')).name);`;
+    const args = ['--import', tsx, '--input-type=module', '-e', program];
+    const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: join(folder, 'copies') });
+    expect(stdout.trim().split('\n')).toEqual(await builtInNames());
   });
 
   const header = "import { defineScenario, tf } from 'murmuration';\n";

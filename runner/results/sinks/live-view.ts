@@ -37,6 +37,7 @@ export class LiveView implements EventSink {
   readonly #output: ProgressOutput;
   readonly #clock: Clock;
   readonly #run: ShownRun;
+  readonly #backends = new Set<string>();
   #drawnLines = 0;
   #cancel = () => {};
 
@@ -46,8 +47,11 @@ export class LiveView implements EventSink {
     this.#run = run;
   }
 
-  event({ type }: RunEvent): void {
-    if (type === 'run-started') this.start();
+  event(event: RunEvent): void {
+    if (event.type === 'run-started') this.start();
+    if (event.type !== 'ready' || this.#backends.has(event.backend)) return;
+    this.#backends.add(event.backend);
+    this.print(`training on the ${event.backend} backend`);
   }
 
   start(): void {

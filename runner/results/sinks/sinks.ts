@@ -15,6 +15,7 @@ const PRINTED_CODES: readonly string[] = [
   'BATCH_NORM_NON_IID',
   'BATCH_NORM_SPLIT',
   'DEVICE_MEMORY_LOW',
+  'COMPRESSION_ON_HOST',
   'CUT_OFF',
 ];
 

@@ -5,9 +5,11 @@ import {
   formatCount,
   formatList,
   formatPeer,
+  formatPercent,
   formatScore,
   formatSeconds,
 } from '../../../src/support/format.ts';
+import { REPRODUCIBLE_BACKEND } from '../../../trainer/compute/compute.ts';
 import type { ProcessEnd } from '../sinks/run-metrics.ts';
 import { dataLines } from './data-shares.ts';
 import type { PeerEnding } from './endings.ts';
@@ -38,6 +40,9 @@ export function resultLines(summary: Summary, { modelFolder, reportFile }: Outpu
     lines.push(['mean absolute error', `${error} in the units of the target column`]);
   }
   lines.push(...replicaLines(summary.peers, metric), ...targetLines(summary), ['bytes sent', bytesText(summary.bytes)]);
+  if (summary.relayedShare)
+    lines.push(['relayed', `${formatPercent(summary.relayedShare)} of the updates came through another peer`]);
+  if (summary.backend !== null) lines.push(['backend', backendText(summary)]);
   const model = modelText(summary.peers, modelFolder);
   if (model !== null) lines.push(['model', model]);
   lines.push(...cutOffLines(summary.peers));
@@ -75,6 +80,11 @@ export function exchangeLines(summary: ExchangeSummary): SummaryLine[] {
     lines.push(['uncompressed', `${ring} (${formatRatio(ringEquivalent / wireSent)} times as much)`]);
   }
   return [...lines, ...earlyExitLines(summary), ...consistencyLines(summary)];
+}
+
+function backendText({ backend, mode }: Summary): string {
+  const isDefault = mode === 'simulated' && backend === REPRODUCIBLE_BACKEND;
+  return `${backend}${isDefault ? ", the simulator's default, which gives the same bits on every machine" : ''}`;
 }
 
 function scoreText(spread: Spread | null, metric: MetricName): string {

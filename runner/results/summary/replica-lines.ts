@@ -1,33 +1,50 @@
 import type { MetricName } from '../../../src/config/metrics.ts';
 import { formatBytes, formatScore } from '../../../src/support/format.ts';
 import { formatLogged } from './logged-values.ts';
-import type { PeerSummary } from './summary.ts';
+import { type PeerSummary, spread } from './summary.ts';
 
 /** The files of equally compressed replicas differ in size by less than this factor. */
 const SAME_SIZE = 1.1;
 const MAX_LINES = 16;
 
-/** Each peer's final score and file size, if the peers have compressed their replicas differently. */
+/** One line for each kind of replica, with the medians of its peers. Empty if all peers have the same kind. */
 export function replicaLines(peers: readonly PeerSummary[], metric: MetricName): [string, string][] {
-  const hasFile = ({ ending, replicaBytes }: PeerSummary) => ending === 'finished' && Boolean(replicaBytes);
-  const sizes = peers.filter(hasFile).map(({ replicaBytes }) => replicaBytes!);
-  if (Math.max(...sizes) < SAME_SIZE * Math.min(...sizes)) return [];
-  return linesOf(peers, (peer) =>
-    hasFile(peer) ? `${metric} ${formatScore(peer[metric], metric)}, ${formatBytes(peer.replicaBytes)}` : '',
-  );
+  const kinds: PeerSummary[][] = [];
+  for (const peer of peers.filter(({ ending, replicaBytes }) => ending === 'finished' && replicaBytes)) {
+    const kind = kinds.find(([first]) => areAlike(first!, peer));
+    if (kind) kind.push(peer);
+    else kinds.push([peer]);
+  }
+  if (kinds.length < 2) return [];
+  return kinds.slice(0, MAX_LINES).map((kind) => {
+    const [first] = kind as [PeerSummary];
+    const median = (key: MetricName | 'replicaBytes' | 'bytesSent') =>
+      spread(kind.flatMap((peer) => peer[key] ?? []))?.median ?? null;
+    const score = `${metric} ${formatScore(median(metric), metric)}`;
+    const sizes = `file ${formatBytes(median('replicaBytes'))}, sent ${formatBytes(median('bytesSent'))}`;
+    const others = kind.length > 1 ? `; median of ${kind.length} peers` : '';
+    return [
+      `replica ${first.shard ?? peers.indexOf(first)}`,
+      `${score}, ${sizes} (${first.replica ?? 'dense'}${others})`,
+    ];
+  });
 }
 
-/** The same for own loops. Only what they have logged and saved after `finish` describes their final models. */
+function areAlike(a: PeerSummary, b: PeerSummary): boolean {
+  const ratio = a.replicaBytes! / b.replicaBytes!;
+  return a.replica === b.replica && ratio < SAME_SIZE && 1 / ratio < SAME_SIZE;
+}
+
+/** One line for each own loop. Only what they have logged and saved after `finish` describes their final models. */
 export function ownLoopReplicaLines(peers: readonly PeerSummary[]): [string, string][] {
-  return linesOf(peers, ({ finalScores = {}, replicaBytes }) => replicaText(finalScores, replicaBytes));
+  const lines = peers.map(({ shard, finalScores = {}, replicaBytes }, index): [string, string] => [
+    `replica ${shard ?? index}`,
+    replicaText(finalScores, replicaBytes),
+  ]);
+  return lines.filter(([, text]) => text !== '').slice(0, MAX_LINES);
 }
 
 export function replicaText(scores: Readonly<Record<string, number>>, fileBytes: number | null): string {
   const values = Object.entries(scores).map(([name, score]) => `${name} ${formatLogged(score)}`);
   return [...values, ...(fileBytes ? [formatBytes(fileBytes)] : [])].join(', ');
-}
-
-function linesOf(peers: readonly PeerSummary[], describe: (peer: PeerSummary) => string): [string, string][] {
-  const lines = peers.map((peer, index): [string, string] => [`replica ${peer.shard ?? index}`, describe(peer)]);
-  return lines.filter(([, text]) => text !== '').slice(0, MAX_LINES);
 }

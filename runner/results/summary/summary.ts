@@ -150,6 +150,8 @@ export interface Summary {
   readonly vectorsEqual: boolean | null;
   /** The lowest `appliedShare` of any peer at any time after the first 5% of `limits.samples`. */
   readonly appliedShareWhileRunning: number | null;
+  /** The fraction of the received updates that came through another peer than their author. Null if none is known to have arrived. */
+  readonly relayedShare: number | null;
   readonly peers: readonly PeerSummary[];
 }
 
@@ -190,6 +192,7 @@ export function summarize(
     bytes: byteTotals(metrics, manifest.peers, (parameters) => parameters - frozen),
     ...(isShared ? agreement(metrics.peers) : { fingerprintsEqual: null, vectorsEqual: null }),
     appliedShareWhileRunning: metrics.appliedShareWhileRunning,
+    relayedShare: relayedShare(metrics),
     peers,
   };
 }
@@ -209,6 +212,12 @@ function trainerPeerSummary(manifest: Manifest, peer: PeerMetrics, metrics: RunM
     ...(classCounts && { classCounts }),
     ...(replica !== null && { replica }),
   };
+}
+
+function relayedShare({ peers }: RunMetrics): number | null {
+  const deliveries = peers.flatMap(({ report }) => report?.deliveries ?? []);
+  const received = sum(deliveries.map((each) => each.received));
+  return received === 0 ? null : sum(deliveries.map(({ relayed }) => relayed)) / received;
 }
 
 export function backendsOf({ peers }: RunMetrics): string | null {

@@ -1,14 +1,14 @@
 import { availableParallelism } from 'node:os';
 import { transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import type { ThreadCalls } from '../../../src/system/thread-calls.ts';
-import { hasDeviceMemory, isGpu } from '../../../trainer/compute/compute.ts';
+import { hasDeviceMemory, isGpu, REPRODUCIBLE_BACKEND } from '../../../trainer/compute/compute.ts';
 import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
 import { TrainerThreadPool } from './thread-pool.ts';
-import type { TrainerCall, TrainersLoad } from './trainers-thread.ts';
+import type { MeasuredStep, TrainerCall, TrainersLoad } from './trainers-thread.ts';
 
 /** The number of threads is limited because each holds its own copy of the data set. */
 const MAX_THREADS = 8;
@@ -18,6 +18,20 @@ const MULTIPLY_ADDS_PER_THREAD = 2 ** 22;
 function usefulThreads({ model, peers, training }: Manifest): number {
   const multiplyAdds = peers * training.batchSize * modelSpecOf(model.topology).multiplyAdds;
   return Math.min(peers, MAX_THREADS, Math.ceil((multiplyAdds + 1) / MULTIPLY_ADDS_PER_THREAD));
+}
+
+/** Times a step as a real peer would take it if it had this machine to itself, on the backend that it would select. */
+export async function measureRealStep(manifest: Manifest): Promise<MeasuredStep> {
+  const argument: TrainersLoad = { manifest, kernelThreads: availableParallelism(), backend: manifest.backend };
+  const showOtherGpus = setTensorFlowEnvironment();
+  // A thread of its own frees the device when it ends.
+  const thread = new TrainerThreadPool().take();
+  try {
+    await thread.call('load', argument).finally(showOtherGpus);
+    return await thread.call('measure');
+  } finally {
+    await thread.stop();
+  }
 }
 
 /** A worker thread, and the IDs of its trainers that can be freed because their peers crashed. */
@@ -46,16 +60,15 @@ export class RemoteTrainers implements VirtualTrainers {
     const processors = availableParallelism();
     const threads = isOnGpu ? 1 : Math.min(processors, usefulThreads(manifest));
     // Divide the CPUs, or the native kernels of every thread would use all of them.
-    const argument: TrainersLoad = { manifest, kernelThreads: Math.floor(processors / threads) };
+    const argument: TrainersLoad = {
+      manifest,
+      kernelThreads: Math.floor(processors / threads),
+      backend: manifest.backend ?? REPRODUCIBLE_BACKEND,
+    };
     const showOtherGpus = setTensorFlowEnvironment();
     this.#hosts = Array.from({ length: threads }, () => ({ calls: source.take(), forgotten: [] }));
     await Promise.all(this.#hosts.map(({ calls }) => calls.call('load', argument))).finally(showOtherGpus);
     this.start = await readTrainableStart(manifest);
-  }
-
-  /** See `measureStepMs`. */
-  measureStepMs(): Promise<number> {
-    return this.#hosts[0]!.calls.call('measure');
   }
 
   createLearner(shard: number): VirtualLearner {

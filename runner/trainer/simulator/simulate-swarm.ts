@@ -13,7 +13,7 @@ import { peerIndex } from '../../simulator/virtual-peer.ts';
 import { runVirtualPeers } from '../../simulator/virtual-swarm.ts';
 import type { SwarmEnding } from '../local-swarm.ts';
 import { GRACE_MS } from '../run-deadline.ts';
-import { RemoteTrainers } from './remote-trainers.ts';
+import { measureRealStep, RemoteTrainers } from './remote-trainers.ts';
 import type { TrainerThreadPool } from './thread-pool.ts';
 
 export interface SimulatedSwarmComponents {
@@ -57,12 +57,9 @@ async function simulate(
   const trainers = new RemoteTrainers();
   const modelFiles = new Map<string, Uint8Array>();
   try {
-    await trainers.load(manifest, threads);
     const { ms, spread, slowness } = simulation.step;
-    const stepMs = ms === 'measured' ? await trainers.measureStepMs() : ms;
-    if (ms === 'measured') {
-      print(`measured ${stepMs} ms per gradient step; set simulation.step.ms=${stepMs} to reproduce this run`);
-    }
+    const stepMs = ms === 'measured' ? await measureAndPrint(manifest, print) : ms;
+    await trainers.load(manifest, threads);
     // `simulation.json` stores the faults under the key `happenings`, as `events.jsonl` does.
     const { faults: happenings, ...rest } = simulation;
     const settings = { ...rest, step: { ...simulation.step, ms: stepMs }, happenings };
@@ -119,4 +116,10 @@ async function simulate(
     for (const [name, file] of modelFiles) await folder.tryWrite(name, file);
     await trainers.stop();
   }
+}
+
+async function measureAndPrint(manifest: Manifest, print: (line: string) => void): Promise<number> {
+  const { ms, backend } = await measureRealStep(manifest);
+  print(`measured ${ms} ms per step on ${backend}; set simulation.step.ms=${ms} to reproduce this run`);
+  return ms;
 }
