@@ -9,6 +9,6 @@ export const listCommand = new Command('list').description('list the built-in sc
     const { describe } = resolveScenario(await loadScenario(name));
     process.stdout.write(`${name.padEnd(width)}  ${describe}\n`);
   }
-  // Standard output has one line per scenario, for programs that read it.
-  process.stderr.write(`\nTo start from one, copy its file from ${builtInSources()}\n`);
+  // A program that reads the list expects one line per scenario.
+  if (process.stdout.isTTY) process.stdout.write(`\nTo start from one, copy its file from ${builtInSources()}\n`);
 });

@@ -24,7 +24,7 @@ const summaryKeys = [
     'bytes',
     'fingerprintsEqual',
   ],
-  ...['vectorsEqual', 'appliedShareWhileRunning', 'peers', 'warnings', 'warningMessages'],
+  ...['vectorsEqual', 'appliedShareWhileRunning', 'relayedShare', 'peers', 'warnings', 'warningMessages'],
 ];
 const peerKeys = [
   'complete',

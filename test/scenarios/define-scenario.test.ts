@@ -39,7 +39,6 @@ describe('a scenario', () => {
         control: 'fixed',
         budgetBytesPerSecond: null,
         localSteps: 4,
-        partitions: 4,
         density: 0.01,
         warmup: [0.25, 0.06, 0.015],
         lookahead: 'auto',

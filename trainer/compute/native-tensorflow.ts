@@ -1,6 +1,4 @@
-import { existsSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { sep } from 'node:path';
 import util from 'node:util';
 import { findBackend } from '@tensorflow/tfjs-core';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -26,7 +24,7 @@ export function loadNativeTensorFlow(name: NativeBackend, folder: string | null)
     const hint = `use --backend tensorflow-gpu, or run: ${nativeBuilds[name].setup}`;
     throw unavailable(name, 'the GPU build of TensorFlow is loaded and is using the GPU', hint);
   }
-  if (loaded === name) throw new NoGpu(folder !== null && isInside(folder, loadedFile) ? null : loadedFile);
+  if (loaded === name) throw new NoGpu(locateBuild(name, null).includes(loadedFile) ? loadedFile : null);
   throw unavailable(name, `this process has already loaded ${loaded}`, 'use only one TensorFlow backend per process');
 }
 
@@ -41,11 +39,6 @@ export class NoGpu extends MurmurError {
         : `the build from npm needs CUDA 11; run: ${nativeBuilds['tensorflow-gpu'].setup}`;
     super({ code: 'BACKEND_UNAVAILABLE', backend: 'tensorflow-gpu', problem, hint });
   }
-}
-
-function isInside(folder: string, file: string): boolean {
-  // Node resolves symbolic links in the paths of modules.
-  return existsSync(folder) && file.startsWith(realpathSync(folder) + sep);
 }
 
 function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {

@@ -331,8 +331,8 @@ test('the final lines start with the score, the time, the bytes and the output f
     replicaBytes: 2000,
   }));
   const lines = finalLines({ ...summary, peers }, null, { modelFolder: 'models', reportFile: 'report.html' });
-  const labels = lines.slice(0, 5).map(([label]) => label);
-  expect(labels).toEqual(['final accuracy', 'time to target', 'bytes sent', 'model', 'report']);
+  const labels = lines.slice(0, 6).map(([label]) => label);
+  expect(labels).toEqual(['final accuracy', 'time to target', 'bytes sent', 'backend', 'model', 'report']);
   // Peer 0 left early, so the model of a peer that finished is shown.
   expect(lines).toContainEqual(['model', `${join('models', '1.mur')} (2 kB)`]);
   expect(finalLines({ ...summary, peers }, null)).toContainEqual(['model', '/elsewhere/1.mur (2 kB)']);
