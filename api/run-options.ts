@@ -1,4 +1,4 @@
-import type { RunEvent } from '../runner/results/sinks/event-sink.ts';
+import type { RunEvent } from '../runner/events/event-sink.ts';
 import type { ScenarioDefinition } from '../scenarios/define-scenario.ts';
 import type { BackendName } from '../trainer/compute/compute.ts';
 

@@ -1,7 +1,7 @@
 /** What `run` and `compare` do with a scenario that has a command. */
 
-import { requireLogged } from '../runner/results/summary/logged-target.ts';
-import type { OwnLoopSummary } from '../runner/results/summary/own-loop-summary.ts';
+import { requireLogged } from '../runner/script/results/logged-target.ts';
+import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
 import { reportScript, runScript } from '../runner/script/run-script.ts';
 import { NO_OUTPUT, type ScriptComponents } from '../runner/script/script-run.ts';
 import { given } from '../runner/script/simulation/simulation-options.ts';

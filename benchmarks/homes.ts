@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { PeerEvent } from '../peer/events/events.ts';
 import { KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
-import { formatInvitation } from '../runner/invitation/invitation.ts';
+import { formatInvitation } from '../runner/keys/invitation.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { formatBytes, formatSeconds } from '../src/support/format.ts';
 import { HOME_ADDRESS, Homes, whyHomesUnavailable } from '../test/support/homes.ts';

@@ -6,7 +6,7 @@ import { tableOf } from '../runner/compare/findings.ts';
 import { DEFAULT_MINUTES } from '../runner/compare/more-seeds.ts';
 import type { Section } from '../runner/compare/page.ts';
 import { MAX_SEEDS } from '../runner/compare/remedies.ts';
-import type { ProgressOutput } from '../runner/results/sinks/live-view.ts';
+import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../runner/script/compare/workload.ts';
 import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import { configError } from '../src/support/errors.ts';

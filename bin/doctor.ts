@@ -1,8 +1,8 @@
 import { Command } from 'commander';
 import pc from 'picocolors';
-import { readInvitation } from '../runner/invitation/invitation.ts';
-import { FIRST_PORT } from '../runner/launcher-environment.ts';
-import { readRunKey, requireRunKey } from '../runner/run-key.ts';
+import { readInvitation } from '../runner/keys/invitation.ts';
+import { readRunKey, requireRunKey } from '../runner/keys/run-key.ts';
+import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 import type { Clock } from '../src/system/clock.ts';

@@ -1,12 +1,12 @@
 import { CommanderError } from 'commander';
 import pc from 'picocolors';
-import { redactInvitations } from '../runner/invitation/invitation.ts';
-import { finalLines } from '../runner/results/summary/final-lines.ts';
-import { ownLoopDetailLines, ownLoopResultLines } from '../runner/results/summary/own-loop-lines.ts';
-import type { OwnLoopSummary } from '../runner/results/summary/own-loop-summary.ts';
+import { redactInvitations } from '../runner/keys/invitation.ts';
 import type { Summary } from '../runner/results/summary/summary.ts';
 import type { SummaryLine } from '../runner/results/summary/summary-line.ts';
+import { finalLines } from '../runner/results/summary/summary-lines.ts';
 import { warningLines } from '../runner/results/summary/warning-lines.ts';
+import { ownLoopDetailLines, ownLoopResultLines } from '../runner/script/results/own-loop-lines.ts';
+import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { writeFileAt } from '../runner/output-files.ts';
+import { writeFileAt } from '../runner/local/output-files.ts';
 import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/safetensors/export-named.ts';
 import { withJsonMember } from '../src/formats/safetensors/json-member.ts';
 import { MurmurError } from '../src/support/errors.ts';

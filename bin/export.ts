@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { writeFileAt } from '../runner/output-files.ts';
+import { writeFileAt } from '../runner/local/output-files.ts';
 import { encodeSafetensors } from '../src/formats/safetensors/write-safetensors.ts';
 import { printable } from '../src/support/printable.ts';
 import { isNamedModelFile } from '../src/system/named-model-file.ts';

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { MAX_NAMED_RELAYS } from '../protocols/transports/libp2p/relay/constants.ts';
-import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/invitation/invitation.ts';
-import { requireRunKey } from '../runner/run-key.ts';
+import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/keys/invitation.ts';
+import { requireRunKey } from '../runner/keys/run-key.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { manifestDigest } from '../src/config/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';

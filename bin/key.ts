@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { makeKey } from '../runner/make-key.ts';
+import { makeKey } from '../runner/keys/make-key.ts';
 import { printable } from '../src/support/printable.ts';
 
 export const keyCommand = new Command('key')

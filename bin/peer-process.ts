@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { FIRST_PORT } from '../runner/launcher-environment.ts';
+import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import { peerSinks } from '../runner/results/sinks/sinks.ts';
 import type { PeerSettings, PreparedPeers } from '../runner/trainer/prepare-peers.ts';
 import { exitStatus } from './exit-status.ts';

@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { directionWarning, parseLoggedTarget } from '../runner/results/summary/logged-target.ts';
+import { directionWarning, parseLoggedTarget } from '../runner/script/results/logged-target.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import type { LoggedTarget } from '../scenarios/script-scenario.ts';
 import { printOwnLoopSummary, printSummary } from './exit-status.ts';

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { openCompute } from '../api/open-model.ts';
-import { writeFileAt } from '../runner/output-files.ts';
+import { writeFileAt } from '../runner/local/output-files.ts';
 import { formatBytes, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { nodeDisk } from '../src/system/disk.ts';

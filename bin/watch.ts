@@ -31,7 +31,7 @@ async function watch(what: string | undefined, port: number, signal: AbortSignal
   // Imported lazily, because the charting library is slow to load.
   const { servePage } = await import('../runner/results/watch/page-server.ts');
   const { followFile, newestRun, peerEventStream, runAt, runOfHeader } = await import(
-    '../runner/results/watch/sources.ts'
+    '../runner/workloads/watched-runs.ts'
   );
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '../../api/run.ts';
-import type { RunEvent } from '../../runner/results/sinks/event-sink.ts';
+import type { RunEvent } from '../../runner/events/event-sink.ts';
 import type { Summary } from '../../runner/results/summary/summary.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import type { Cell, CurvePoint, Measurement, SwarmCost } from './cells.ts';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
 import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
-import { FIRST_PORT } from '../../runner/launcher-environment.ts';
-import { readRunKey } from '../../runner/run-key.ts';
+import { readRunKey } from '../../runner/keys/run-key.ts';
+import { FIRST_PORT } from '../../runner/local/launcher-environment.ts';
 import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
 import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
 import { MAX_COPY_BYTES } from '../../runner/ssh/uploads.ts';

@@ -1,7 +1,7 @@
 /** The commands for a run that has been launched. */
 import { Command } from 'commander';
 import { quote } from 'shlex';
-import type { PeerMetrics } from '../../runner/results/sinks/run-metrics.ts';
+import type { PeerMetrics } from '../../runner/events/run-metrics.ts';
 import { formatLogged } from '../../runner/results/summary/logged-values.ts';
 import { describeLost, isFetched } from '../../runner/ssh/collect.ts';
 import { describeFullDisk, type FollowedHost } from '../../runner/ssh/followed-host.ts';

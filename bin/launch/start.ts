@@ -1,7 +1,8 @@
 import { Command } from 'commander';
 import { quote } from 'shlex';
+import { JOIN_HINT } from '../../runner/local/never-joined.ts';
 import { launchedScript } from '../../runner/script/launched-script.ts';
-import { JOIN_HINT, REMIND_AFTER_MS } from '../../runner/script/script-run.ts';
+import { REMIND_AFTER_MS } from '../../runner/script/script-run.ts';
 import { given } from '../../runner/script/simulation/simulation-options.ts';
 import { packArchive } from '../../runner/ssh/agent/archive.ts';
 import { LaunchedRun } from '../../runner/ssh/launched-run.ts';

@@ -1,4 +1,4 @@
-import { requireLogged } from '../../runner/results/summary/logged-target.ts';
+import { requireLogged } from '../../runner/script/results/logged-target.ts';
 import { type ReportedScript, reportScript, runScript } from '../../runner/script/run-script.ts';
 import type { ScriptComponents } from '../../runner/script/script-run.ts';
 import {

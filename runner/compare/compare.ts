@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { nodeDisk } from '../../src/system/disk.ts';
-import type { ProgressOutput } from '../results/sinks/live-view.ts';
+import type { ProgressOutput } from '../local/progress-output.ts';
 import type { ComparedWorkload, Comparison, Run } from './comparison.ts';
 import { type Findings, findingsOf } from './findings.ts';
 import { Interrupted, planText, runGrid } from './grid.ts';

@@ -1,6 +1,6 @@
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
+import type { RunWarning } from '../events/run-warnings.ts';
 import type { Point } from '../results/report/curves.ts';
-import type { RunWarning } from '../results/sinks/run-warnings.ts';
 import type { Progress } from './progress.ts';
 
 /** When a target was reached, in seconds. Scores are sparse and noisy, so the true time is only known to be in a range. */

@@ -1,5 +1,5 @@
 import { formatBytes, formatList, formatSeconds } from '../../src/support/format.ts';
-import type { ProgressOutput } from '../results/sinks/live-view.ts';
+import type { ProgressOutput } from '../local/progress-output.ts';
 import { formatLogged } from '../results/summary/logged-values.ts';
 
 /** Prints one line per finished run, with an estimate of the remaining time. */

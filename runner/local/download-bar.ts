@@ -1,5 +1,5 @@
 import { printable, writeStyled } from '../../src/support/printable.ts';
-import type { ProgressOutput } from '../results/sinks/live-view.ts';
+import type { ProgressOutput } from './progress-output.ts';
 
 const WIDTH = 30;
 

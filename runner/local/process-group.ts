@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { configError } from '../../src/support/errors.ts';
-import type { ProcessEnd } from '../results/sinks/run-metrics.ts';
+import type { ProcessEnd } from '../events/run-metrics.ts';
 import type { SupervisedProcess } from './supervisor.ts';
 
 const DEFAULT_LINGER_MS = 3_000;

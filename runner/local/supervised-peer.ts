@@ -3,7 +3,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { describeFailure, type Failure, type FailureCode, MurmurError } from '../../src/support/errors.ts';
-import { parseEvent } from './event-schema.ts';
+import { parseEvent } from '../events/event-schema.ts';
 import { LineSplitter } from './line-splitter.ts';
 import { forkPeer, type PeerCommand, sendArguments } from './prepared-process.ts';
 import type { SupervisedProcess } from './supervisor.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import { RESTARTS_VARIABLE, STARTING_VARIABLE } from '../../src/system/supervision.ts';
-import type { RunnerEvent } from '../results/sinks/event-sink.ts';
-import type { ProcessEnd } from '../results/sinks/run-metrics.ts';
+import type { RunnerEvent } from '../events/event-sink.ts';
+import type { ProcessEnd } from '../events/run-metrics.ts';
 
 export interface SupervisedProcess<Exit = ProcessEnd> {
   readonly pid: number | undefined;
@@ -32,7 +32,7 @@ export interface StopStep {
 }
 
 /** What a supervisor runs. */
-export interface Workload<Exit = ProcessEnd> {
+export interface SupervisedProgram<Exit = ProcessEnd> {
   /** The shards of each process. */
   readonly processes: readonly (readonly number[])[];
   readonly stopSteps: readonly StopStep[];
@@ -49,7 +49,7 @@ export interface SupervisorComponents {
 /** Starts a workload's processes on this machine together, restarts those that fail, and stops them in order. */
 export class Supervisor<Exit extends ProcessEnd = ProcessEnd> {
   readonly #components: SupervisorComponents;
-  readonly #workload: Workload<Exit>;
+  readonly #workload: SupervisedProgram<Exit>;
   readonly #running = new Map<SupervisedProcess<Exit>, Attempt>();
   readonly #starts: Promise<unknown>[] = [];
   /** The shards that have emitted each type of event. */
@@ -59,7 +59,7 @@ export class Supervisor<Exit extends ProcessEnd = ProcessEnd> {
   #marker: string | null = null;
   #stopping: Promise<void> | null = null;
 
-  constructor(components: SupervisorComponents, workload: Workload<Exit>) {
+  constructor(components: SupervisorComponents, workload: SupervisedProgram<Exit>) {
     this.#components = components;
     this.#workload = workload;
   }

@@ -1,11 +1,11 @@
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
 import { RunFolder, safeFolderName } from '../local/run-folder.ts';
+import { findTargetReached, preferringPooled, requireLogged } from '../script/results/logged-target.ts';
+import { type OwnLoopSummary, summarizeOwnLoop } from '../script/results/own-loop-summary.ts';
 import { readLogs } from './logs/merge-logs.ts';
 import { type LoggedOwnLoop, ownLoopIn } from './logs/own-loop-logs.ts';
 import { renderOwnLoopReport } from './report/own-loop-report.ts';
 import { loggedTensorBoardFile } from './report/tensorboard.ts';
-import { findTargetReached, preferringPooled, requireLogged } from './summary/logged-target.ts';
-import { type OwnLoopSummary, summarizeOwnLoop } from './summary/own-loop-summary.ts';
 import type { SimulatedSetup } from './summary/simulation-lines.ts';
 
 export interface ReportedOwnLoop {

@@ -3,6 +3,7 @@ import { withStoredNames } from '../../src/config/former-names.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isGossip } from '../../src/config/swarm-config.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import { RunMetrics } from '../events/run-metrics.ts';
 import { folderName, RunFolder } from '../local/run-folder.ts';
 import { mergeLogs, noteExits, readLogs, unusableLog } from './logs/merge-logs.ts';
 import { manifestMismatch, peersOfOneRun } from './logs/one-run.ts';
@@ -11,7 +12,6 @@ import type { Log } from './logs/read-log.ts';
 import { exclusionRemarks, fileRemarks, remarkText, runRemarks } from './logs/remarks.ts';
 import { renderReport } from './report/report.ts';
 import { tensorBoardFile } from './report/tensorboard.ts';
-import { RunMetrics } from './sinks/run-metrics.ts';
 import { runSinks } from './sinks/sinks.ts';
 import { type Summary, summarize } from './summary/summary.ts';
 

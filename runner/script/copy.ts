@@ -1,7 +1,7 @@
 import { createWriteStream } from 'node:fs';
+import { prefixLines } from '../local/prefix-lines.ts';
 import { ProcessGroup, type ProcessGroupInit } from '../local/process-group.ts';
 import type { SupervisedProcess } from '../local/supervisor.ts';
-import { prefixLines } from './prefix-lines.ts';
 import type { EndedCopy, ScriptComponents } from './script-run.ts';
 
 export interface CopyInit extends ProcessGroupInit, Pick<ScriptComponents, 'output' | 'notify'> {

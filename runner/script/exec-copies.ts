@@ -2,24 +2,17 @@ import { resolve } from 'node:path';
 import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
-import { parseEvent } from '../local/event-schema.ts';
+import { parseEvent } from '../events/event-schema.ts';
+import type { RunnerEvent } from '../events/event-sink.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { freePort } from '../local/free-port.ts';
+import { JOIN_HINT, neverJoined } from '../local/never-joined.ts';
 import type { RunFolder } from '../local/run-folder.ts';
 import { Supervisor } from '../local/supervisor.ts';
 import { AppendedLog } from '../results/sinks/appended-log.ts';
-import type { RunnerEvent } from '../results/sinks/event-sink.ts';
 import { type Copy, startCopy } from './copy.ts';
 import { copyEnvironments } from './copy-environments.ts';
-import {
-  exitedEarly,
-  interruptedEarly,
-  JOIN_HINT,
-  neverJoined,
-  REMIND_AFTER_MS,
-  type ScriptComponents,
-  type ScriptRun,
-} from './script-run.ts';
+import { exitedEarly, interruptedEarly, REMIND_AFTER_MS, type ScriptComponents, type ScriptRun } from './script-run.ts';
 
 const POLL_INTERVAL_MS = 200;
 /** How long a copy has to exit after it is asked to stop. */

@@ -1,10 +1,10 @@
 import { relative } from 'node:path';
 import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.ts';
+import { localModules } from '../local/local-modules.ts';
 import { RUN_PLACEHOLDER } from '../sidecar/loop-options.ts';
 import { sourceDigest } from '../ssh/agent/check-script.ts';
 import type { LaunchedWorkload } from '../ssh/launched-workload.ts';
 import { copyVariables } from './copy-environments.ts';
-import { localModules } from './local-modules.ts';
 
 /** @param workdir The script's folder on the hosts, or null for the default. */
 export function launchedScript(scenario: ScriptScenario, workdir: string | null): LaunchedWorkload {

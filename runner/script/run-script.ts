@@ -1,15 +1,15 @@
 import type { LoggedTarget, ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { formatList } from '../../src/support/format.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
+import type { RunMetrics } from '../events/run-metrics.ts';
 import type { MergedLogs } from '../results/logs/merge-logs.ts';
 import { ownLoopIn } from '../results/logs/own-loop-logs.ts';
 import { readLog } from '../results/logs/read-log.ts';
 import type { ReportedOwnLoop } from '../results/report-own-loop.ts';
-import type { RunMetrics } from '../results/sinks/run-metrics.ts';
 import type { PeerEnding } from '../results/summary/endings.ts';
-import { exitText } from '../results/summary/final-lines.ts';
-import type { OwnLoopSummary } from '../results/summary/own-loop-summary.ts';
+import { exitText } from '../results/summary/summary-lines.ts';
 import { execCopies } from './exec-copies.ts';
+import type { OwnLoopSummary } from './results/own-loop-summary.ts';
 import { datedNameOf, type EndedCopy, inRunFolder, type ScriptComponents, type ScriptRun } from './script-run.ts';
 
 /** A run of a script with its summary and its report. */

@@ -3,17 +3,16 @@ import { readdir, rm } from 'node:fs/promises';
 import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import type { RunEvent } from '../events/event-sink.ts';
+import type { ProcessEnd } from '../events/run-metrics.ts';
+import type { TextOutput } from '../local/prefix-lines.ts';
 import { RunFolder, safeFolderName } from '../local/run-folder.ts';
 import type { Point } from '../results/report/curves.ts';
-import type { RunEvent } from '../results/sinks/event-sink.ts';
-import type { ProcessEnd } from '../results/sinks/run-metrics.ts';
-import { exitText } from '../results/summary/final-lines.ts';
 import type { SimulatedSetup } from '../results/summary/simulation-lines.ts';
-import type { TextOutput } from './prefix-lines.ts';
+import { exitText } from '../results/summary/summary-lines.ts';
 
 /** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */
 export const REMIND_AFTER_MS = 60_000;
-export const JOIN_HINT = 'the script must call murmuration.join() in Python, or joinSwarm() in TypeScript';
 const DDP_HINT =
   'this is a script for DDP, so start it with torchrun, and call murmuration.join_ddp(model, optimizer) in it';
 
@@ -87,11 +86,6 @@ function wantsProcessGroup(outputFile: string): boolean {
     existsSync(outputFile) &&
     /environment variable (RANK|WORLD_SIZE|MASTER_ADDR) expected/.test(readFileSync(outputFile, 'latin1'))
   );
-}
-
-export function neverJoined(who: string): MurmurError {
-  const problem = `${who} exited without joining the swarm`;
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint: JOIN_HINT });
 }
 
 export function interruptedEarly(): Error {

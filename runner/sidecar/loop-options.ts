@@ -9,8 +9,8 @@ import { type CompressionPlan, compressionOptionsSchema, planCompression } from 
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/config/swarm-config.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { knownGreaterIsBetter } from '../../src/support/score-names.ts';
-import { type Invitation, redactInvitations } from '../invitation/invitation.ts';
-import { FIRST_PORT, launchedPlace, launchedRanks } from '../launcher-environment.ts';
+import { type Invitation, redactInvitations } from '../keys/invitation.ts';
+import { FIRST_PORT, launchedPlace, launchedRanks } from '../local/launcher-environment.ts';
 import { type Environment, expandHome, unknownVariables, variableIn } from './environment.ts';
 
 const addresses = z.array(z.string().max(256)).max(64);

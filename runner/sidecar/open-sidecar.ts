@@ -17,12 +17,12 @@ import { FileSpool } from '../../src/system/file-spool.ts';
 import { memoryOfProcess } from '../../src/system/process-memory.ts';
 import { arePeersStarting, isRestarted } from '../../src/system/supervision.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
-import { allowedPeers } from '../allowed-peers.ts';
-import { INVITATION_VARIABLE, readInvitation } from '../invitation/invitation.ts';
-import { unlessKeysDiffer } from '../key-watch.ts';
+import { allowedPeers } from '../keys/allowed-peers.ts';
+import { INVITATION_VARIABLE, readInvitation } from '../keys/invitation.ts';
+import { unlessKeysDiffer } from '../keys/key-watch.ts';
+import { readRunKey } from '../keys/run-key.ts';
+import { type VisitInit, visitSwarm } from '../keys/visit-swarm.ts';
 import { ownLoopSinks } from '../results/sinks/own-loop-sinks.ts';
-import { readRunKey } from '../run-key.ts';
-import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
 import { expandHome, variableIn } from './environment.ts';
 import type { LoopLog } from './loop-log.ts';
 import {

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { peerEventSchema } from '../local/event-schema.ts';
+import { peerEventSchema } from '../events/event-schema.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { LineFile } from '../local/line-file.ts';
 import { jsonIn } from '../results/logs/read-log.ts';

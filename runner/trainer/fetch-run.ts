@@ -10,7 +10,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
-import { type VisitInit, visitSwarm } from '../visit-swarm.ts';
+import { type VisitInit, visitSwarm } from '../keys/visit-swarm.ts';
 import { type DataChoices, withChosenData } from './local-data.ts';
 import { MAX_MANIFEST_BYTES, parseManifest } from './manifest-file.ts';
 

@@ -5,11 +5,17 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import type { RunEvent } from '../events/event-sink.ts';
 import { freePort } from '../local/free-port.ts';
 import type { PeerCommand } from '../local/prepared-process.ts';
 import { affectsAllPeers, exitError, type PeerExit, startPeerProcess } from '../local/supervised-peer.ts';
-import { type Attempt, type StopStep, type SupervisedProcess, Supervisor, type Workload } from '../local/supervisor.ts';
-import type { RunEvent } from '../results/sinks/event-sink.ts';
+import {
+  type Attempt,
+  type StopStep,
+  type SupervisedProcess,
+  type SupervisedProgram,
+  Supervisor,
+} from '../local/supervisor.ts';
 import { RunDeadline } from './run-deadline.ts';
 
 /** The time to acknowledge a stop request, which may require finishing a round. It grows with the number of processes. */
@@ -72,7 +78,7 @@ export async function runSwarm(components: SwarmComponents, init: SwarmInit): Pr
   return ending;
 }
 
-class LocalSwarm implements Workload<PeerExit> {
+class LocalSwarm implements SupervisedProgram<PeerExit> {
   readonly processes: readonly (readonly number[])[];
   readonly stopSteps: readonly StopStep[];
   /** Whether the first peer died before any peer started training. */

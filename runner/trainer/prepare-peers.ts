@@ -9,11 +9,17 @@ import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
 import { setTensorFlowEnvironment } from '../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
-import { allowedPeers } from '../allowed-peers.ts';
-import { FIRST_PORT, launchedPlace, launchedRanks, localPlace, threadsOfProcess } from '../launcher-environment.ts';
+import { allowedPeers } from '../keys/allowed-peers.ts';
+import { readRunKey } from '../keys/run-key.ts';
 import { showDownloads } from '../local/download-bar.ts';
-import type { ProgressOutput } from '../results/sinks/live-view.ts';
-import { readRunKey } from '../run-key.ts';
+import {
+  FIRST_PORT,
+  launchedPlace,
+  launchedRanks,
+  localPlace,
+  threadsOfProcess,
+} from '../local/launcher-environment.ts';
+import type { ProgressOutput } from '../local/progress-output.ts';
 import { readManifest } from './manifest-file.ts';
 
 /** The settings of one peer process. `PeerOptions` in api/peer.ts documents them. */

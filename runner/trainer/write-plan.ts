@@ -8,8 +8,8 @@ import { withStoredNames } from '../../src/config/former-names.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
 import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
-import { makeKey } from '../make-key.ts';
-import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../output-files.ts';
+import { makeKey } from '../keys/make-key.ts';
+import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../local/output-files.ts';
 
 /** Returns a scenario's manifest, its initial weights, and notes on its data. See `writePlan`. */
 export async function planRun(

@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
-import type { RunEvent } from '../../runner/results/sinks/event-sink.ts';
-import { finalLines } from '../../runner/results/summary/final-lines.ts';
+import type { RunEvent } from '../../runner/events/event-sink.ts';
+import { finalLines } from '../../runner/results/summary/summary-lines.ts';
 import { api, compressionOf, ScenarioRuns } from './scenario-runs.ts';
 
 const runs = new ScenarioRuns();

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';
 import { machineFindings } from '../../bin/doctor/machine.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
-import { readRunKey } from '../../runner/run-key.ts';
+import { readRunKey } from '../../runner/keys/run-key.ts';
 import { readManifest } from '../../runner/trainer/manifest-file.ts';
 import { withBuild } from '../../src/kernels/workspace.ts';
 import { systemClock } from '../../src/system/system-clock.ts';

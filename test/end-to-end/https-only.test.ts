@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
-import { formatInvitation } from '../../runner/invitation/invitation.ts';
+import { formatInvitation } from '../../runner/keys/invitation.ts';
 import { Hosts, whyHostsUnavailable } from '../../runner/local/hosts.ts';
 import { BuiltMurmur, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';

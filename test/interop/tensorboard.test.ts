@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { RunMetrics } from '../../runner/events/run-metrics.ts';
 import { tensorBoardFile } from '../../runner/results/report/tensorboard.ts';
-import { RunMetrics } from '../../runner/results/sinks/run-metrics.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const python = process.env['MURMUR_PYTHON'] ?? 'python3';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { expect, test } from 'vitest';
 import { hostAddress } from '../../protocols/transports/libp2p/host-port.ts';
-import { launchedPlace, localPlace, threadsOfProcess } from '../../runner/launcher-environment.ts';
+import { launchedPlace, localPlace, threadsOfProcess } from '../../runner/local/launcher-environment.ts';
 import { failureOf } from '../support/failures.ts';
 
 test.each([

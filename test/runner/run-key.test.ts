@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
-import { allowedPeers } from '../../runner/allowed-peers.ts';
-import { makeKey } from '../../runner/make-key.ts';
-import { readRunKey } from '../../runner/run-key.ts';
+import { allowedPeers } from '../../runner/keys/allowed-peers.ts';
+import { makeKey } from '../../runner/keys/make-key.ts';
+import { readRunKey } from '../../runner/keys/run-key.ts';
 import { failureOf } from '../support/failures.ts';
 
 let folder: string;

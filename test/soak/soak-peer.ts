@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { parseEvent } from '../../runner/local/event-schema.ts';
+import { parseEvent } from '../../runner/events/event-schema.ts';
 import type { SoakLoopInit, SoakLoopResult } from './soak-loop.ts';
 
 /** Node 24 would grow the young generation to 128 MB over minutes, which looks like a leak. */

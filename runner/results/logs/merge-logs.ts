@@ -1,7 +1,7 @@
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
-import type { RunMetrics } from '../sinks/run-metrics.ts';
+import type { RunMetrics } from '../../events/run-metrics.ts';
 import { clockLeads, setClocks } from './clocks.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 import { type Log, type RunnerLine, readLog } from './read-log.ts';

@@ -1,6 +1,6 @@
 import type { OwnLoopRun } from '../../../peer/events/events.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
-import { RunMetrics } from '../sinks/run-metrics.ts';
+import { RunMetrics } from '../../events/run-metrics.ts';
 import { type MergedLogs, mergeLogs, noteExits, unusableLog } from './merge-logs.ts';
 import { peersOfOneRun } from './one-run.ts';
 import { type PeerProcessLog, peerProcessLogs } from './peer-process-log.ts';

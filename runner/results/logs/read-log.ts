@@ -5,7 +5,7 @@ import * as z from 'zod';
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import { MAX_PEERS } from '../../../src/config/swarm-config.ts';
 import { detectEncoding, ENCODING_HEAD_BYTES } from '../../../src/support/decode-text.ts';
-import { parseEvent } from '../../local/event-schema.ts';
+import { parseEvent } from '../../events/event-schema.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
 

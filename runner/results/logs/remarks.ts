@@ -1,6 +1,6 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { formatCount, formatList, formatPeer, formatSeconds } from '../../../src/support/format.ts';
-import type { PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
+import type { PeerMetrics, RunMetrics } from '../../events/run-metrics.ts';
 import type { ExcludedLog } from './one-run.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 import type { Log } from './read-log.ts';

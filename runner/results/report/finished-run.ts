@@ -1,6 +1,6 @@
 import type { Manifest } from '../../../trainer/manifest.ts';
-import type { PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
-import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
+import type { PeerMetrics, RunMetrics } from '../../events/run-metrics.ts';
+import type { OwnLoopSummary } from '../../script/results/own-loop-summary.ts';
 import { type Summary, spread } from '../summary/summary.ts';
 import { peerColors, swarmColor } from './colors.ts';
 import type { Curve, Point } from './curves.ts';

@@ -1,14 +1,14 @@
 import { formatCount, formatQuantity, formatSeconds } from '../../../src/support/format.ts';
+import { loggedFigures } from '../../script/results/logged-figures.ts';
+import { ownLoopDetailLines, ownLoopResultLines } from '../../script/results/own-loop-lines.ts';
+import type { OwnLoopSummary } from '../../script/results/own-loop-summary.ts';
 import { formatLogged } from '../summary/logged-values.ts';
-import { ownLoopDetailLines, ownLoopResultLines } from '../summary/own-loop-lines.ts';
-import type { OwnLoopSummary } from '../summary/own-loop-summary.ts';
 import type { SummaryLine } from '../summary/summary-line.ts';
 import { warningLines } from '../summary/warning-lines.ts';
 import type { Figure } from './figure.ts';
 import type { OwnLoopPlots } from './finished-run.ts';
 import { definitionList, escapeHtml, figureSection, foldedFigures, page, warningList } from './page.ts';
 import { peerTable } from './peer-table.ts';
-import { loggedFigures } from './plots/logged.ts';
 import { memoryFigures } from './plots/memory.ts';
 import { settingsFigure } from './plots/settings.ts';
 import { ageFigure } from './plots/staleness.ts';

@@ -1,4 +1,4 @@
-import type { EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
+import type { EvaluationPoint, RunMetrics } from '../../events/run-metrics.ts';
 import { spread } from '../summary/summary.ts';
 import type { Point } from './curves.ts';
 import { overPeers } from './over-peers.ts';

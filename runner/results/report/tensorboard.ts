@@ -1,6 +1,6 @@
 import { printable } from '../../../src/support/printable.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import type { EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
+import type { EvaluationPoint, RunMetrics } from '../../events/run-metrics.ts';
 import { loggedNames, loggedPoints } from '../summary/logged-values.ts';
 import { spread } from '../summary/summary.ts';
 import { overPeers } from './over-peers.ts';

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { printable } from '../../../src/support/printable.ts';
 import { explainWriteError } from '../../../src/system/write-errors.ts';
-import type { EventSink, RunEvent } from './event-sink.ts';
+import type { EventSink, RunEvent } from '../../events/event-sink.ts';
 
 /** Appends events to a JSON Lines file. Writes are synchronous, so the log is complete even if the peer is killed. */
 export class AppendedLog implements EventSink {

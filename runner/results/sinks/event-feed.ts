@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import type { EventSink, RunEvent } from './event-sink.ts';
+import type { EventSink, RunEvent } from '../../events/event-sink.ts';
 
 /** The first events are always kept, because they identify the peer. */
 const FIRST_EVENTS = 64;

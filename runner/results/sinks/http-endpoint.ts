@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { MurmurError } from '../../../src/support/errors.ts';
+import type { EventSink, RunEvent } from '../../events/event-sink.ts';
 import { EventFeed } from './event-feed.ts';
-import type { EventSink, RunEvent } from './event-sink.ts';
 import { PrometheusMetrics } from './prometheus.ts';
 
 /** The path from which `murmur watch` reads a peer's events. */

@@ -4,17 +4,11 @@ import { formatCount, formatScore, formatSeconds } from '../../../src/support/fo
 import { printable, writeStyled } from '../../../src/support/printable.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import type { EventSink, RunEvent } from '../../events/event-sink.ts';
+import type { RunMetrics } from '../../events/run-metrics.ts';
+import type { ProgressOutput } from '../../local/progress-output.ts';
 import { spread } from '../summary/summary.ts';
-import type { EventSink, RunEvent } from './event-sink.ts';
 import { progressTable } from './progress-table.ts';
-import type { RunMetrics } from './run-metrics.ts';
-
-/** The stream that shows progress. On a terminal, the table is redrawn in place. */
-export interface ProgressOutput {
-  readonly isTTY?: boolean;
-  readonly columns?: number;
-  write(text: string): unknown;
-}
 
 /** The refresh interval on a terminal. */
 const REDRAW_EVERY_MS = 250;

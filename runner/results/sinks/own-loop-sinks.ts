@@ -1,6 +1,6 @@
 import type { OwnLoopRun } from '../../../peer/events/events.ts';
+import { combineSinks, type EventSink } from '../../events/event-sink.ts';
 import { AppendedLog } from './appended-log.ts';
-import { combineSinks, type EventSink } from './event-sink.ts';
 
 export interface OwnLoopSinksInit {
   readonly run: OwnLoopRun;

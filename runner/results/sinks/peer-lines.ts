@@ -11,8 +11,8 @@ import {
   formatSeconds,
 } from '../../../src/support/format.ts';
 import { printable } from '../../../src/support/printable.ts';
-import { replicaText } from '../summary/replica-lines.ts';
-import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
+import { type EventSink, isRunnerEvent, type RunEvent } from '../../events/event-sink.ts';
+import { replicaText } from '../../trainer/results/replica-lines.ts';
 
 /** Prints each event of a peer as one human-readable line. */
 export class PeerLines implements EventSink {

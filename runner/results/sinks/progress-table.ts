@@ -1,9 +1,9 @@
 import type { MetricName } from '../../../src/config/metrics.ts';
 import { formatBytes, formatCount, formatQuantity, formatScore, formatSeconds } from '../../../src/support/format.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { type PeerMetrics, type RunMetrics, trainingLoss } from '../../events/run-metrics.ts';
 import { formatLogged, loggedNames } from '../summary/logged-values.ts';
 import { spread } from '../summary/summary.ts';
-import { type PeerMetrics, type RunMetrics, trainingLoss } from './run-metrics.ts';
 
 const TRAINING = 'training';
 /** With more peers than this, the table shows their median, minimum and maximum instead of one row each. */

@@ -1,7 +1,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { MAX_LOGGED_NAMES, type Progress } from '../../../peer/events/events.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { EventSink, RunEvent } from './event-sink.ts';
+import type { EventSink, RunEvent } from '../../events/event-sink.ts';
 
 type Metrics<Value> = Readonly<Record<string, readonly [help: string, of: (progress: Progress) => Value]>>;
 

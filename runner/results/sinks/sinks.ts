@@ -1,9 +1,9 @@
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { combineSinks, type EventSink, isRunnerEvent, type RunEvent } from '../../events/event-sink.ts';
+import type { RunMetrics } from '../../events/run-metrics.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
-import { combineSinks, type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 import type { LiveView } from './live-view.ts';
 import { JsonLines, PeerLines } from './peer-lines.ts';
-import type { RunMetrics } from './run-metrics.ts';
 
 /** The warnings that `murmur run` prints. Other warnings are routine in a swarm, or are reported by the runner. */
 const PRINTED_CODES: readonly string[] = [

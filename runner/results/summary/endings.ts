@@ -1,5 +1,5 @@
 import type { PeerReport } from '../../../peer/events/events.ts';
-import type { PeerMetrics } from '../sinks/run-metrics.ts';
+import type { PeerMetrics } from '../../events/run-metrics.ts';
 
 /**
  * How a peer's run ended: it `finished` with the other peers, `left` cleanly while they kept training, or was `lost`,

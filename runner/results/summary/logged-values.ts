@@ -1,5 +1,5 @@
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
-import type { EvaluationPoint, PeerMetrics, RunMetrics } from '../sinks/run-metrics.ts';
+import type { EvaluationPoint, PeerMetrics, RunMetrics } from '../../events/run-metrics.ts';
 import { endingOf } from './endings.ts';
 
 /** The names that a user's own training loop has logged, in the order in which each peer first used them. */

@@ -8,8 +8,8 @@ import type { MemoryUse } from '../../../src/system/process-memory.ts';
 import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
-import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../sinks/run-metrics.ts';
-import type { RunWarning } from '../sinks/run-warnings.ts';
+import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../../events/run-metrics.ts';
+import type { RunWarning } from '../../events/run-warnings.ts';
 import { agreement, endingOf, type PeerEnding, updatesIn } from './endings.ts';
 import { addWireBytes, type WireBytes, wireBytes } from './wire-bytes.ts';
 

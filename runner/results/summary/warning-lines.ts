@@ -1,5 +1,5 @@
 import { formatList } from '../../../src/support/format.ts';
-import type { RunWarning } from '../sinks/run-warnings.ts';
+import type { RunWarning } from '../../events/run-warnings.ts';
 import type { SummaryLine } from './summary-line.ts';
 
 /** These report an ordinary event, or the end of a problem. Only `summary.json` lists them. */

@@ -1,11 +1,11 @@
 import type { OwnLoopRun, PeerEvent } from '../../../peer/events/events.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import { parseEvent } from '../../local/event-schema.ts';
+import { parseEvent } from '../../events/event-schema.ts';
+import { RunMetrics } from '../../events/run-metrics.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
 import { indexIn, runnerLineIn } from '../logs/read-log.ts';
-import { RunMetrics } from '../sinks/run-metrics.ts';
 
 /** The most events buffered for a peer that has no shard yet. A peer gets its shard before it starts training. */
 const MAX_BUFFERED_EVENTS = 1_000;

@@ -1,5 +1,7 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { formatCount, formatPercent } from '../../../src/support/format.ts';
+import type { PeerMetrics } from '../../events/run-metrics.ts';
+import { summarizeOwnLoop } from '../../script/results/own-loop-summary.ts';
 import type { Figure } from '../report/figure.ts';
 import { MAX_SHOWN_PEERS, peerLabel } from '../report/finished-run.ts';
 import { ownLoopDescription, ownLoopFigures } from '../report/own-loop-report.ts';
@@ -7,8 +9,6 @@ import { escapeHtml, figureSection, page, table } from '../report/page.ts';
 import { runDescription, runFigures } from '../report/report.ts';
 import { workSection } from '../report/work-section.ts';
 import { ownLoopProgressTable, progressTable } from '../sinks/progress-table.ts';
-import type { PeerMetrics } from '../sinks/run-metrics.ts';
-import { summarizeOwnLoop } from '../summary/own-loop-summary.ts';
 import { type PeerSummary, spread, summarize } from '../summary/summary.ts';
 import type { FollowedRun } from './followed-run.ts';
 import { pathHints } from './path-hints.ts';

@@ -4,8 +4,8 @@ import { homedir } from 'node:os';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { fileStamps, namesIn, statsOf } from '../../local/file-stamps.ts';
+import { localModules, MAX_SOURCE_BYTES } from '../../local/local-modules.ts';
 import { jsonIn } from '../../results/logs/read-log.ts';
-import { localModules, MAX_SOURCE_BYTES } from '../local-modules.ts';
 
 const SKIPPED_FOLDER = /^(\.git|node_modules|__pycache__|\.\w+_cache)$/;
 /** These mark an environment, a run and a comparison. */

@@ -7,9 +7,11 @@ import { formatQuantity } from '../../../src/support/format.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import type { VirtualClock } from '../../../src/system/virtual-clock.ts';
+import type { RunEvent, RunnerEvent } from '../../events/event-sink.ts';
+import { Series } from '../../events/series.ts';
+import { machineShares } from '../../local/machine-shares.ts';
+import { neverJoined } from '../../local/never-joined.ts';
 import type { Point } from '../../results/report/curves.ts';
-import type { RunEvent, RunnerEvent } from '../../results/sinks/event-sink.ts';
-import { Series } from '../../results/sinks/run-metrics.ts';
 import { describeFault, type SimulatedSetup } from '../../results/summary/simulation-lines.ts';
 import { optionsIn } from '../../sidecar/loop-options.ts';
 import { departureSchema } from '../../sidecar/messages.ts';
@@ -19,15 +21,8 @@ import { faultsOf } from '../../simulator/faults.ts';
 import type { LoopMachine } from '../../simulator/loop-machine.ts';
 import { virtualLinks } from '../../simulator/virtual-links.ts';
 import { VirtualLoops } from '../../simulator/virtual-loops.ts';
-import { copyVariables, machineShares } from '../copy-environments.ts';
-import {
-  type EndedCopy,
-  exitedEarly,
-  interruptedEarly,
-  neverJoined,
-  type ScriptComponents,
-  type ScriptRun,
-} from '../script-run.ts';
+import { copyVariables } from '../copy-environments.ts';
+import { type EndedCopy, exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../script-run.ts';
 import type { ClientConnection, ClientMessage } from './client-connection.ts';
 import { parametersIn, requireMemoryFor } from './memory-check.ts';
 import { SimulatedCopy } from './simulated-copy.ts';

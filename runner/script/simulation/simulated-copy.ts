@@ -6,11 +6,11 @@ import type { PeerEvent } from '../../../peer/events/events.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
+import { JOIN_HINT } from '../../local/never-joined.ts';
 import { readLog } from '../../results/logs/read-log.ts';
 import { failureLine } from '../../sidecar/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../../sidecar/simulator-proxy.ts';
 import { type Copy, type CopyInit, startCopy } from '../copy.ts';
-import { JOIN_HINT } from '../script-run.ts';
 import { ClientConnection } from './client-connection.ts';
 
 /** The path of a Unix socket has at most 103 bytes. */

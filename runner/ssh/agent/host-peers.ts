@@ -3,22 +3,22 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import { RESTARTS_VARIABLE } from '../../../src/system/supervision.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
-import { parseEvent } from '../../local/event-schema.ts';
+import { parseEvent } from '../../events/event-schema.ts';
+import type { ProcessEnd } from '../../events/run-metrics.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
+import { machineShares } from '../../local/machine-shares.ts';
+import { neverJoined } from '../../local/never-joined.ts';
+import { prefixLines } from '../../local/prefix-lines.ts';
 import { ProcessGroup } from '../../local/process-group.ts';
 import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
 import {
   type Attempt,
   type StopStep,
   type SupervisedProcess,
+  type SupervisedProgram,
   Supervisor,
-  type Workload,
 } from '../../local/supervisor.ts';
-import type { ProcessEnd } from '../../results/sinks/run-metrics.ts';
-import { exitText } from '../../results/summary/final-lines.ts';
-import { machineShares } from '../../script/copy-environments.ts';
-import { prefixLines } from '../../script/prefix-lines.ts';
-import { neverJoined } from '../../script/script-run.ts';
+import { exitText } from '../../results/summary/summary-lines.ts';
 import { reserveSpace } from './disk-space.ts';
 import { EventPipe } from './event-pipe.ts';
 import { CLEAN_CODES, type Entry, FILES, type Invocation, type Job, multiaddrOf, type PeerStart } from './protocol.ts';
@@ -60,7 +60,7 @@ interface Activity {
 }
 
 /** The peers of one host. */
-export class HostPeers implements Workload<ProcessEnd & Activity> {
+export class HostPeers implements SupervisedProgram<ProcessEnd & Activity> {
   readonly supervisor: Supervisor<ProcessEnd & Activity>;
   readonly processes: readonly (readonly number[])[];
   readonly stopSteps: readonly StopStep[];

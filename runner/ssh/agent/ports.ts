@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { FIRST_PORT } from '../../launcher-environment.ts';
+import { FIRST_PORT } from '../../local/launcher-environment.ts';
 import type { Job } from './protocol.ts';
 
 const MAX_PORT = 65_535;

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { delimiter, dirname, join, relative, resolve, sep } from 'node:path';
 import { configError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
-import { localModules } from '../../script/local-modules.ts';
+import { localModules } from '../../local/local-modules.ts';
 import { checkScript, sourceDigest, workdirOf } from './check-script.ts';
 import { FILES, type Job, pathFromHome, type ReadyHost, type ScriptProgram } from './protocol.ts';
 import { importFromCopy, moduleOrigins, projectModules, runsPython, type ScriptPlace } from './python-imports.ts';

@@ -10,7 +10,7 @@ import type { Manifest } from '../../../trainer/manifest.ts';
 import { completedText, type Progress, reachedText } from '../../compare/progress.ts';
 import { cacheKeyOf, RunCache } from '../../compare/run-cache.ts';
 import { fileStamps } from '../../local/file-stamps.ts';
-import type { ProgressOutput } from '../../results/sinks/live-view.ts';
+import type { ProgressOutput } from '../../local/progress-output.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
 import { type ComparedRun, comparedRunSchema, trainingSecondsOf } from './compared-run.ts';
 import type { Contestant } from './contestants.ts';

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import type { EvaluationPoint } from '../../events/run-metrics.ts';
 import { overPeers, sum } from '../../results/report/over-peers.ts';
 import { scoresOf } from '../../results/report/score-curves.ts';
-import type { EvaluationPoint } from '../../results/sinks/run-metrics.ts';
 import { representativePeers, spread } from '../../results/summary/summary.ts';
 import type { ScenarioOutcome } from '../run-scenario.ts';
 import type { SentBy } from './peer-hosts.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { peerEventSchema } from '../../../runner/local/event-schema.ts';
+import { peerEventSchema } from '../../../runner/events/event-schema.ts';
 
 const progress = {
   round: 1,

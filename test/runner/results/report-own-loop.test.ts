@@ -4,9 +4,9 @@ import { dirname, join } from 'node:path';
 import { parseHTML } from 'linkedom';
 import { afterAll, expect, test } from 'vitest';
 import type { PeerEvent } from '../../../peer/events/events.ts';
+import { MAX_POINTS } from '../../../runner/events/series.ts';
 import { reportOwnLoop } from '../../../runner/results/report-own-loop.ts';
-import { MAX_POINTS } from '../../../runner/results/sinks/run-metrics.ts';
-import { parseLoggedTarget } from '../../../runner/results/summary/logged-target.ts';
+import { parseLoggedTarget } from '../../../runner/script/results/logged-target.ts';
 import { jsonLines, losses, ownLoopEvents } from './logs/own-loop-logs.ts';
 import { abc, START_MS, swarmLogs } from './logs/swarm-logs.ts';
 

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { localModules } from '../../../runner/script/local-modules.ts';
+import { localModules } from '../../../runner/local/local-modules.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'murmur-modules-'));
 const files = {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { prefixLines } from '../../../runner/script/prefix-lines.ts';
+import { prefixLines } from '../../../runner/local/prefix-lines.ts';
 
 test('prefixes whole lines, and prints only the final state of a progress bar', async () => {
   const chunks = ['on', 'e\r', '\n\n\r10%\r', '50%', '\r100%\n\x1b[1mlast'];

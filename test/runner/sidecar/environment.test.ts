@@ -1,7 +1,7 @@
 import { homedir } from 'node:os';
 import { expect, test } from 'vitest';
-import { formatInvitation } from '../../../runner/invitation/invitation.ts';
-import { readRunKey } from '../../../runner/run-key.ts';
+import { formatInvitation } from '../../../runner/keys/invitation.ts';
+import { readRunKey } from '../../../runner/keys/run-key.ts';
 import { resolveLoopOptions, warningsAboutVariables } from '../../../runner/sidecar/loop-options.ts';
 
 const KEY = 'ab'.repeat(32);

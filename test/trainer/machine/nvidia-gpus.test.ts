@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { visibleGpus } from '../../../runner/script/copy-environments.ts';
+import { visibleGpus } from '../../../runner/local/machine-shares.ts';
 import { maxMicroBatchSize } from '../../../trainer/machine/memory-needs.ts';
 import { assignedGpu, GPU_PROCESSES_VARIABLE } from '../../../trainer/machine/nvidia-gpus.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';

@@ -1,5 +1,5 @@
 import type { Footprint } from '../../../../peer/events/events.ts';
-import type { PeerMetrics } from '../../sinks/run-metrics.ts';
+import type { PeerMetrics } from '../../../events/run-metrics.ts';
 import { curvesFigure, type Point } from '../curves.ts';
 import type { Figure } from '../figure.ts';
 import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke } from '../finished-run.ts';

@@ -1,6 +1,6 @@
 import { metrics as directions, type Goal, perfect } from '../../../../src/config/metrics.ts';
 import { formatScore } from '../../../../src/support/format.ts';
-import type { EvaluationPoint } from '../../sinks/run-metrics.ts';
+import type { EvaluationPoint } from '../../../events/run-metrics.ts';
 import { type CurvesInit, curvesFigure, type Point } from '../curves.ts';
 import type { Figure } from '../figure.ts';
 import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';

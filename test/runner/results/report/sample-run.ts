@@ -1,4 +1,4 @@
-import { RunMetrics } from '../../../../runner/results/sinks/run-metrics.ts';
+import { RunMetrics } from '../../../../runner/events/run-metrics.ts';
 import { summarize } from '../../../../runner/results/summary/summary.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../../scenarios/manifest.ts';

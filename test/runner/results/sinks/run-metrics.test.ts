@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { MAX_POINTS, RunMetrics, Series } from '../../../../runner/results/sinks/run-metrics.ts';
+import { RunMetrics } from '../../../../runner/events/run-metrics.ts';
+import { MAX_POINTS, Series } from '../../../../runner/events/series.ts';
 
 test('a series keeps evenly spaced points, the first among them, in bounded memory', () => {
   const series = new Series<number>();

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { PeerReport } from '../../../../peer/events/events.ts';
-import { appliedShare, RunMetrics } from '../../../../runner/results/sinks/run-metrics.ts';
-import { finalLines } from '../../../../runner/results/summary/final-lines.ts';
+import { appliedShare, RunMetrics } from '../../../../runner/events/run-metrics.ts';
 import { spread, summarize } from '../../../../runner/results/summary/summary.ts';
+import { finalLines } from '../../../../runner/results/summary/summary-lines.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../../scenarios/manifest.ts';
 import type { Manifest } from '../../../../trainer/manifest.ts';

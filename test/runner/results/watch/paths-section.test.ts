@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { PeerMetrics } from '../../../../runner/results/sinks/run-metrics.ts';
+import type { PeerMetrics } from '../../../../runner/events/run-metrics.ts';
 import { pathsSection } from '../../../../runner/results/watch/live-page.ts';
 
 const peer = (index: number, paths?: object) =>

@@ -1,12 +1,12 @@
-import { startupTimeoutMs } from '../peer/membership/bootstrap.ts';
-import { fetchGreeting } from '../protocols/hello/hello.ts';
-import type { Network } from '../protocols/network.ts';
-import { createLibp2pNetwork } from '../protocols/transports/libp2p/network.ts';
-import type { Libp2pNetworkInit } from '../protocols/transports/libp2p/node-options.ts';
-import type { PeerName } from '../src/sum/origin.ts';
-import { type FailureCode, isFailure, MurmurError } from '../src/support/errors.ts';
-import { sleep } from '../src/system/clock.ts';
-import { systemClock } from '../src/system/system-clock.ts';
+import { startupTimeoutMs } from '../../peer/membership/bootstrap.ts';
+import { fetchGreeting } from '../../protocols/hello/hello.ts';
+import type { Network } from '../../protocols/network.ts';
+import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
+import type { Libp2pNetworkInit } from '../../protocols/transports/libp2p/node-options.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
+import { type FailureCode, isFailure, MurmurError } from '../../src/support/errors.ts';
+import { sleep } from '../../src/system/clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { unlessKeysDiffer } from './key-watch.ts';
 
 const POLL_MS = 100;

@@ -1,8 +1,8 @@
 import { peerIdFromString } from '@libp2p/peer-id';
-import type { PeerName } from '../src/sum/origin.ts';
-import { decodeText } from '../src/support/decode-text.ts';
-import { isFailure, MurmurError } from '../src/support/errors.ts';
-import { nodeDisk } from '../src/system/disk.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
+import { decodeText } from '../../src/support/decode-text.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 
 /** A peer ID takes 53 bytes, and there are at most 4,096 peers. */
 const MAX_FILE_BYTES = 2 ** 20;

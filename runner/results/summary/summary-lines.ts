@@ -10,10 +10,10 @@ import {
   formatSeconds,
 } from '../../../src/support/format.ts';
 import { REPRODUCIBLE_BACKEND } from '../../../trainer/compute/compute.ts';
-import type { ProcessEnd } from '../sinks/run-metrics.ts';
+import type { ProcessEnd } from '../../events/run-metrics.ts';
+import { replicaLines } from '../../trainer/results/replica-lines.ts';
 import { dataLines } from './data-shares.ts';
 import type { PeerEnding } from './endings.ts';
-import { replicaLines } from './replica-lines.ts';
 import { type PeerSummary, representativePeers, type Spread, type Summary } from './summary.ts';
 import type { SummaryLine } from './summary-line.ts';
 import { warningLines } from './warning-lines.ts';

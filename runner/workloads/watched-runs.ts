@@ -2,14 +2,14 @@ import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import * as z from 'zod';
-import { MurmurError } from '../../../src/support/errors.ts';
-import { type Clock, sleep } from '../../../src/system/clock.ts';
-import { nodeDisk } from '../../../src/system/disk.ts';
-import { ownLoopRunSchema } from '../../local/event-schema.ts';
-import { parseManifest, readManifest } from '../../trainer/manifest-file.ts';
-import { jsonIn, readLog } from '../logs/read-log.ts';
-import { EVENTS_PATH } from '../sinks/http-endpoint.ts';
-import { FollowedRun } from './followed-run.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
+import { ownLoopRunSchema } from '../events/event-schema.ts';
+import { jsonIn, readLog } from '../results/logs/read-log.ts';
+import { EVENTS_PATH } from '../results/sinks/http-endpoint.ts';
+import { FollowedRun } from '../results/watch/followed-run.ts';
+import { parseManifest, readManifest } from '../trainer/manifest-file.ts';
 
 /** How often a followed file is checked for new data. */
 const POLL_INTERVAL_MS = 500;

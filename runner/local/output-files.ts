@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { dirname, join, parse } from 'node:path';
-import { START_FILE } from '../scenarios/manifest.ts';
-import { isFailure, MurmurError } from '../src/support/errors.ts';
-import { nodeDisk } from '../src/system/disk.ts';
+import { START_FILE } from '../../scenarios/manifest.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
 
 /** The number of hex digits of a hash in a file name, enough to avoid collisions within a folder. */
 const HASH_DIGITS = 12;

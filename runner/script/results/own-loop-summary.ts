@@ -1,10 +1,18 @@
 import type { OwnLoopRun } from '../../../peer/events/events.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
-import type { EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
-import { agreement } from './endings.ts';
-import { loggedNames, peersLogging } from './logged-values.ts';
-import type { SimulatedSetup } from './simulation-lines.ts';
-import { backendsOf, byteTotals, peerSummary, type Spread, type Summary, samplesPerSecond, spread } from './summary.ts';
+import type { EvaluationPoint, RunMetrics } from '../../events/run-metrics.ts';
+import { agreement } from '../../results/summary/endings.ts';
+import { loggedNames, peersLogging } from '../../results/summary/logged-values.ts';
+import type { SimulatedSetup } from '../../results/summary/simulation-lines.ts';
+import {
+  backendsOf,
+  byteTotals,
+  peerSummary,
+  type Spread,
+  type Summary,
+  samplesPerSecond,
+  spread,
+} from '../../results/summary/summary.ts';
 
 type SharedKey =
   | 'scenario'

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from 'vitest';
-import { formatInvitation, readInvitation, redactInvitations } from '../../../runner/invitation/invitation.ts';
+import { formatInvitation, readInvitation, redactInvitations } from '../../../runner/keys/invitation.ts';
 
 const invitation = {
   key: Buffer.alloc(32, 1),

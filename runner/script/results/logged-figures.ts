@@ -1,13 +1,20 @@
-import { printable } from '../../../../src/support/printable.ts';
-import { POOLED_PREFIX, SITE_PREFIX } from '../../../../src/support/score-names.ts';
-import type { EvaluationPoint } from '../../sinks/run-metrics.ts';
-import { loggedNames, loggedPoints } from '../../summary/logged-values.ts';
-import { spread } from '../../summary/summary.ts';
-import { curvesFigure } from '../curves.ts';
-import type { Figure } from '../figure.ts';
-import { type OwnLoopPlots, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
-import { overPeers } from '../over-peers.ts';
-import { bytes, type Quantity, runTime, steps } from '../quantity.ts';
+import { printable } from '../../../src/support/printable.ts';
+import { POOLED_PREFIX, SITE_PREFIX } from '../../../src/support/score-names.ts';
+import type { EvaluationPoint } from '../../events/run-metrics.ts';
+import { curvesFigure } from '../../results/report/curves.ts';
+import type { Figure } from '../../results/report/figure.ts';
+import {
+  type OwnLoopPlots,
+  peerCurves,
+  peerLegend,
+  secondsInto,
+  stroke,
+  swarmCurve,
+} from '../../results/report/finished-run.ts';
+import { overPeers } from '../../results/report/over-peers.ts';
+import { bytes, type Quantity, runTime, steps } from '../../results/report/quantity.ts';
+import { loggedNames, loggedPoints } from '../../results/summary/logged-values.ts';
+import { spread } from '../../results/summary/summary.ts';
 
 interface Axis {
   readonly title: string;

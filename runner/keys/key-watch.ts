@@ -1,9 +1,9 @@
-import { LAN } from '../protocols/transports/libp2p/host-port.ts';
-import type { KeyComparison } from '../protocols/transports/libp2p/key-probe.ts';
-import type { ProbingNetwork } from '../protocols/transports/libp2p/network.ts';
-import { MurmurError } from '../src/support/errors.ts';
-import { sleep } from '../src/system/clock.ts';
-import { systemClock } from '../src/system/system-clock.ts';
+import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
+import type { KeyComparison } from '../../protocols/transports/libp2p/key-probe.ts';
+import type { ProbingNetwork } from '../../protocols/transports/libp2p/network.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { sleep } from '../../src/system/clock.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 
 /** The delay before each probe. Most dials succeed sooner, and then nothing is probed. */
 const PROBE_INTERVAL_MS = 1_000;

@@ -1,5 +1,5 @@
-import type { Footprint, PeerEvent } from '../../../peer/events/events.ts';
-import { type TrafficKind, trafficKinds } from '../../../protocols/traffic.ts';
+import type { Footprint, PeerEvent } from '../../peer/events/events.ts';
+import { type TrafficKind, trafficKinds } from '../../protocols/traffic.ts';
 
 /** The counters of a peer's earlier processes. A restarted process counts from zero again. */
 export interface Totals {

@@ -1,4 +1,4 @@
-import type { PeerEvent } from '../../../peer/events/events.ts';
+import type { PeerEvent } from '../../peer/events/events.ts';
 
 /** An event from the runner itself, such as the start of the run or the exit of a peer's process. */
 export type RunnerEvent = { readonly atMs: number; readonly peer: 'runner' } & (

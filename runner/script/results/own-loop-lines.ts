@@ -1,11 +1,11 @@
 import { formatCount, formatQuantity, formatSeconds } from '../../../src/support/format.ts';
-import { bytesText, cutOffLines, exchangeLines } from './final-lines.ts';
-import { formatLogged, goalText } from './logged-values.ts';
+import { formatLogged, goalText } from '../../results/summary/logged-values.ts';
+import { simulationLines } from '../../results/summary/simulation-lines.ts';
+import type { Spread } from '../../results/summary/summary.ts';
+import type { SummaryLine } from '../../results/summary/summary-line.ts';
+import { bytesText, cutOffLines, exchangeLines } from '../../results/summary/summary-lines.ts';
+import { ownLoopReplicaLines } from '../../trainer/results/replica-lines.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
-import { ownLoopReplicaLines } from './replica-lines.ts';
-import { simulationLines } from './simulation-lines.ts';
-import type { Spread } from './summary.ts';
-import type { SummaryLine } from './summary-line.ts';
 
 /** The main results of a user's own training loop: logged values, time and bytes. */
 export function ownLoopResultLines(summary: OwnLoopSummary): SummaryLine[] {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { statsOf } from '../local/file-stamps.ts';
+import { statsOf } from './file-stamps.ts';
 
 const SOURCE = /\.(py|[cm]?[jt]s|sh)$/;
 /** A larger file is generated, and its imports are not followed. */

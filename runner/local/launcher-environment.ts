@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { MurmurError } from '../src/support/errors.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 
 /** The default port of a host's first peer. Its other peers use the following ports. */
 export const FIRST_PORT = 4001;

@@ -6,13 +6,14 @@ import {
   type Progress,
   type Quantiles,
   type ReportedScores,
-} from '../../../peer/events/events.ts';
-import type { ExchangeSetting } from '../../../peer/planner/round-planner.ts';
-import type { MetricName } from '../../../src/config/metrics.ts';
-import type { PeerName } from '../../../src/sum/origin.ts';
+} from '../../peer/events/events.ts';
+import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
+import type { MetricName } from '../../src/config/metrics.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
 import { type Totals, withEarlierTotals } from './earlier-processes.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 import { RunWarnings } from './run-warnings.ts';
+import { Series } from './series.ts';
 
 /** `appliedShareWhileRunning` ignores this first fraction of `limits.samples`, while peers are still connecting. */
 const WATCHED_FROM = 0.05;
@@ -367,24 +368,4 @@ export function appliedShare(
     taken += Math.min(other.published, applied[other.name] ?? 0);
   }
   return all === 0 ? null : taken / all;
-}
-
-/** The most points kept per series. This is more than a chart can show, and bounds memory in a month-long run. */
-export const MAX_POINTS = 4096;
-
-/** A time series in bounded memory. Whenever it fills up, it drops every other point and halves its sampling rate. */
-export class Series<T> {
-  readonly points: T[] = [];
-  #stride = 1;
-  #seen = 0;
-
-  add(point: T): void {
-    if (this.#seen++ % this.#stride !== 0) return;
-    if (this.points.length === MAX_POINTS) {
-      for (let kept = 1; 2 * kept < MAX_POINTS; kept++) this.points[kept] = this.points[2 * kept]!;
-      this.points.length = MAX_POINTS / 2;
-      this.#stride *= 2;
-    }
-    this.points.push(point);
-  }
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { formatSharedKey, KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
-import { writeFileAt } from './output-files.ts';
+import { formatSharedKey, KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
+import { writeFileAt } from '../local/output-files.ts';
 import { keyIn } from './run-key.ts';
 
 /** The file is created with owner-only permissions, so it is never readable by others. */

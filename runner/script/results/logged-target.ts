@@ -1,9 +1,9 @@
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { isLowerBetter, knownGreaterIsBetter, POOLED_PREFIX } from '../../../src/support/score-names.ts';
-import type { MergedLogs } from '../logs/merge-logs.ts';
-import { type EvaluationPoint, RunMetrics } from '../sinks/run-metrics.ts';
-import { loggedNames, peersLogging } from './logged-values.ts';
+import { type EvaluationPoint, RunMetrics } from '../../events/run-metrics.ts';
+import type { MergedLogs } from '../../results/logs/merge-logs.ts';
+import { loggedNames, peersLogging } from '../../results/summary/logged-values.ts';
 
 /** Parses `NAME=VALUE`, `NAME<=VALUE` or `NAME>=VALUE`. Throws CONFIG_INVALID. */
 export function parseLoggedTarget(text: string): LoggedTarget {

@@ -1,8 +1,8 @@
-import { parseSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
-import { decodeText } from '../src/support/decode-text.ts';
-import { isFailure, MurmurError } from '../src/support/errors.ts';
-import { nodeDisk } from '../src/system/disk.ts';
-import { redactInvitations } from './invitation/invitation.ts';
+import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
+import { decodeText } from '../../src/support/decode-text.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { nodeDisk } from '../../src/system/disk.ts';
+import { redactInvitations } from './invitation.ts';
 
 /** A key file has 95 bytes, or twice as many in UTF-16. */
 const MAX_FILE_BYTES = 4096;

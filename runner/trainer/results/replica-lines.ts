@@ -1,7 +1,7 @@
 import type { MetricName } from '../../../src/config/metrics.ts';
 import { formatBytes, formatScore } from '../../../src/support/format.ts';
-import { formatLogged } from './logged-values.ts';
-import { type PeerSummary, spread } from './summary.ts';
+import { formatLogged } from '../../results/summary/logged-values.ts';
+import { type PeerSummary, spread } from '../../results/summary/summary.ts';
 
 /** The files of equally compressed replicas differ in size by less than this factor. */
 const SAME_SIZE = 1.1;
