@@ -5,8 +5,9 @@
 
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { RunEvent } from '../runner/events/event-sink.ts';
-export type { PeerSummary, Summary } from '../runner/results/summary/summary.ts';
+export type { PeerSummary, RunSummary } from '../runner/results/summary/summary.ts';
 export type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
+export type { Summary } from '../runner/trainer/results/trainer-summary.ts';
 export { defineScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 export type { ModelSource } from '../scenarios/schema.ts';
 export type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';

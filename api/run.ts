@@ -1,5 +1,5 @@
-import type { Summary } from '../runner/results/summary/summary.ts';
 import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
+import type { Summary } from '../runner/trainer/results/trainer-summary.ts';
 import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioSource } from './run-options.ts';

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import type { Summary } from '../runner/results/summary/summary.ts';
+import type { Summary } from '../runner/trainer/results/trainer-summary.ts';
 import type { ScenarioComponents } from '../runner/trainer/run-scenario.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 

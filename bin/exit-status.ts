@@ -1,14 +1,12 @@
 import { CommanderError } from 'commander';
 import pc from 'picocolors';
 import { redactInvitations } from '../runner/keys/invitation.ts';
-import type { Summary } from '../runner/results/summary/summary.ts';
+import type { ReportedRun } from '../runner/results/report-run.ts';
 import type { SummaryLine } from '../runner/results/summary/summary-line.ts';
 import { finalLines } from '../runner/results/summary/summary-lines.ts';
-import { warningLines } from '../runner/results/summary/warning-lines.ts';
-import { ownLoopDetailLines, ownLoopResultLines } from '../runner/script/results/own-loop-lines.ts';
-import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
+import { printNotice } from './output.ts';
 
 /** The exit statuses of all commands. */
 export const exitStatus = { reached: 0, failed: 1, badInput: 2, notReached: 3, cutOff: 4 } as const;
@@ -54,41 +52,27 @@ export function printError(error: unknown): number {
   return status;
 }
 
-export interface MeasuredRun {
-  readonly summary: Summary;
-  /** The control run without exchange, or null if there was none. */
-  readonly control: Summary | null;
-  readonly reportFile: string;
-  /** The folder with the model files. Omitted if they are on other machines. */
-  readonly replicas?: string;
-}
-
 /** Prints a run's summary as text or as one line of JSON, and returns the exit status. A run may succeed without a target. */
-export function printSummary({ summary, control, reportFile, replicas }: MeasuredRun, json: boolean): number {
-  if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
-  else printLines(finalLines(summary, control, { modelFolder: replicas, reportFile }));
-  const hasSucceeded = summary.converged ?? summary.peers.some(({ ending }) => ending === 'finished');
-  return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
+export function printSummary(run: Pick<ReportedRun, 'workload' | 'summary' | 'reportFile'>, json: boolean): number {
+  if (json) process.stdout.write(`${JSON.stringify(run.summary)}\n`);
+  else printLines(finalLines(run, run.reportFile));
+  return run.workload.hasSucceeded(run.summary) ? exitStatus.reached : exitStatus.notReached;
 }
 
-/** Like `printSummary`, for a user's own training loop. */
-export function printOwnLoopSummary(summary: OwnLoopSummary, reportFile: string, json: boolean): number {
-  if (json) process.stdout.write(`${JSON.stringify(summary)}\n`);
-  else
-    printLines([
-      ...warningLines(summary.warningMessages),
-      ...ownLoopResultLines(summary),
-      ['report', reportFile],
-      ...ownLoopDetailLines(summary),
-    ]);
-  return summary.converged === false ? exitStatus.notReached : exitStatus.reached;
+/** Like `printSummary`, but also prints the remarks on the logs, and why the run has failed. Throws CONFIG_INVALID. */
+export function printReport(run: ReportedRun, problem: string | null, json: boolean): number {
+  for (const remark of run.remarks) printNotice(remark);
+  const status = printSummary(run, json);
+  if (problem === null) run.workload.requireTarget(run.metrics);
+  else printNotice(problem);
+  return problem === null ? status : exitStatus.failed;
 }
 
 const LABEL_WIDTH = 20;
 
-function printLines(lines: readonly SummaryLine[]): void {
+export function printLines(lines: readonly SummaryLine[], output: NodeJS.WriteStream = process.stdout): void {
   // Never send colors to a pipe or file, even if the environment forces them.
-  const bold = process.stdout.isTTY ? pc.bold : String;
+  const bold = output.isTTY ? pc.bold : String;
   const rows = lines.map(([label, text]) => `${bold(`${printable(label)} `.padEnd(LABEL_WIDTH))}${printable(text)}`);
-  writeStyled(process.stdout, `\n${rows.join('\n')}\n`);
+  writeStyled(output, `\n${rows.join('\n')}\n`);
 }

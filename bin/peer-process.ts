@@ -1,8 +1,10 @@
 import { type Command, Option } from 'commander';
+import type { PeerEvent } from '../peer/events/events.ts';
 import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
-import { peerSinks } from '../runner/results/sinks/sinks.ts';
+import { peerFiles, peerResultLines, peerSinks } from '../runner/trainer/peer-output.ts';
 import type { PeerSettings, PreparedPeers } from '../runner/trainer/prepare-peers.ts';
-import { exitStatus } from './exit-status.ts';
+import { isSupervised } from '../src/system/supervision.ts';
+import { exitStatus, printLines } from './exit-status.ts';
 import {
   backendHelp,
   collectAddresses,
@@ -72,10 +74,13 @@ export function takesPeerFlags(command: Command): Command {
     )
     .option('--data <folder>', 'path of the data set on this machine')
     .option('--backend <name>', backendHelp, parseBackend)
-    .option('--state <folder>', "folder for the peer's identity and checkpoints, used to resume after a crash")
+    .option('--state <folder>', "folder for the peer's identity, checkpoints and events, used to resume after a crash")
     .option('--checkpoint-seconds <s>', 'seconds between checkpoints (default: 15)', parseCheckpointSeconds)
     .option('--log-bytes <n>', 'memory limit of the update log (default: 16 times the model size)', parseLogBytes)
-    .option('--models <folder>', 'folder in which to save the trained model as <shard>.mur')
+    .option(
+      '--models <folder>',
+      'folder in which to save the trained model as <shard>.mur (default: replicas in the --state folder, or in a new folder in runs)',
+    )
     .addOption(new Option('--replicas <folder>').hideHelp().conflicts('models'))
     .option('--metrics <port>', 'serve Prometheus metrics on this port at /metrics', parseMetricsPort)
     .option('--json', 'print events as JSON Lines');
@@ -104,17 +109,14 @@ export async function runPeerProcess(
 }
 
 async function train(peers: PreparedPeers, flags: PeerFlags, signal: AbortSignal): Promise<number> {
-  const sinks = await peerSinks(peers.manifest, { json: flags.json === true, metricsPort: flags.metrics ?? null });
-  try {
-    const { converged, reports } = await peers.run({
-      emit: (event) => sinks.event(event),
-      signal,
-      progress: process.stderr,
-    });
-    if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
-    const hasSucceeded = peers.manifest.target.value === null ? !signal.aborted : converged;
-    return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
-  } finally {
-    await sinks.end();
-  }
+  const { manifest } = peers;
+  const { models, events } = await peerFiles(manifest, { ...flags, models: settingsOf(flags).models });
+  const sinks = await peerSinks(manifest, flags, events);
+  const components = { emit: (event: PeerEvent) => sinks.event(event), signal, progress: process.stderr };
+  const { converged, reports } = await peers.run(components, models).finally(() => sinks.end());
+  if (!isSupervised() && reports.length > 0)
+    printLines(await peerResultLines(manifest, reports, events), flags.json ? process.stderr : process.stdout);
+  if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
+  const hasSucceeded = manifest.target.value === null ? !signal.aborted : converged;
+  return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
 }

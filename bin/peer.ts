@@ -11,13 +11,13 @@ export const peerCommand = takesPeerFlags(
     'after',
     `
 Run the same command on every machine. Under Slurm, torchrun or MPI, peers find each other automatically:
-  srun murmur peer --run manifest.json --models models
+  srun murmur peer --run manifest.json
 Without a launcher, pass the address of any other peer:
-  murmur peer --run manifest.json --listen 0.0.0.0:4001 --join node0:4001 --models models
+  murmur peer --run manifest.json --listen 0.0.0.0:4001 --join node0:4001
 On one local network, no address is needed:
-  murmur peer --run manifest.json --key swarm.key --join lan --models models
+  murmur peer --run manifest.json --key swarm.key --join lan
 Behind home routers, pass the address of a relay:
-  murmur peer --run manifest.json --key swarm.key --relay relay.example.org:4001 --models models`,
+  murmur peer --run manifest.json --key swarm.key --relay relay.example.org:4001`,
   )
   .action((flags: PeerFlags & { run: string }) =>
     runPeerProcess(flags, () => preparePeers(flags.run, settingsOf(flags))),

@@ -1,8 +1,12 @@
 import { Command, Option } from 'commander';
+import { reportLogs } from '../runner/results/report-run.ts';
+import type { Workload } from '../runner/results/workload.ts';
 import { directionWarning, parseLoggedTarget } from '../runner/script/results/logged-target.ts';
+import { scriptWorkload } from '../runner/script/results/script-workload.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
+import { trainerWorkload } from '../runner/trainer/results/trainer-workload.ts';
 import type { LoggedTarget } from '../scenarios/script-scenario.ts';
-import { printOwnLoopSummary, printSummary } from './exit-status.ts';
+import { printReport } from './exit-status.ts';
 import { printNotice } from './output.ts';
 
 interface ReportFlags {
@@ -32,17 +36,7 @@ export const reportCommand = new Command('report')
   .option('--out <folder>', "parent folder for the run's results", 'runs')
   .option('--json', 'print the summary as JSON')
   .action(async (files: string[], { run, target, out, json = false }: ReportFlags) => {
-    // The reports are imported lazily, because the charting library is slow to load.
-    if (run === undefined) {
-      const { reportOwnLoop } = await import('../runner/results/report-own-loop.ts');
-      const { remarks, summary, reportFile } = await reportOwnLoop(files, out, target ?? null);
-      for (const remark of remarks) printNotice(remark);
-      process.exitCode = printOwnLoopSummary(summary, reportFile, json);
-      return;
-    }
-    const manifest = await readManifest(run);
-    const { reportRun } = await import('../runner/results/report-run.ts');
-    const { remarks, ...measured } = await reportRun(manifest, files, out);
-    for (const remark of remarks) printNotice(remark);
-    process.exitCode = printSummary({ ...measured, control: null }, json);
+    const workload: Workload =
+      run === undefined ? scriptWorkload(target ?? null) : trainerWorkload(await readManifest(run));
+    process.exitCode = printReport(await reportLogs(workload, files, out), null, json);
   });

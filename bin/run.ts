@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { Command } from 'commander';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
@@ -102,7 +101,7 @@ function conclude(outcome: ScenarioOutcome, json: boolean): number {
     const peers = formatQuantity(ending.unfinished, 'peer');
     process.stderr.write(`murmur: stopped ${peers} that did not finish within the time limit and grace period\n`);
   }
-  const status = printSummary({ ...outcome, replicas: join(folder, 'replicas') }, json);
+  const status = printSummary(outcome, json);
   if (outcome.missing === null) return status;
   printError(outcome.missing);
   return exitStatus.failed;

@@ -34,7 +34,6 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   if (needsLargeHeap(scenario.peers)) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
   const { tuneExchange } = await import('../runner/trainer/compare/tune-exchange.ts');
-  const { trainingSecondsOf } = await import('../runner/trainer/compare/compared-run.ts');
   const { isFaster } = await import('../runner/trainer/compare/tune-learning-rate.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);
@@ -57,7 +56,7 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
     };
     await nodeDisk.replace(join(folder, 'tune.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`));
     const goal = `${target.metric} ${formatScore(target.value, target.metric)}`;
-    const times = (run: ComparedRun) => `${formatSeconds(trainingSecondsOf(run))} and ${formatBytes(run.bytes)}`;
+    const times = (run: ComparedRun) => `${formatSeconds(run.seconds)} and ${formatBytes(run.bytes)}`;
     const settings = Object.entries(best.setting).map(([name, value]) => `--set exchange.${name}=${value}`);
     if (scenario.exchange.strategy !== 'partial') settings.unshift('--set exchange.strategy=partial');
     const own = adaptive ?? given.run;

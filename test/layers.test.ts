@@ -24,6 +24,20 @@ const peerLayers = [
   'learner',
   'sidecar',
 ];
+/** And inside `runner/`. */
+const runnerLayers = [
+  'events',
+  'local',
+  'keys',
+  'results',
+  'sidecar',
+  'simulator',
+  'compare',
+  'ssh',
+  'script',
+  'trainer',
+  'workloads',
+];
 
 /** Files that nothing imports: the commands, the packages' entry points, and the scenarios that are run by name. */
 const entries = (path: string) =>
@@ -98,16 +112,27 @@ describe('layers', () => {
     expect(upward).toEqual([]);
   });
 
-  test('inside peer/ import one way', () => {
-    const rank = (path: string) => peerLayers.indexOf(path.split('/')[1]!);
-    const inPeer = sources.filter(({ path }) => path.startsWith('peer/'));
-    expect(inPeer.filter(({ path }) => rank(path) < 0).map(({ path }) => path)).toEqual([]);
-    const upward = inPeer.flatMap(({ path, imports }) =>
+  test.each([
+    ['peer/', peerLayers],
+    ['runner/', runnerLayers],
+  ])('inside %s import one way', (folder, order) => {
+    const rank = (path: string) => order.indexOf(path.split('/')[1]!);
+    const inside = sources.filter(({ path }) => path.startsWith(folder));
+    expect(inside.filter(({ path }) => rank(path) < 0).map(({ path }) => path)).toEqual([]);
+    const upward = inside.flatMap(({ path, imports }) =>
       imports
-        .filter((name) => name.startsWith('peer/') && rank(name) > rank(path))
+        .filter((name) => name.startsWith(folder) && rank(name) > rank(path))
         .map((name) => `${path} imports ${name}`),
     );
     expect(upward).toEqual([]);
+  });
+
+  test('keep results and launches from asking which workload they have, apart from the agent', () => {
+    const shared = sources.filter(({ path }) => /^(runner\/(results|ssh(?!\/agent))|bin\/launch)\//.test(path));
+    expect(shared.length).toBeGreaterThan(50);
+    const question = /\/manifest\.ts'|\b(isScript|isTrainer|isOwnLoop)\b|[=!]== '(script|trainer)'|case '(script|trainer)'/;
+    const asking = shared.filter(({ path }) => question.test(readFileSync(join(root, path), 'utf8')));
+    expect(asking.map(({ path }) => path)).toEqual([]);
   });
 
   test.each([

@@ -5,17 +5,15 @@ import { join as joinWords, quote } from 'shlex';
 import { namesIn } from '../../runner/local/file-stamps.ts';
 import { withFolderLock } from '../../runner/local/folder-lock.ts';
 import { RunFolder } from '../../runner/local/run-folder.ts';
-import { reportScript } from '../../runner/script/run-script.ts';
+import { reportLogs } from '../../runner/results/report-run.ts';
+import { INTERRUPTED } from '../../runner/results/workload.ts';
 import { interruptedEarly } from '../../runner/script/script-run.ts';
-import { FILES } from '../../runner/ssh/agent/protocol.ts';
 import { type Collected, collect, isResumable } from '../../runner/ssh/collect.ts';
 import { HOSTS_FOLDER, type LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import { outputFileOf } from '../../runner/ssh/merged-logs.ts';
 import { formatList } from '../../src/support/format.ts';
-import type { Manifest } from '../../trainer/manifest.ts';
-import { exitStatus, printError, printSummary } from '../exit-status.ts';
+import { exitStatus, printError, printReport, printSummary } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
-import { printScript } from '../script/execute.ts';
 
 /** Why training could not start. The hosts' journals lack the causes that only a launcher has seen. */
 const FAILURE_FILE = join(HOSTS_FOLDER, 'failure');
@@ -44,9 +42,7 @@ async function printOutcome(run: LaunchedRun, collected: Collected, json: boolea
     if (offersResume && run.hasTrained) printResumeCommand(run);
     return printError(await failureOf(run, collected));
   }
-  const status = await (run.manifest === null
-    ? printLaunchedScript(run, json, isRunning)
-    : printTrainer(run, run.manifest, json));
+  const status = await printResults(run, json, isRunning);
   for (const line of run.setbacks) printNotice(line);
   if (isRunning) {
     printNotice('the run is still going on, so these results are preliminary');
@@ -67,29 +63,22 @@ async function failureOf(run: LaunchedRun, { isComplete }: Collected): Promise<E
   return first;
 }
 
-async function printLaunchedScript(run: LaunchedRun, json: boolean, isRunning: boolean): Promise<number> {
-  const { target } = run.record;
-  const copies = run.metrics.peers.map(({ index, exit }) => ({ index, exit, outputFile: outputFileOf(run, index) }));
-  const reported = await reportScript({ folder: RunFolder.open(run.folder), copies }, target);
-  return printScript(isRunning ? { ...reported, problem: null } : reported, {
-    target: isRunning ? null : target,
-    json,
-    isInterrupted:
-      run.wasStopped ||
-      (!isRunning &&
-        run.peers.some((peer, shard) => peer.wasInterrupted && run.metrics.peers[shard]!.report?.model !== 'own')),
-  });
-}
-
-async function printTrainer(run: LaunchedRun, manifest: Manifest, json: boolean): Promise<number> {
-  // Imported lazily, because the charting library is slow to load.
-  const { reportRun } = await import('../../runner/results/report-run.ts');
+async function printResults(run: LaunchedRun, json: boolean, isRunning: boolean): Promise<number> {
   const folder = RunFolder.open(run.folder);
-  const { remarks, ...measured } = await reportRun(manifest, [folder.file('events.jsonl')], folder, FILES.models);
-  for (const remark of remarks) printNotice(remark);
-  const replicas = join(run.folder, FILES.models);
-  const status = printSummary({ ...measured, control: null, ...(existsSync(replicas) && { replicas }) }, json);
-  return run.wasStopped ? exitStatus.failed : status;
+  const reported = await reportLogs(run.workload, [folder.file('events.jsonl')], folder);
+  if (isRunning) {
+    for (const remark of reported.remarks) printNotice(remark);
+    return printSummary(reported, json);
+  }
+  const processes = run.metrics.peers.map(({ index, exit }) => {
+    const { wasInterrupted } = run.peers[index]!;
+    return { index, exit, wasInterrupted, outputFile: outputFileOf(run, index) };
+  });
+  return printReport(
+    reported,
+    run.wasStopped ? INTERRUPTED : run.workload.problemOf(reported.summary, processes),
+    json,
+  );
 }
 
 function printResumeCommand({ folder, record: { cwd, args } }: LaunchedRun): void {

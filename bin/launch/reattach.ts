@@ -1,4 +1,5 @@
 /** The commands for a run that has been launched. */
+
 import { Command } from 'commander';
 import { quote } from 'shlex';
 import type { PeerMetrics } from '../../runner/events/run-metrics.ts';
@@ -6,7 +7,8 @@ import { formatLogged } from '../../runner/results/summary/logged-values.ts';
 import { describeLost, isFetched } from '../../runner/ssh/collect.ts';
 import { describeFullDisk, type FollowedHost } from '../../runner/ssh/followed-host.ts';
 import { latestLaunch } from '../../runner/ssh/launch-record.ts';
-import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import { openLaunch } from '../../runner/workloads/open-launch.ts';
 import { formatCount, formatList } from '../../src/support/format.ts';
 import { exitStatus } from '../exit-status.ts';
 import { columns, printNotice } from '../output.ts';
@@ -63,7 +65,7 @@ export const statusCommand = launchedCommand(
       return [`${shard}`, host, state, `${starts}`, formatCount(samples), shown.join(', ')];
     });
     const table = columns(
-      [['peer', 'host', 'state', 'starts', run.manifest === null ? 'steps' : 'samples', 'scores'], ...rows],
+      [['peer', 'host', 'state', 'starts', run.workload.unit, 'scores'], ...rows],
       ['host', 'state', 'scores'],
     );
     const hasEnded = run.hosts.every((host) => host.isOver && !run.canRestart(host));
@@ -99,7 +101,7 @@ function launchedCommand(
     .argument('[run]', "the run's folder (default: this folder, or the latest launch in runs)")
     .option('--json', 'print the result as JSON on standard output, and progress on standard error')
     .action(async (folder: string | undefined, { json = false }: { json?: boolean }) => {
-      process.exitCode = await action(await LaunchedRun.open(folder ?? latestLaunch()), json);
+      process.exitCode = await action(await openLaunch(folder ?? latestLaunch()), json);
     });
 }
 
@@ -121,18 +123,14 @@ interface PeerStatus {
 }
 
 function peerStatus(run: LaunchedRun, host: FollowedHost, peer: PeerMetrics): PeerStatus {
-  const { index: shard, starts, report, progress, logged } = peer;
-  const metric = run.manifest?.target.metric;
-  const scores = metric
-    ? { [metric]: peer[metric] }
-    : Object.fromEntries([...logged].map(([name, { last }]) => [name, last.score]));
+  const { index: shard, starts, report, progress } = peer;
   return {
     shard,
     host: host.name,
     state: stateOf(run, host, peer),
     starts,
     samples: (report ?? progress)?.samples ?? 0,
-    scores,
+    scores: run.workload.scoresOf(peer),
   };
 }
 

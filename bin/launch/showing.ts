@@ -9,10 +9,10 @@ export async function showing<T>(
   json: boolean,
   action: (run: LaunchedRun) => Promise<T>,
 ): Promise<T> {
-  const { manifest, metrics } = run;
+  const { workload, metrics } = run;
   const output = json ? process.stderr : process.stdout;
-  const startedAtMs = metrics.trainingFromMs ?? systemClock.nowMs();
-  const view = manifest && new LiveView(output, systemClock, { manifest, metrics, startedAtMs, time: systemClock });
+  const view =
+    workload.heading === null ? null : new LiveView(output, systemClock, { workload, metrics, time: systemClock });
   run.onOutput = (shard, text) =>
     view ? view.print(`[${shard}] ${text.trimEnd()}`) : output.write(`[${shard}] ${text}`);
   run.notify = view ? (line) => view.print(line) : printNotice;

@@ -1,14 +1,14 @@
 import { Command } from 'commander';
 import { quote } from 'shlex';
-import { JOIN_HINT } from '../../runner/local/never-joined.ts';
 import { launchedScript } from '../../runner/script/launched-script.ts';
 import { REMIND_AFTER_MS } from '../../runner/script/script-run.ts';
 import { given } from '../../runner/script/simulation/simulation-options.ts';
 import { packArchive } from '../../runner/ssh/agent/archive.ts';
-import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import { Launcher, type LaunchInit } from '../../runner/ssh/launcher.ts';
 import { type WorkingCopy, workingCopyOf } from '../../runner/ssh/uploads.ts';
+import { openLaunch, openWorkload } from '../../runner/workloads/open-launch.ts';
 import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
 import { formatBytes, formatQuantity } from '../../src/support/format.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
@@ -52,11 +52,12 @@ export async function launch(
   flags: HostFlags,
 ): Promise<number> {
   const { ssh, maxRestarts, out, json = false } = flags;
-  const resumed = flags.resume === undefined ? null : await LaunchedRun.open(flags.resume);
+  const resumed = flags.resume === undefined ? null : await openLaunch(flags.resume);
   let run: LaunchedRun | undefined;
   const launcher = new Launcher((line) => (run?.notify ?? printNotice)(line), {
     ...cluster,
     workload,
+    openWorkload,
     ssh,
     maxRestarts,
     out,
@@ -99,11 +100,12 @@ async function startAndFollow(
   if (interrupt.aborted) stop();
   interrupt.addEventListener('abort', stop);
   const { peers } = run.metrics;
+  const { startHint } = run.workload.launch;
   const reminder = setTimeout(() => {
     const slow = peers.filter(({ starts }) => starts === 0).length;
     if (slow > 0)
       run.notify(
-        `still waiting for ${formatQuantity(slow, 'peer')} to start${run.manifest === null ? `; ${JOIN_HINT}` : ''}`,
+        `still waiting for ${formatQuantity(slow, 'peer')} to start${startHint === null ? '' : `; ${startHint}`}`,
       );
   }, REMIND_AFTER_MS);
   const detach = new AbortController();

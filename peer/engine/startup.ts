@@ -92,7 +92,9 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   if (!isCaughtUp) {
     reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
   }
-  reporter.emit({ type: 'started', members: members.contributing() });
+  const { swarm } = node.metrics;
+  const counters = { samples: swarm.own, swarmSamples: swarm.samples(), bytesSent: network.traffic().bytesSent };
+  reporter.emit({ type: 'started', members: members.contributing(), ...counters });
   node.enter('training');
 }
 

@@ -216,7 +216,14 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       /** The reason why none of the join addresses has led to a peer, if none has. */
       readonly problem?: string | undefined;
     }
-  | { readonly type: 'started'; readonly members: number }
+  /** The peer is about to take its first step. Older versions omit the counters, which are those of `Progress`. */
+  | {
+      readonly type: 'started';
+      readonly members: number;
+      readonly samples?: number | undefined;
+      readonly swarmSamples?: number | undefined;
+      readonly bytesSent?: number | undefined;
+    }
   | { readonly type: 'progress'; readonly progress: Progress }
   | ({
       readonly type: 'evaluation';

@@ -154,7 +154,12 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
     patienceSeconds: total,
     problem: text.optional(),
   }),
-  event('started', { members: total }),
+  event('started', {
+    members: total,
+    samples: total.optional(),
+    swarmSamples: total.optional(),
+    bytesSent: total.optional(),
+  }),
   event('progress', { progress }),
   event('evaluation', {
     swarmSamples: total,

@@ -1,6 +1,7 @@
 import {
   type Footprint,
   MAX_LOGGED_NAMES,
+  type OwnLoopRun,
   type PeerEvent,
   type PeerReport,
   type Progress,
@@ -14,6 +15,8 @@ import { type Totals, withEarlierTotals } from './earlier-processes.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from './event-sink.ts';
 import { RunWarnings } from './run-warnings.ts';
 import { Series } from './series.ts';
+import { TrainedSamples } from './trained-samples.ts';
+import { TrainingClock } from './training-clock.ts';
 
 /** `appliedShareWhileRunning` ignores this first fraction of `limits.samples`, while peers are still connecting. */
 const WATCHED_FROM = 0.05;
@@ -22,14 +25,14 @@ const WATCHED_FROM = 0.05;
 export interface RunOutline {
   readonly peers: number;
   readonly limits?: { readonly samples: number };
-  readonly target?: { readonly metric: MetricName };
+  readonly target?: { readonly metric: MetricName; readonly value: number | null };
 }
 
 export interface EvaluationPoint {
   readonly atMs: number;
   /** The score in the target's metric, or a logged value. */
   readonly score: number;
-  /** Totals for the whole swarm. Each peer's byte count can be up to a second old. */
+  /** Totals for the whole swarm since its first step. Each peer's byte count can be up to a second old. */
   readonly swarmSamples: number;
   readonly swarmBytesSent: number;
 }
@@ -85,6 +88,14 @@ export interface PeerMetrics {
   loss: number | null;
   error: number | null;
   bytesSent: number;
+  /** The part of `bytesSent` that its processes sent before their first steps. */
+  startupBytes: number;
+  readonly trained: TrainedSamples;
+  /** The digest of the run that its latest process has joined. */
+  digest: string | null;
+  /** When its latest process began to listen. */
+  listeningAtMs: number | null;
+  /** Its `bytesSent` excludes `startupBytes`. */
   converged: Convergence | null;
   report: PeerReport | null;
   /** Null while the process runs, or if its exit was not reported. */
@@ -112,16 +123,20 @@ export class RunMetrics implements EventSink {
   converged: Convergence | null = null;
   /** When a peer first saw the dense weights of a compressed run reach the target. */
   denseConverged: Omit<Convergence, 'bytesSent'> | null = null;
-  /** When the first peer started training and when training was last observed, in milliseconds since the epoch. */
-  trainingFromMs: number | null = null;
-  trainingToMs: number | null = null;
+  readonly clock = new TrainingClock();
+  /** When the runner or the first peer started, in milliseconds since the epoch. */
+  startedAtMs: number | null = null;
+  /** How the first peer of a user's own training loop has described its run. */
+  ownLoop: OwnLoopRun | null = null;
+  /** The number of planned peers of which the logs of a finished run have no event. */
+  missingLogs = 0;
   /** When the last of the first peers had loaded, and when the last peer had its final model. */
   loadedAtMs: number | null = null;
   finishedAtMs: number | null = null;
   readonly warnings = new RunWarnings();
-  #finishing = false;
   /** The lowest fraction of other peers' updates that any peer had applied during the run. */
   appliedShareWhileRunning: number | null = null;
+  #hasAllEvents = false;
   readonly #watchedFromSamples: number;
   readonly #metric: MetricName | undefined;
 
@@ -142,6 +157,7 @@ export class RunMetrics implements EventSink {
   }
 
   event(event: RunEvent): void {
+    this.startedAtMs ??= event.atMs;
     if (event.type === 'peer-exited') this.exited(event.index, event);
     else if (event.type === 'run-warning') this.warnings.add(event);
     else if (!isRunnerEvent(event) && event.index !== undefined) this.add(event.index, event);
@@ -151,7 +167,10 @@ export class RunMetrics implements EventSink {
 
   add(index: number, reported: PeerEvent): void {
     const peer = this.peers[index]!;
-    if (reported.type === 'listening') noteStart(peer, reported.shard);
+    this.startedAtMs ??= reported.atMs;
+    this.clock.add(index, reported);
+    peer.trained.add(reported);
+    if (reported.type === 'listening') this.#addProcess(peer, reported);
     const event = peer.earlier === null ? reported : withEarlierTotals(reported, peer.earlier);
     peer.name = event.peer;
     switch (event.type) {
@@ -163,7 +182,7 @@ export class RunMetrics implements EventSink {
         if (event.state === 'left' && peer.trainingToMs === null) this.#outlived(event.member);
         break;
       case 'ready':
-        if (this.trainingFromMs === null) this.loadedAtMs = event.atMs;
+        if (this.clock.fromMs === null) this.loadedAtMs = event.atMs;
         peer.shard ??= event.shard;
         peer.backend = event.backend;
         peer.parameters = event.parameters;
@@ -171,8 +190,9 @@ export class RunMetrics implements EventSink {
         peer.classCounts = event.classCounts;
         break;
       case 'started':
-        this.trainingFromMs ??= event.atMs;
         peer.trainingFromMs ??= event.atMs;
+        peer.startupBytes += event.bytesSent ?? 0;
+        peer.bytesSent = (peer.earlier?.bytesSent ?? 0) + (event.bytesSent ?? 0);
         break;
       case 'progress':
         this.#addProgress(peer, event.atMs, event.progress);
@@ -202,15 +222,13 @@ export class RunMetrics implements EventSink {
         this.#addConvergence(peer, event);
         break;
       case 'finishing':
-        this.#finishing = true;
-        this.trainingToMs = event.atMs;
         peer.trainingToMs = event.atMs;
         break;
       case 'warning':
         this.warnings.add(event, index);
         // The peer has stopped permanently. A simulated peer has no process exit that would show this.
         if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
-        if (event.code === 'TARGET_LOST') this.#resume(peer);
+        if (event.code === 'TARGET_LOST') peer.trainingToMs = null;
         break;
       case 'finished':
         this.finishedAtMs = event.atMs;
@@ -227,9 +245,23 @@ export class RunMetrics implements EventSink {
     this.#settleConvergence();
   }
 
-  #resume(peer: PeerMetrics): void {
-    this.#finishing = false;
-    peer.trainingToMs = null;
+  /** Call after the last event of some logs. The peers that they lack no longer count toward the majority. */
+  noteMissingLogs(plannedPeers: number): void {
+    this.missingLogs = this.peers.slice(0, plannedPeers).filter(({ name }) => name === null).length;
+    this.#hasAllEvents = true;
+    this.#settleConvergence();
+  }
+
+  #addProcess(peer: PeerMetrics, { atMs, shard, manifest, run }: Extract<PeerEvent, { type: 'listening' }>): void {
+    noteStart(peer, shard);
+    // A run may resume with another target.
+    if (manifest !== peer.digest && peer.starts > 1) peer.converged = this.denseConverged = null;
+    peer.digest = manifest;
+    peer.listeningAtMs = atMs;
+    if (this.converged !== null) this.#settleConvergence();
+    if (run === undefined) return;
+    // A late joiner may name more peers than the others.
+    this.ownLoop = { ...(this.ownLoop ?? run), peers: Math.max(run.peers, this.ownLoop?.peers ?? 0) };
   }
 
   #outlived(name: PeerName): void {
@@ -239,7 +271,6 @@ export class RunMetrics implements EventSink {
 
   #addProgress(peer: PeerMetrics, atMs: number, progress: Progress): void {
     peer.progress = progress;
-    if (!this.#finishing) this.trainingToMs = atMs;
     addPoint(peer, atMs, progress);
     if (progress.applied === null || progress.swarmSamples < this.#watchedFromSamples) return;
     const published = this.peers.map((each) => ({ name: each.name, published: each.progress?.published ?? 0 }));
@@ -267,17 +298,19 @@ export class RunMetrics implements EventSink {
   }
 
   #swarmBytesSent(): number {
-    return this.peers.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
+    return this.peers.reduce((sum, { bytesSent, startupBytes }) => sum + bytesSent - startupBytes, 0);
   }
 
   #addConvergence(peer: PeerMetrics, { atMs, swarmSamples, bytesSent }: Convergence): void {
-    peer.converged ??= { atMs, swarmSamples, bytesSent };
+    peer.converged ??= { atMs, swarmSamples, bytesSent: bytesSent - peer.startupBytes };
     this.#settleConvergence();
   }
 
   /** Finds when a majority of the peers, excluding lost ones, reached the target. Events may arrive in any order. */
   #settleConvergence(): void {
-    const present = this.peers.filter(({ exit, report }) => exit === null || report !== null);
+    const present = this.peers.filter(
+      ({ name, exit, report }) => (exit === null || report !== null) && (name !== null || !this.#hasAllEvents),
+    );
     const reached = present.flatMap(({ converged }) => converged ?? []).sort((one, other) => one.atMs - other.atMs);
     this.converged = reached[Math.floor(present.length / 2)] ?? null;
   }
@@ -299,6 +332,10 @@ function newPeer(index: number): PeerMetrics {
     loss: null,
     error: null,
     bytesSent: 0,
+    startupBytes: 0,
+    trained: new TrainedSamples(),
+    digest: null,
+    listeningAtMs: null,
     converged: null,
     report: null,
     exit: null,

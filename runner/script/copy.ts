@@ -2,7 +2,8 @@ import { createWriteStream } from 'node:fs';
 import { prefixLines } from '../local/prefix-lines.ts';
 import { ProcessGroup, type ProcessGroupInit } from '../local/process-group.ts';
 import type { SupervisedProcess } from '../local/supervisor.ts';
-import type { EndedCopy, ScriptComponents } from './script-run.ts';
+import type { EndedProcess } from '../results/workload.ts';
+import type { ScriptComponents } from './script-run.ts';
 
 export interface CopyInit extends ProcessGroupInit, Pick<ScriptComponents, 'output' | 'notify'> {
   readonly index: number;
@@ -11,7 +12,7 @@ export interface CopyInit extends ProcessGroupInit, Pick<ScriptComponents, 'outp
 }
 
 /** One copy of a user's command on this machine. Its `exit` is null while it runs. */
-export interface Copy extends SupervisedProcess, EndedCopy {
+export interface Copy extends SupervisedProcess, EndedProcess {
   readonly pid: number;
 }
 

@@ -15,7 +15,7 @@ export function launchedScript(scenario: ScriptScenario, workdir: string | null)
   );
   return {
     name: runNameOf(scenario),
-    manifest: null,
+    settingsFiles: {},
     target,
     program: { kind: 'script', command, workdir, folder, sources: Object.keys(sources) },
     sources,

@@ -4,12 +4,12 @@ import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import type { RunEvent } from '../events/event-sink.ts';
-import type { ProcessEnd } from '../events/run-metrics.ts';
 import type { TextOutput } from '../local/prefix-lines.ts';
 import { RunFolder, safeFolderName } from '../local/run-folder.ts';
 import type { Point } from '../results/report/curves.ts';
 import type { SimulatedSetup } from '../results/summary/simulation-lines.ts';
 import { exitText } from '../results/summary/summary-lines.ts';
+import type { EndedProcess } from '../results/workload.ts';
 
 /** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */
 export const REMIND_AFTER_MS = 60_000;
@@ -31,19 +31,11 @@ export interface ScriptComponents {
 const silent: TextOutput = { write() {} };
 export const NO_OUTPUT: ScriptComponents['output'] = { stdout: silent, stderr: silent };
 
-/** The last process of a shard. */
-export interface EndedCopy {
-  readonly index: number;
-  readonly outputFile: string;
-  /** Null if its host was lost. */
-  readonly exit: ProcessEnd | null;
-}
-
 /** A run of a script whose copies have all ended. Its events are in the folder's `events.jsonl`. */
 export interface ScriptRun {
   readonly folder: RunFolder;
   /** Those that a simulated fault has killed are left out. */
-  readonly copies: readonly EndedCopy[];
+  readonly copies: readonly EndedProcess[];
   readonly simulation?: SimulatedSetup;
   /** See `ScriptSimulator`. */
   readonly learningRates?: readonly Point[];
@@ -70,7 +62,7 @@ export function datedNameOf(scenario: ScriptScenario): string {
   return safeFolderName(runNameOf(scenario), systemClock.nowMs());
 }
 
-export function exitedEarly({ index, exit, outputFile }: EndedCopy): MurmurError {
+export function exitedEarly({ index, exit, outputFile }: EndedProcess): MurmurError {
   const problem = `${exit === null ? 'was lost' : exitText(exit)} before training started`;
   return new MurmurError({
     code: 'PEER_FAILED',

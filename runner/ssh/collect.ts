@@ -1,10 +1,8 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { START_FILE } from '../../scenarios/manifest.ts';
 import { formatList, formatQuantity } from '../../src/support/format.ts';
 import { DRAFT_PREFIX } from '../../src/system/disk.ts';
-import type { Job } from './agent/protocol.ts';
 import { FILES, isRelativePath } from './agent/protocol.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { journalOf } from './launch-record.ts';
@@ -36,7 +34,7 @@ export interface Collected {
 
 /** Whether a run has ended early, with checkpoints from which it can go on. */
 export function isResumable(run: LaunchedRun): boolean {
-  const needed = run.manifest === null ? run.metrics.peers.length : 1;
+  const needed = run.workload.launch.neededPeers(run.peers.length);
   return (run.hasTrained || run.record.isResumed) && (run.wasStopped || run.finishedShards.length < needed);
 }
 
@@ -46,7 +44,13 @@ export function isResumable(run: LaunchedRun): boolean {
  */
 export async function collect(run: LaunchedRun): Promise<Collected> {
   const fetched = await fetchResults(run);
-  const hasResults = run.manifest === null ? !fetched.includes(null) : hasModels(run);
+  const { folder, metrics, finishedShards } = run;
+  const hasResults = run.workload.launch.hasResults({
+    folder,
+    metrics,
+    finishedShards,
+    hasAllHosts: !fetched.includes(null),
+  });
   const released = await Promise.all(run.hosts.map((host, index) => release(run, host, fetched[index]!, hasResults)));
   await writeLogs(run);
   return { hasResults, isComplete: !fetched.includes(null) && !released.includes(false) };
@@ -64,16 +68,6 @@ export function describeLost({ name, lost, folder, shards }: FollowedHost): stri
 
 export function isFetched(run: LaunchedRun, host: FollowedHost): boolean {
   return existsSync(`${savedFolderOf(run, host)}.fetched`);
-}
-
-/** The dense models of all peers are equal, so one is enough. */
-function hasModels({ finishedShards, folder, metrics }: LaunchedRun): boolean {
-  const isHere = (shard: number) => existsSync(join(folder, FILES.models, `${shard}.mur`));
-  const isDense = (shard: number) => metrics.peers[shard]!.report!.isCompressed === undefined;
-  const hasDenseModel = finishedShards.some((shard) => isDense(shard) && isHere(shard));
-  return (
-    finishedShards.length > 0 && finishedShards.every((shard) => isHere(shard) || (isDense(shard) && hasDenseModel))
-  );
 }
 
 function savedFolderOf(run: LaunchedRun, host: FollowedHost): string {
@@ -95,7 +89,9 @@ async function fetchHost(run: LaunchedRun, host: FollowedHost): Promise<Fetched 
     // A peer creates a deleted folder again for its last checkpoint.
     const wasDeleted = !contents?.files.includes(FILES.job);
     const expected = wasDeleted ? [] : host.results;
-    const results = [...new Set([...expected, ...resultsAmong(contents?.files ?? [], run.record.kind)])];
+    const results = [
+      ...new Set([...expected, ...resultsAmong(contents?.files ?? [], run.workload.launch.uploadedFiles)]),
+    ];
     await folder.fetch(new Map(results.map((path) => [path, targetOf(path)])));
     const loss = wasDeleted ? describeLoss(run, host) : null;
     if (loss !== null) {
@@ -120,7 +116,7 @@ function describeLoss(run: LaunchedRun, host: FollowedHost): string | null {
   const lost = [...host.results].filter((path) => !existsSync(localPathOf(path, run.folder, saved)));
   if (lost.length > 0) return formatList(lost);
   // The journal does not list the files outside of the working copy.
-  const mayHaveSaved = run.manifest === null && run.hasTrained && host.ready?.copies;
+  const mayHaveSaved = run.workload.launch.savesOwnFiles && run.hasTrained && host.ready?.copies;
   return mayHaveSaved && !isFetched(run, host) ? 'any file that the script has saved there' : null;
 }
 
@@ -158,8 +154,8 @@ function isModel(path: string): boolean {
 }
 
 /** Returns all listed files but the launcher's own, caches and environments. Throws if a path leaves the folder. */
-function resultsAmong(listed: readonly string[], kind: Job['program']['kind']): string[] {
-  const own = new Set<string>([...Object.values(FILES), ...(kind === 'trainer' ? ['manifest.json', START_FILE] : [])]);
+function resultsAmong(listed: readonly string[], uploaded: readonly string[]): string[] {
+  const own = new Set<string>([...Object.values(FILES), ...uploaded]);
   const environments = listed.flatMap((path) => ENVIRONMENT.exec(path)?.[1] ?? []);
   const results = listed.filter(
     (path) =>

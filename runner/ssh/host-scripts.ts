@@ -1,6 +1,7 @@
 /** The sh scripts that start, follow and stop a host's agent. See `framedScript` for the functions that they call. */
+import { findNode } from './agent/find-node.ts';
 import { FILES, type Job } from './agent/protocol.ts';
-import { findNodeBeside, quoted, remotePath } from './shell-words.ts';
+import { quoted } from './shell-words.ts';
 
 /** One poll sends at most this much of the journal, so that heartbeats go on. */
 const POLL_BYTES = 2 ** 22;
@@ -46,9 +47,7 @@ export function startScript({ program, journal }: Job): string {
     folder=$PWD; node=
     try() { [ -z "$node" ] && "$1" -e ${quoted(IS_RECENT)} </dev/null 2>/dev/null && node=$("$1" -p process.execPath); }
     wheel() { [ -z "$node" ] && try "$("$1" -c ${quoted(WHEEL_NODE)} </dev/null 2>/dev/null)"; }
-    ${program.kind === 'trainer' ? findNodeBeside(program.murmur ?? '') : ''}
-    try node
-    ${program.kind === 'script' ? nodeOfScript(program) : ''}
+    ${findNode(program)}
     chmod +x "$folder/${FILES.node}" 2>/dev/null
     for each in "$HOME"/.nvm/versions/node/*/bin/node "$HOME"/.local/bin/node "$folder/${FILES.node}"; do try "$each"; done
     wheel python3
@@ -66,15 +65,6 @@ export function startScript({ program, journal }: Job): string {
 /** Runs the start script in the current folder. */
 export function runStartScript(restarts: number): string {
   return `restarts=${restarts}; . ./${FILES.startScript};`;
-}
-
-/** The Python package has its own Node, so the environments of the command's programs are searched. */
-function nodeOfScript({ command, workdir, folder }: Extract<Job['program'], { kind: 'script' }>): string {
-  const bins = [...command.flatMap((word) => /^([^\n=]*\bbin)\/[\w.-]+$/.exec(word)?.[1] ?? []), '.venv/bin'];
-  const pythons = command.filter((word) => /^python[\d.]*$/.test(word));
-  return `cd ${workdir === null ? quoted(folder) : remotePath(workdir)} 2>/dev/null || cd
-    for each in ${bins.map(quoted).join(' ')}; do try "$each/node"; wheel "$each/python"; done
-    ${pythons.map((python) => `wheel ${python};`).join(' ')}`;
 }
 
 /**

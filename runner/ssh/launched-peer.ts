@@ -1,7 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { Entry, Job } from './agent/protocol.ts';
-
-const FIRST_SIGNAL_CODE = 128;
+import type { Entry } from './agent/protocol.ts';
 
 /** A restart after which the swarm had trained on fewer samples than before. */
 export interface Setback {
@@ -30,10 +28,8 @@ export class LaunchedPeer {
     this.lacksMembers = false;
   }
 
-  exit({ code, wasInterrupted = false }: Extract<Entry, { type: 'exit' }>, kind: Job['program']['kind']): void {
+  exit({ wasInterrupted = false }: Extract<Entry, { type: 'exit' }>, hasCrashed: boolean): void {
     this.phase = 'exited';
-    // A script leaves the swarm after an exception as it does after a signal.
-    const hasCrashed = kind === 'script' && code !== null && code > 0 && code < FIRST_SIGNAL_CODE;
     this.wasInterrupted = !hasCrashed && (this.wasInterrupted || wasInterrupted);
   }
 

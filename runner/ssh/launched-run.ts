@@ -4,11 +4,10 @@ import { join } from 'node:path';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { Notifier } from '../../src/support/notifier.ts';
-import type { Manifest } from '../../trainer/manifest.ts';
 import { peerEventSchema } from '../events/event-schema.ts';
 import { type PeerMetrics, RunMetrics } from '../events/run-metrics.ts';
-import { readManifest } from '../trainer/manifest-file.ts';
-import { CLEAN_CODES, type Entry } from './agent/protocol.ts';
+import type { Workload } from '../results/workload.ts';
+import type { Entry } from './agent/protocol.ts';
 import { ConnectionWatch } from './connection-watch.ts';
 import { FollowedHost } from './followed-host.ts';
 import { journalOf, type LaunchRecord, otherLauncher, readLaunchRecord } from './launch-record.ts';
@@ -22,12 +21,14 @@ export const HOSTS_FOLDER = 'hosts';
 /** Tells later commands, and those that follow the run now, that the user has stopped it. */
 const STOPPED_FILE = join(HOSTS_FOLDER, 'stopped');
 
+/** Returns the workload of a launch from its local folder. Throws CONFIG_INVALID. */
+export type OpenWorkload = (folder: string, record: LaunchRecord) => Promise<Workload>;
+
 /** The state of a launch, as far as its hosts' journals have been read. The launcher and every later command use it alike. */
 export class LaunchedRun {
   readonly folder: string;
   readonly record: LaunchRecord;
-  /** Null for a script. */
-  readonly manifest: Manifest | null;
+  readonly workload: Workload;
   readonly hosts: readonly FollowedHost[];
   /** By shard. */
   readonly peers: readonly LaunchedPeer[];
@@ -44,12 +45,12 @@ export class LaunchedRun {
   #isStopping = false;
   #isAborting = false;
 
-  private constructor(folder: string, record: LaunchRecord, manifest: Manifest | null) {
+  private constructor(folder: string, record: LaunchRecord, workload: Workload) {
     this.folder = folder;
     this.record = record;
-    this.manifest = manifest;
+    this.workload = workload;
     const peers = 1 + Math.max(...record.hosts.flatMap(({ shards }) => shards));
-    this.metrics = new RunMetrics(manifest ?? { peers: 0 }, peers);
+    this.metrics = new RunMetrics(workload.outline, peers);
     this.peers = Array.from({ length: peers }, () => new LaunchedPeer());
     this.hosts = record.hosts.map(
       ({ name, folder: path, shards }, index) =>
@@ -66,13 +67,9 @@ export class LaunchedRun {
   }
 
   /** Reads what is known locally. Throws CONFIG_INVALID. */
-  static async open(folder: string): Promise<LaunchedRun> {
+  static async open(folder: string, openWorkload: OpenWorkload): Promise<LaunchedRun> {
     const record = await readLaunchRecord(folder);
-    const run = new LaunchedRun(
-      folder,
-      record,
-      record.kind === 'trainer' ? await readManifest(join(folder, 'manifest.json')) : null,
-    );
+    const run = new LaunchedRun(folder, record, await openWorkload(folder, record));
     mkdirSync(join(folder, HOSTS_FOLDER), { recursive: true });
     for (const host of run.hosts) host.replay();
     return run;
@@ -104,7 +101,7 @@ export class LaunchedRun {
       exit !== null &&
       report !== null &&
       report.model !== 'own' &&
-      CLEAN_CODES[this.record.kind].includes(exit.code) &&
+      this.workload.launch.cleanCodes.includes(exit.code) &&
       !this.peers[index]!.wasInterrupted;
     return this.metrics.peers.filter(isFinished).map(({ index }) => index);
   }
@@ -203,7 +200,7 @@ export class LaunchedRun {
         break;
       case 'exit':
         this.metrics.exited(entry.shard, entry);
-        this.peers[entry.shard]!.exit(entry, this.record.kind);
+        this.peers[entry.shard]!.exit(entry, this.workload.launch.isCrash(entry.code));
         break;
       case 'failure':
         this.#readFailure(name, entry);
@@ -229,11 +226,10 @@ export class LaunchedRun {
     if (event === undefined) return;
     this.metrics.add(shard, event);
     if (event.type === 'member' && event.state === 'joined') this.#connections.recordProgress();
-    // A script prints its own warnings.
-    if (event.type === 'warning' && this.manifest !== null) this.notify(`[${shard}] ${event.message}`);
+    if (event.type === 'warning' && this.workload.heading !== null) this.notify(`[${shard}] ${event.message}`);
     const setback = this.peers[shard]!.record(event);
     if (setback === null) return;
-    const line = `warning: [${shard}] on ${host} ${describeSetback(setback, this.manifest === null ? 'steps' : 'samples')}`;
+    const line = `warning: [${shard}] on ${host} ${describeSetback(setback, this.workload.unit)}`;
     this.setbacks.push(line);
     this.notify(line);
   }

@@ -1,5 +1,5 @@
 import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
-import type { Manifest } from '../../trainer/manifest.ts';
+import type { Workload } from '../results/workload.ts';
 import type { Invocation, Job, ReadyHost } from './agent/protocol.ts';
 
 /** Where one peer of a launch runs. */
@@ -12,11 +12,11 @@ export interface PeerPlacement {
   readonly state: string;
 }
 
-/** What the launcher needs to know about the trainer or a script. */
+/** What the launcher needs to start the trainer or a script. */
 export interface LaunchedWorkload extends Pick<Job, 'program'>, Pick<ReadyHost, 'sources'> {
   readonly name: string;
-  /** The trainer has a manifest, and a script may have a target. */
-  readonly manifest: Manifest | null;
+  /** See `Workload`. Later commands open the workload from these files, and from the target in the launch record. */
+  readonly settingsFiles: Workload['settingsFiles'];
   readonly target: LoggedTarget | null;
   /** The files that each host gets, by name. */
   readonly files: ReadonlyMap<string, Uint8Array>;

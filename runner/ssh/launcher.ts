@@ -3,7 +3,6 @@ import { readFile, rm } from 'node:fs/promises';
 import { machine, type } from 'node:os';
 import { basename } from 'node:path';
 import { formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
-import { withStoredNames } from '../../src/config/former-names.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
@@ -20,8 +19,10 @@ import {
   RECORD_FILE,
   RECORD_VERSION,
 } from './launch-record.ts';
+import type { OpenWorkload } from './launched-run.ts';
 import { LaunchedRun } from './launched-run.ts';
 import type { LaunchedWorkload } from './launched-workload.ts';
+import { inheritEvents } from './merged-logs.ts';
 import { type PlacedHost, peerStarts } from './placement.ts';
 import { RemoteFolder, type UploadOptions } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
@@ -37,6 +38,7 @@ export interface LaunchInit
   extends Pick<LaunchRecord, 'ssh' | 'timeoutSeconds' | 'state' | 'args'>,
     Pick<Job, 'port' | 'maxRestarts'> {
   readonly workload: LaunchedWorkload;
+  readonly openWorkload: OpenWorkload;
   /** The host of each peer. */
   readonly hosts: readonly string[];
   readonly key: Uint8Array;
@@ -88,7 +90,8 @@ export class Launcher {
       for (const { message } of failures.slice(1)) this.#notify(message);
       throw failures[0];
     }
-    if (workload.manifest !== null) await results.writeJson('manifest.json', withStoredNames(workload.manifest));
+    for (const [name, value] of Object.entries(workload.settingsFiles)) await results.writeJson(name, value);
+    if (resumed !== null) await inheritEvents(resumed, results.path);
     markLaunching(results.path);
     await results.writeJson(RECORD_FILE, {
       version: RECORD_VERSION,
@@ -103,7 +106,7 @@ export class Launcher {
       args,
       hosts: folders.map(({ host: { name }, path }) => ({ name, folder: path, shards: [...this.#jobOf(name).shards] })),
     } satisfies LaunchRecord);
-    const run = await LaunchedRun.open(results.path);
+    const run = await LaunchedRun.open(results.path, this.#init.openWorkload);
     for (const [shard, { swarmSamples }] of resumed?.peers.entries() ?? [])
       run.peers[shard]!.swarmSamples = swarmSamples;
     await Promise.all(folders.map((folder) => this.#startAgent(folder, 0).catch((error) => run.fail(error))));

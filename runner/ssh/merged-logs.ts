@@ -1,5 +1,6 @@
 /** Turns the journals of a launch into the logs that a local run would have. */
-import { existsSync } from 'node:fs';
+
+import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { peerEventSchema } from '../events/event-schema.ts';
@@ -8,17 +9,33 @@ import { LineFile } from '../local/line-file.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
 import { entrySchema, FILES } from './agent/protocol.ts';
 import type { LaunchedRun } from './launched-run.ts';
+import { HOSTS_FOLDER } from './launched-run.ts';
+
+/** The events of the launches that a run has resumed. */
+const EARLIER_EVENTS = join(HOSTS_FOLDER, 'earlier.jsonl');
 
 export function outputFileOf({ folder }: LaunchedRun, shard: number): string {
   return join(folder, `output-${shard}.log`);
 }
 
 export async function writeLogs(run: LaunchedRun): Promise<void> {
-  const events = new LineFile(join(run.folder, 'events.jsonl'), () => {});
   const outputs = run.metrics.peers.map(({ index }) => new LineFile(outputFileOf(run, index), () => {}));
+  const events = writeEvents(run, join(run.folder, 'events.jsonl'), (shard, text) => outputs[shard]?.append(text));
+  await close(run, [events, ...outputs]);
+}
+
+/** Gives a new launch the events of the one that it resumes, so that its report covers all of the run. */
+export function inheritEvents(resumed: LaunchedRun, folder: string): Promise<void> {
+  mkdirSync(join(folder, HOSTS_FOLDER), { recursive: true });
+  return close(resumed, [writeEvents(resumed, join(folder, EARLIER_EVENTS), () => {})]);
+}
+
+/** Writes the events of a launch, after those of the launches before it. */
+function writeEvents(run: LaunchedRun, file: string, onOutput: (shard: number, text: string) => void): LineFile {
+  const events = new LineFile(file, () => {});
   const onLine = (line: string) => {
     const entry = entrySchema.safeParse(jsonIn(line)).data;
-    if (entry?.type === 'output') outputs[entry.shard]?.append(entry.text.replace(/\n$/, ''));
+    if (entry?.type === 'output') onOutput(entry.shard, entry.text.replace(/\n$/, ''));
     if (entry?.type === 'exit') {
       const { atMs, shard: index, code, signal } = entry;
       events.append(JSON.stringify({ atMs, peer: 'runner', type: 'peer-exited', index, code, signal }));
@@ -27,8 +44,13 @@ export async function writeLogs(run: LaunchedRun): Promise<void> {
     const event = peerEventSchema.safeParse(entry.event).data;
     if (event !== undefined) events.append(JSON.stringify(withLocalModel(run, entry.shard, event)));
   };
+  new FileTail(join(run.folder, EARLIER_EVENTS), (line) => events.append(line)).poll();
   for (const { mirror } of run.hosts) new FileTail(mirror, onLine).poll();
-  for (const log of [events, ...outputs]) {
+  return events;
+}
+
+async function close(run: LaunchedRun, logs: readonly LineFile[]): Promise<void> {
+  for (const log of logs) {
     const error = await log.close();
     if (error !== null) run.notify(`warning: ${log.path} is incomplete (${error.code})`);
   }

@@ -38,7 +38,7 @@ export function launchedTrainer(
   if (weights !== null) files.set(START_FILE, weights);
   return {
     name: manifest.name,
-    manifest,
+    settingsFiles: { 'manifest.json': withStoredNames(manifest) },
     target: null,
     program: { kind: 'trainer', murmur: murmur ?? null },
     sources: {},

@@ -54,8 +54,12 @@ interface PeerComponents {
 
 export interface PreparedPeers {
   readonly manifest: Manifest;
-  /** Trains until the run ends. `converged` is true if every peer in this process saw the target being reached. */
-  run(components: PeerComponents): Promise<{ converged: boolean; reports: PeerReport[] }>;
+  /**
+   * Trains until the run ends. `converged` is true if every peer in this process saw the target being reached.
+   *
+   * @param models Replaces that setting.
+   */
+  run(components: PeerComponents, models?: string): Promise<{ converged: boolean; reports: PeerReport[] }>;
 }
 
 /** Reads the manifest and key, and validates the settings for this process's peers. Throws CONFIG_INVALID. */
@@ -75,7 +79,10 @@ export async function prepareRun(
     throw invalid('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
   }
   checkShards(settings, manifest);
-  return { manifest, run: (components) => run(components, manifest, settings, key) };
+  return {
+    manifest,
+    run: (components, models = settings.models) => run(components, manifest, { ...settings, models }, key),
+  };
 }
 
 async function run(

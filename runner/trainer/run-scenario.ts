@@ -20,11 +20,13 @@ import { showDownloads } from '../local/download-bar.ts';
 import type { PeerCommand } from '../local/prepared-process.ts';
 import type { ProgressOutput } from '../local/progress-output.ts';
 import { folderName, RunFolder } from '../local/run-folder.ts';
-import { tensorBoardFile } from '../results/report/tensorboard.ts';
+import { writeReport, writeSummary } from '../results/report-run.ts';
 import { LiveView } from '../results/sinks/live-view.ts';
 import { runSinks } from '../results/sinks/sinks.ts';
-import { type Summary, summarize } from '../results/summary/summary.ts';
+import type { Workload } from '../results/workload.ts';
 import { type PeerPlace, runSwarm, type SwarmEnding } from './local-swarm.ts';
+import type { Summary } from './results/trainer-summary.ts';
+import { trainerWorkload } from './results/trainer-workload.ts';
 import type { SimulatedSwarmComponents } from './simulator/simulate-swarm.ts';
 import type { TrainerThreadPool } from './simulator/thread-pool.ts';
 
@@ -58,9 +60,9 @@ export interface ScenarioOutcome {
   readonly control: Summary | null;
   readonly folder: string;
   readonly reportFile: string;
-  /** The metrics of the main run. */
+  /** The workload and the metrics of the main run. */
+  readonly workload: Workload<Summary>;
   readonly metrics: RunMetrics;
-  readonly startedAtMs: number;
   /** The error that prevented a file from being written, such as a full disk. Null if the folder is complete. */
   readonly missing: MurmurError | null;
 }
@@ -88,7 +90,7 @@ export async function runScenario(
 ): Promise<ScenarioOutcome> {
   const nowMs = components.clock.nowMs();
   const state = await prepareRun(components, scenario, paths);
-  const { manifest, metrics, startedAtMs } = state;
+  const { manifest, metrics } = state;
   requireHostMemory(manifest, manifest.peers);
   // Download the data once, so that the peers do not each download it.
   const { progress, interrupt } = components;
@@ -104,26 +106,27 @@ export async function runScenario(
   const { ending, summary } = await runInto(folder, components, state, warnings);
   const control = ending.kind === 'finished' ? await runControl(components, state, summary, folder, paths) : null;
   const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
-  // Imported after the run, because the charting library would delay the peers' start.
-  const { renderReport } = await import('../results/report/report.ts');
-  const reportFile = await folder.tryWrite(
-    'report.html',
-    renderReport({ manifest, metrics, summary, control: controlSummary, startedAtMs }),
-  );
+  const workload = trainerWorkload(manifest, { control: controlSummary, modelFolder: folder.file('replicas') });
+  const reportFile = await writeReport(folder, {
+    workload: trainerWorkload(manifest, { control: controlSummary }),
+    metrics,
+    summary,
+    remarks: [],
+  });
   return {
     ending: control?.ending ?? ending,
     summary,
     control: controlSummary,
     folder: folder.path,
     reportFile,
+    workload,
     metrics,
-    startedAtMs,
     missing: folder.missing ?? control?.missing ?? null,
   };
 }
 
 /**
- * Prepares a run. Its clock starts here, before any data is read.
+ * Prepares a run. Its startup time counts from here, before any data is read.
  *
  * @param start the initial weights of an earlier run, to reuse them
  */
@@ -156,7 +159,8 @@ async function runInto(
 ): Promise<Ended> {
   const { progress, clock } = components;
   const { scenario, manifest, startFile, metrics, startedAtMs, time } = state;
-  const view = new LiveView(progress, clock, { manifest, metrics, startedAtMs, time: time ?? clock });
+  const workload = trainerWorkload(manifest);
+  const view = new LiveView(progress, clock, { workload, metrics, time: time ?? clock });
   folder.onWriteError = ({ message }) => view.print(message);
   const sinks = runSinks({ folder, metrics, view });
   const emit = (event: RunEvent) => {
@@ -184,10 +188,8 @@ async function runInto(
   } finally {
     await sinks.end();
   }
-  const summary = summarize(manifest, metrics, startedAtMs, scenario.mode);
-  await folder.tryWrite('summary.json', `${JSON.stringify(summary, null, 2)}\n`);
-  const curves = tensorBoardFile(manifest, metrics, startedAtMs);
-  if (curves !== null) await folder.tryWrite(curves.name, curves.content);
+  const summary = workload.summarize(metrics);
+  await writeSummary(folder, { workload, metrics, summary, remarks: [] });
   return { ending, summary, missing: folder.missing };
 }
 

@@ -6,10 +6,13 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { ownLoopRunSchema } from '../events/event-schema.ts';
-import { jsonIn, readLog } from '../results/logs/read-log.ts';
+import { readLogs } from '../results/logs/merge-logs.ts';
+import { jsonIn } from '../results/logs/read-log.ts';
 import { EVENTS_PATH } from '../results/sinks/http-endpoint.ts';
 import { FollowedRun } from '../results/watch/followed-run.ts';
+import { scriptWorkload } from '../script/results/script-workload.ts';
 import { parseManifest, readManifest } from '../trainer/manifest-file.ts';
+import { trainerWorkload } from '../trainer/results/trainer-workload.ts';
 
 /** How often a followed file is checked for new data. */
 const POLL_INTERVAL_MS = 500;
@@ -43,16 +46,16 @@ export async function runAt(path: string): Promise<{ readonly run: FollowedRun; 
   const file = (await stat(path).catch(() => null))?.isFile() ? path : join(path, 'events.jsonl');
   const manifestFile = join(path, 'manifest.json');
   if (!existsSync(manifestFile) && (await isOwnLoopLog(file))) {
-    return { run: new FollowedRun(basename(resolve(path)), null), file };
+    return { run: new FollowedRun(basename(resolve(path)), scriptWorkload(null)), file };
   }
   const manifest = await readManifest(manifestFile);
-  return { run: new FollowedRun(manifest.name, manifest), file };
+  return { run: new FollowedRun(manifest.name, trainerWorkload(manifest)), file };
 }
 
 /** An empty log counts, because its peers may still be starting. */
 async function isOwnLoopLog(file: string): Promise<boolean> {
-  const log = await readLog(file).catch(() => null);
-  if (log === null) return false;
+  const [log] = await readLogs([file]).catch(() => []);
+  if (log === undefined) return false;
   if (log.events.length === 0) return log.foreignLines === 0;
   return log.events.some(({ event }) => event.type === 'listening' && event.run !== undefined);
 }
@@ -62,9 +65,9 @@ const ownLoopHeaderSchema = z.object({ run: ownLoopRunSchema });
 /** Opens the run that the first line of a peer's event stream describes. Throws CONFIG_INVALID. */
 export function runOfHeader(address: string, header: string): FollowedRun {
   const ownLoop = ownLoopHeaderSchema.safeParse(jsonIn(header)).data;
-  if (ownLoop !== undefined) return new FollowedRun(ownLoop.run.name, null);
+  if (ownLoop !== undefined) return new FollowedRun(ownLoop.run.name, scriptWorkload(null));
   const manifest = parseManifest(address, header);
-  return new FollowedRun(manifest.name, manifest);
+  return new FollowedRun(manifest.name, trainerWorkload(manifest));
 }
 
 /** Yields a file's content and anything appended later, like `tail -f`, until `signal` aborts. */

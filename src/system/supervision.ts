@@ -14,3 +14,8 @@ export function arePeersStarting(): boolean {
 export function isRestarted(): boolean {
   return Number(process.env[RESTARTS_VARIABLE]) > 0;
 }
+
+/** Whether a supervisor reads this process's events and decides where its model goes. */
+export function isSupervised(): boolean {
+  return process.env[RESTARTS_VARIABLE] !== undefined;
+}

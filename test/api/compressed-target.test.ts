@@ -1,7 +1,8 @@
 /** @module-tag slow */
+
 import { expect, test } from 'vitest';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
-import { finalLines } from '../../runner/results/summary/summary-lines.ts';
+import { printedLines } from '../runner/results/summary/printed-lines.ts';
 import { api, compressionOf, ScenarioRuns } from './scenario-runs.ts';
 
 const runs = new ScenarioRuns();
@@ -36,7 +37,7 @@ test('a run whose pruned replica misses the target has not converged, although m
   const run = await runs.run({ peers: 3, data, compression, target: { value: 0.7 }, limits: { epochs: 20 } });
   expect(run.peers.map(({ accuracy }) => accuracy! >= 0.7)).toEqual([true, true, false]);
   expect(run.converged).toBe(false);
-  expect(new Map(finalLines(run, null)).get('target')).toMatch(/not reached by peer 2 \(density 0.01: [\d.]+ %\)$/);
+  expect(new Map(printedLines(run)).get('target')).toMatch(/not reached by peer 2 \(density 0.01: [\d.]+ %\)$/);
 });
 
 test('while one replica misses the target, another publishes again and stays near the dense one', async () => {

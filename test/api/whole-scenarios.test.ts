@@ -1,14 +1,15 @@
 /** @module-tag slow */
+
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
 import { escapeHtml } from '../../runner/results/report/page.ts';
-import type { Summary } from '../../runner/results/summary/summary.ts';
-import { finalLines } from '../../runner/results/summary/summary-lines.ts';
+import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import type { Simulation } from '../../scenarios/simulation.ts';
+import { printedLines } from '../runner/results/summary/printed-lines.ts';
 import { api, ScenarioRuns } from './scenario-runs.ts';
 
 const runs = new ScenarioRuns();
@@ -110,7 +111,7 @@ test('every run ends with a summary that agrees with its events and its files', 
     const injected = events.filter(({ type }) => type === 'happened').length;
     expect(warnings.includes('FAULTS_SKIPPED')).toBe(injected < faultsOf(drawing).length);
 
-    const lines = new Map(finalLines(summary, null));
+    const lines = new Map(printedLines(summary));
     const finished = peers.filter(({ ending }) => ending === 'finished');
     const majority = finished.filter(({ cutOff }) => !cutOff);
     const missing = majority.filter(({ accuracy }) => accuracy! < drawing.target!);
@@ -125,7 +126,7 @@ test('every run ends with a summary that agrees with its events and its files', 
     const stored = JSON.parse(readFileSync(join(folder, 'summary.json'), 'utf8'));
     expect(stored).toMatchObject({ converged, warningMessages, finalScore: summary.finalScore });
     const page = readFileSync(join(folder, 'report.html'), 'utf8').split('facts results')[0]!;
-    for (const [label, text] of finalLines(summary, null))
+    for (const [label, text] of printedLines(summary))
       if (label === 'warning') expect(page).toContain(escapeHtml(text));
     const shards = new Map(peers.flatMap(({ shard, shardSamples }) => (shardSamples ? [[shard, shardSamples]] : [])));
     if (shards.size === drawing.peers) expect([...shards.values()].reduce((sum, each) => sum + each)).toBe(ROWS);
@@ -148,7 +149,7 @@ test('every run ends with a summary that agrees with its events and its files', 
 test('real peers say which parts of a simulation they ignore, and each peer has its share of the data', async () => {
   const simulation = { step: { ms: 100 }, faults: [{ kind: 'crash' as const, atMs: 1, peer: 0 }] };
   const summary = await runs.run({ mode: 'real', processes: 1, model, data: { ...data, sizes: [3, 1] }, simulation });
-  const lines = finalLines(summary, null);
+  const lines = printedLines(summary);
   expect(lines[0]).toEqual([
     'warning',
     expect.stringMatching(/ignore simulation.step, simulation.faults; .*--mode simulated/),

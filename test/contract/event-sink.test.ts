@@ -5,12 +5,14 @@ import { describe, expect, test } from 'vitest';
 import type { PeerEvent, PeerReport, Progress } from '../../peer/events/events.ts';
 import type { EventSink, RunEvent, RunnerEvent } from '../../runner/events/event-sink.ts';
 import { RunMetrics } from '../../runner/events/run-metrics.ts';
+import { ThinnedSink } from '../../runner/events/thinned-sink.ts';
 import { RunFolder } from '../../runner/local/run-folder.ts';
 import { EventFeed } from '../../runner/results/sinks/event-feed.ts';
 import { LiveView } from '../../runner/results/sinks/live-view.ts';
 import { JsonLines, PeerLines } from '../../runner/results/sinks/peer-lines.ts';
 import { PrometheusMetrics } from '../../runner/results/sinks/prometheus.ts';
 import { EventsFile, runSinks } from '../../runner/results/sinks/sinks.ts';
+import { trainerWorkload } from '../../runner/trainer/results/trainer-workload.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { testManifest } from '../support/manifest.ts';
 
@@ -97,6 +99,12 @@ const told = (peer: string, bodies: object, more: object = {}) =>
 const events = [...told('runner', ofRunner), ...told('self', ofPeers, { index: 0 }), ...told('self', ofPeers)];
 
 const ignore = () => {};
+const liveView = () =>
+  new LiveView({ write: ignore }, systemClock, {
+    workload: trainerWorkload(manifest),
+    metrics: new RunMetrics(manifest),
+    time: systemClock,
+  });
 const sinks: Record<string, (folder: RunFolder) => EventSink> = {
   'JSON lines': () => new JsonLines(ignore),
   'lines on the terminal': () => new PeerLines(ignore, 'accuracy'),
@@ -104,13 +112,8 @@ const sinks: Record<string, (folder: RunFolder) => EventSink> = {
   metrics: () => new RunMetrics(manifest),
   'metrics for Prometheus': () => new PrometheusMetrics(),
   'events over HTTP': () => new EventFeed(manifest),
-  'the live view': () =>
-    new LiveView({ write: ignore }, systemClock, {
-      manifest,
-      metrics: new RunMetrics(manifest),
-      startedAtMs: 0,
-      time: systemClock,
-    }),
+  'the live view': liveView,
+  'a thinned log': () => new ThinnedSink(new JsonLines(ignore)),
 };
 
 async function inRunFolder(action: (folder: RunFolder) => Promise<void>): Promise<void> {
@@ -138,7 +141,7 @@ describe.each(Object.entries(sinks))('%s', (_name, create) => {
 test('all sinks of a run receive its events, which are in the run folder after closing', () =>
   inRunFolder(async (folder) => {
     const metrics = new RunMetrics(manifest);
-    const all = runSinks({ folder, metrics, view: null });
+    const all = runSinks({ folder, metrics, view: liveView() });
     for (const event of events) all.event(event);
     await all.end();
     const lines = (await readFile(folder.file('events.jsonl'), 'utf8')).trimEnd().split('\n');

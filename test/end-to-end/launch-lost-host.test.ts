@@ -5,7 +5,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { beforeAll, test } from 'vitest';
 import { Hosts } from '../../runner/local/hosts.ts';
-import type { Summary } from '../../runner/results/summary/summary.ts';
+import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';
 import { describeOnHosts } from '../support/hosts.ts';

@@ -1,10 +1,11 @@
 /** @module-tag root */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, renameSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
-import { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import { openLaunch } from '../../runner/workloads/open-launch.ts';
 import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { BuiltMurmur, until } from './built-murmur.ts';
 import { Cluster } from './cluster.ts';
@@ -165,7 +166,7 @@ describeOnHosts('murmur launch of a script', () => {
     const [run] = await readdir(workplace.path('runs'));
     await mkdir(workplace.path('runs/copy'));
     await workplace.write('runs/copy/launch.json', await readFile(workplace.path(`runs/${run}/launch.json`)));
-    const missed = await LaunchedRun.open(workplace.path('runs/copy'));
+    const missed = await openLaunch(workplace.path('runs/copy'));
     const detach = new AbortController();
     missed.fail(new Error('a host seemed lost'));
     const following = missed.follow(detach.signal);

@@ -3,7 +3,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { datasetPath } from '../../benchmarks/local-datasets.ts';
-import type { Summary } from '../../runner/results/summary/summary.ts';
+import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
 import { MANIFEST_VERSION } from '../../trainer/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import type { Ended } from './built-murmur.ts';

@@ -1,4 +1,5 @@
 /** @module-tag frameworks */
+
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,6 +8,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { RunMetrics } from '../../runner/events/run-metrics.ts';
 import { tensorBoardFile } from '../../runner/results/report/tensorboard.ts';
+import { trainerWorkload } from '../../runner/trainer/results/trainer-workload.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const python = process.env['MURMUR_PYTHON'] ?? 'python3';
@@ -32,7 +34,7 @@ test("TensorBoard's own reader finds a run's curves", async ({ skip }) => {
   }
   const folder = await mkdtemp(join(tmpdir(), 'murmur-tensorboard-'));
   onTestFinished(() => rm(folder, { recursive: true }));
-  const { name, content } = tensorBoardFile(manifest, metrics, START_MS)!;
+  const { name, content } = tensorBoardFile(trainerWorkload(manifest).scalarsOf(metrics), START_MS)!;
   await writeFile(join(folder, name), content);
   const { stdout } = await promisify(execFile)(python, ['-c', script, folder]);
   const at = (n: number, value: number) => [START_MS / 1000 + n, 10_000_000_000 * n, value];

@@ -3,6 +3,8 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { RunMetrics } from '../../events/run-metrics.ts';
 import { clockLeads, setClocks } from './clocks.ts';
+import type { FileSample } from './event-sample.ts';
+import { EventSample } from './event-sample.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 import { type Log, type RunnerLine, readLog } from './read-log.ts';
 
@@ -21,16 +23,17 @@ export interface MergedLogs {
 }
 
 /** Reads each file once. Throws CONFIG_INVALID. */
-export async function readLogs(files: readonly string[]): Promise<Log[]> {
-  const logs: Log[] = [];
+export async function readLogs(files: readonly string[], sample = new EventSample()): Promise<Log[]> {
+  const read: [Omit<Log, 'events'>, FileSample][] = [];
   for (const file of new Set(files)) {
+    const events = sample.openFile();
     try {
-      logs.push(await readLog(file));
+      read.push([await readLog(file, events), events]);
     } catch (error) {
       throw unusableLog(file, `cannot be read (${(error as NodeJS.ErrnoException).code})`);
     }
   }
-  return logs;
+  return read.map(([log, sampled]) => ({ ...log, events: sampled.events() }));
 }
 
 /** @param mayGossip whether peers may have learned of each other by gossip, which takes longer than a handshake */
@@ -47,9 +50,12 @@ export function mergeLogs(logs: readonly PeerProcessLog[], plannedPeers: number,
 }
 
 /** Records the peers' exits. Once any peer has finished, peers without a final report count as exited. */
-export function noteExits(metrics: RunMetrics, runnerLines: readonly RunnerLine[]): void {
+export function noteExits(metrics: RunMetrics, runnerLines: readonly RunnerLine[], { leads }: MergedLogs): void {
   for (const line of runnerLines) {
-    if (line.type === 'peer-exited' && line.index < metrics.peers.length) metrics.exited(line.index, line);
+    if (line.type !== 'peer-exited' || line.index >= metrics.peers.length) continue;
+    // An exit before the start of the peer's latest process belongs to an earlier one.
+    const { listeningAtMs, name } = metrics.peers[line.index]!;
+    if (line.atMs >= (listeningAtMs ?? 0) + (leads.get(name ?? '') ?? 0)) metrics.exited(line.index, line);
   }
   const isOver = metrics.peers.some(({ report }) => report !== null);
   for (const { index, name, report, exit } of metrics.peers) {

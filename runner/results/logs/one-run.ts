@@ -1,8 +1,4 @@
-import { manifestDigest } from '../../../src/config/run-identity.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { formatCount } from '../../../src/support/format.ts';
-import type { Manifest } from '../../../trainer/manifest.ts';
-import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import type { PeerProcessLog } from './peer-process-log.ts';
 
 /** A peer's log that was excluded from the report, with the reason. */
@@ -11,16 +7,17 @@ export interface ExcludedLog {
   readonly reason: string;
 }
 
+/** Explains why a process cannot belong to a run, or returns null if it may. */
+export type Mismatch = (log: PeerProcessLog) => string | null;
+
 /**
  * Selects the peers of one run from logs that may mix several runs. Peers are grouped by whether they met, and the
  * largest group is the run (the latest, if tied). Another group is included if it ran at the same time on different
  * shards, because the peers of one run may have failed to connect.
- *
- * @param mismatch explains why a peer cannot belong to the run, or returns null if it may
  */
 export function peersOfOneRun(
   logs: readonly PeerProcessLog[],
-  mismatch: (log: PeerProcessLog) => string | null,
+  mismatch: Mismatch,
 ): { readonly kept: PeerProcessLog[]; readonly excluded: ExcludedLog[] } {
   const excluded: ExcludedLog[] = [];
   const possible = logs.filter((log) => {
@@ -38,22 +35,6 @@ export function peersOfOneRun(
     else excluded.push(...group.map((log) => ({ log, reason })));
   }
   return { kept, excluded };
-}
-
-/** Explains why a peer cannot have used this manifest, or returns null if it may have. */
-export function manifestMismatch(manifest: Manifest, { shard, events }: PeerProcessLog): string | null {
-  for (const event of events) {
-    if (event.type === 'listening' && event.manifest !== null && event.manifest !== manifestDigest(manifest)) {
-      return 'ran with a different manifest';
-    }
-    if (event.type === 'ready') {
-      const { size } = modelSpecOf(manifest.model.topology).layout;
-      const sizes = `${formatCount(event.parameters)} parameters, not ${formatCount(size)}`;
-      if (event.parameters !== size) return `ran with a different manifest (the model has ${sizes})`;
-    }
-  }
-  if (shard === null || shard < manifest.peers) return null;
-  return `ran with a different manifest (shard ${shard}, but this run has only ${manifest.peers} shards)`;
 }
 
 /** Explains why a group that never met the run's peers is not part of the run, or returns null if it may be. */

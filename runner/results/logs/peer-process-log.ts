@@ -71,3 +71,8 @@ function shardIn(lines: readonly Line[]): number | null {
   }
   return null;
 }
+
+/** Returns the first event of a process, unless the beginning of its log is missing. */
+export function listeningOf({ events }: PeerProcessLog): Extract<PeerEvent, { type: 'listening' }> | undefined {
+  return events.find((event) => event.type === 'listening');
+}

@@ -2,12 +2,12 @@ import { createReadStream } from 'node:fs';
 import { pipeline, Readable } from 'node:stream';
 import { constants, createGunzip } from 'node:zlib';
 import * as z from 'zod';
-import type { PeerEvent } from '../../../peer/events/events.ts';
 import { MAX_PEERS } from '../../../src/config/swarm-config.ts';
 import { detectEncoding, ENCODING_HEAD_BYTES } from '../../../src/support/decode-text.ts';
 import { parseEvent } from '../../events/event-schema.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
+import type { FileSample, LoggedEvent } from './event-sample.ts';
 
 /** The prefix of every event that a peer prints. */
 const EVENT_HEAD = '{"atMs":';
@@ -17,6 +17,7 @@ const index = z.int().min(0).max(MAX_PEERS);
 const runnerLineSchema = z.discriminatedUnion('type', [
   z.object({ peer: z.literal('runner'), type: z.literal('run-started'), atMs: z.number(), manifest: z.string() }),
   z.object({ peer: z.literal('runner'), type: z.literal('run-ended'), atMs: z.number() }),
+  z.object({ peer: z.literal('runner'), type: z.literal('peer-started'), atMs: z.number() }),
   z.object({
     peer: z.literal('runner'),
     type: z.literal('run-warning'),
@@ -44,12 +45,6 @@ export function runnerLineIn(line: string): RunnerLine | null {
   return runnerLineSchema.safeParse(jsonIn(line)).data ?? null;
 }
 
-export interface LoggedEvent {
-  readonly event: PeerEvent;
-  /** The peer's position in the run. Only a run's `events.jsonl` records it. */
-  readonly index: number | null;
-}
-
 export interface Log {
   readonly file: string;
   readonly events: readonly LoggedEvent[];
@@ -60,9 +55,11 @@ export interface Log {
   readonly isCut: boolean;
 }
 
-/** Reads the output of `murmur peer --json`, or a run's `events.jsonl`. File system and gzip errors propagate. */
-export async function readLog(file: string): Promise<Log> {
-  const events: LoggedEvent[] = [];
+/**
+ * Streams the output of `murmur peer --json`, or a run's `events.jsonl`, into a sample. File system and gzip errors
+ * propagate.
+ */
+export async function readLog(file: string, events: FileSample): Promise<Omit<Log, 'events'>> {
   const runnerLines: RunnerLine[] = [];
   let foreignLines = 0;
   let isOver = false;
@@ -71,7 +68,7 @@ export async function readLog(file: string): Promise<Log> {
     if (line.trim() === '') return;
     const event = parseEvent(line);
     if (event !== null) {
-      events.push({ event, index: line.startsWith(EVENT_HEAD) ? null : indexIn(line) });
+      events.add({ event, index: line.startsWith(EVENT_HEAD) ? null : indexIn(line) }, line.length);
       return;
     }
     const value = jsonIn(line);
@@ -90,7 +87,7 @@ export async function readLog(file: string): Promise<Log> {
     const found = parsed.filter((event) => event !== null);
     const isOpen = isOver && line.includes(EVENT_HEAD);
     if (found.length < parts.length && (found.length > 0 || isOpen)) isCut = true;
-    events.push(...found.map((event) => ({ event, index: null })));
+    for (const event of found) events.add({ event, index: null }, line.length / parts.length);
     return found.length > 0 || isOpen;
   };
   const lines = new LineSplitter(MAX_LINE_BYTES, onLine, () => {
@@ -99,7 +96,7 @@ export async function readLog(file: string): Promise<Log> {
   for await (const chunk of textChunks(file)) lines.push(chunk);
   isOver = true;
   lines.end();
-  return { file, events, runnerLines, foreignLines, isCut };
+  return { file, runnerLines, foreignLines, isCut };
 }
 
 /** Returns the peer index in a line of `events.jsonl`, or null if it has none. */

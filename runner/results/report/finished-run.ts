@@ -1,34 +1,24 @@
-import type { Manifest } from '../../../trainer/manifest.ts';
 import type { PeerMetrics, RunMetrics } from '../../events/run-metrics.ts';
-import type { OwnLoopSummary } from '../../script/results/own-loop-summary.ts';
-import { type Summary, spread } from '../summary/summary.ts';
+import type { RunSummary } from '../summary/summary.ts';
+import { spread } from '../summary/summary.ts';
+import type { Workload } from '../workload.ts';
 import { peerColors, swarmColor } from './colors.ts';
 import type { Curve, Point } from './curves.ts';
 import type { Dash, LegendItem } from './figure.ts';
 import { overPeers } from './over-peers.ts';
 
-/** The input of the plots that every kind of run has. */
+/** The input of a plot. */
 export interface PlottedRun {
   readonly metrics: RunMetrics;
-  readonly summary: Pick<Summary, 'peers' | 'timeToTargetSeconds'>;
-  /** The origin of the time axis, in milliseconds since the epoch. */
-  readonly startedAtMs: number;
+  readonly summary: RunSummary;
 }
 
-/** The input of the report of a run with a manifest. */
-export interface FinishedRun extends PlottedRun {
-  readonly manifest: Manifest;
+/** The input of a report. */
+export interface FinishedRun<Summary extends RunSummary = RunSummary> extends PlottedRun {
+  readonly workload: Workload<Summary>;
   readonly summary: Summary;
-  readonly control: Summary | null;
-  /** The folder that holds the model files, if they were moved after the peers saved them. */
-  readonly modelFolder?: string | undefined;
-  /** Problems found in the logs that the report was built from. */
-  readonly remarks?: readonly string[];
-}
-
-/** The input of the plots of a user's own training loop. */
-export interface OwnLoopPlots extends PlottedRun {
-  readonly summary: OwnLoopSummary;
+  /** Problems found in the logs that it was built from, and how they were handled. */
+  readonly remarks: readonly string[];
 }
 
 /** The most peers that are shown individually. */
@@ -40,9 +30,9 @@ export function peerLabel(index: number): string {
   return `peer ${index}`;
 }
 
-/** Converts an event's timestamp to seconds since the start of the run. */
-export function secondsInto({ startedAtMs }: PlottedRun, atMs: number): number {
-  return (atMs - startedAtMs) / 1000;
+/** Converts an event's timestamp to the swarm's training time. */
+export function secondsInto({ metrics }: PlottedRun, atMs: number): number {
+  return metrics.clock.secondsAt(atMs);
 }
 
 /**

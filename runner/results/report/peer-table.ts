@@ -1,16 +1,11 @@
 import { formatBytes, formatCount, formatPercent, formatSeconds } from '../../../src/support/format.ts';
 import { type PeerSummary, spread } from '../summary/summary.ts';
+import type { Column } from '../workload.ts';
 import { ends, MAX_SHOWN_PEERS, peerLabel } from './finished-run.ts';
 import { table } from './page.ts';
 
-export interface Column {
-  readonly title: string;
-  readonly of: (peer: PeerSummary) => number | null;
-  readonly format: (value: number | null) => string;
-}
-
 /** The columns that every kind of run has. */
-const exchangeColumns: readonly Column[] = [
+const exchangeColumns: readonly Column<PeerSummary>[] = [
   { title: 'sent', of: ({ bytesSent }) => bytesSent, format: formatBytes },
   { title: 'received', of: ({ bytesReceived }) => bytesReceived, format: formatBytes },
   { title: 'compute time', of: ({ computeSeconds }) => computeSeconds, format: formatSeconds },
@@ -25,7 +20,7 @@ const exchangeColumns: readonly Column[] = [
 ];
 
 /** A table with one row per peer. A large swarm gets the median, minimum and maximum of each column instead. */
-export function peerTable(peers: readonly PeerSummary[], trainingColumns: readonly Column[]): string {
+export function peerTable(peers: readonly PeerSummary[], trainingColumns: readonly Column<PeerSummary>[]): string {
   const columns = [...trainingColumns, ...exchangeColumns];
   const rows =
     peers.length > MAX_SHOWN_PEERS

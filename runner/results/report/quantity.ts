@@ -30,7 +30,7 @@ const byteUnits = [
 
 /** Values in seconds. */
 export const runTime: Quantity = {
-  name: 'elapsed time',
+  name: 'training time',
   units: [
     [1, 's'],
     [60, 'min'],

@@ -1,7 +1,4 @@
-import { printable } from '../../../src/support/printable.ts';
-import type { Manifest } from '../../../trainer/manifest.ts';
-import type { EvaluationPoint, RunMetrics } from '../../events/run-metrics.ts';
-import { loggedNames, loggedPoints } from '../summary/logged-values.ts';
+import type { EvaluationPoint } from '../../events/run-metrics.ts';
 import { spread } from '../summary/summary.ts';
 import { overPeers } from './over-peers.ts';
 
@@ -20,59 +17,41 @@ export interface TensorBoardFile {
   readonly content: Uint8Array;
 }
 
-/**
- * Builds a TensorBoard event file with the median score and the total bytes sent. The step is the number of samples
- * that the swarm has trained on. Returns null if there were no evaluations.
- */
-export function tensorBoardFile(
-  { target }: Manifest,
-  metrics: RunMetrics,
-  startedAtMs: number,
-): TensorBoardFile | null {
-  const courses = metrics.peers.map(({ evaluations }) => evaluations.points).filter(({ length }) => length > 0);
-  return fileOf(
-    medianEvents(courses, [
-      [target.metric, scoreOf],
-      ['bytes_sent', bytesSentOf],
-    ]),
-    startedAtMs,
-  );
+/** The curves of one score, with one list of points per peer. */
+export interface Scalars {
+  readonly curves: readonly (readonly EvaluationPoint[])[];
+  readonly scoreTag: string;
+  /** The tag under which the swarm's bytes are written at the same steps, if any. */
+  readonly bytesTag: string | null;
 }
 
 /**
- * Like `tensorBoardFile`, with the median of each value that a user's own training loop logged. The step is the number
- * of optimizer steps of all peers. Returns null if nothing was logged.
+ * Builds a TensorBoard event file with the median of each score across peers. The step is the number of samples that the swarm
+ * has trained on. Returns null if there are no scores.
  */
-export function loggedTensorBoardFile(metrics: RunMetrics, startedAtMs: number): TensorBoardFile | null {
-  const records = loggedNames(metrics).flatMap((name, index) => {
-    const courses = metrics.peers.map((peer) => loggedPoints(peer, name)).filter(({ length }) => length > 0);
-    const traffic: Scalar[] = index === 0 ? [['murmuration/bytes_sent', bytesSentOf]] : [];
-    return medianEvents(courses, [[printable(name), scoreOf], ...traffic]);
-  });
-  return fileOf(records, startedAtMs);
+export function tensorBoardFile(scalars: readonly Scalars[], startedAtMs: number): TensorBoardFile | null {
+  return fileOf(scalars.flatMap(medianEvents), startedAtMs);
 }
 
-type Select = (point: EvaluationPoint) => number;
-type Scalar = readonly [tag: string, of: Select];
-
-const scoreOf: Select = ({ score }) => score;
-const bytesSentOf: Select = ({ swarmBytesSent }) => swarmBytesSent;
-
-/** Encodes the median of each scalar across peers, given one list of points per peer. */
-function medianEvents(courses: readonly (readonly EvaluationPoint[])[], scalars: readonly Scalar[]): Buffer[] {
-  const median = (of: Select) =>
+function medianEvents({ curves, scoreTag, bytesTag }: Scalars): Buffer[] {
+  const median = (of: (point: EvaluationPoint) => number) =>
     overPeers(
-      courses.map((points) => points.map((point) => ({ x: point.atMs, y: of(point) }))),
+      curves
+        .filter(({ length }) => length > 0)
+        .map((points) => points.map((point) => ({ x: point.atMs, y: of(point) }))),
       (values) => spread(values)!.median,
     );
-  const curves = scalars.map(([tag, of]) => ({ tag, points: median(of) }));
-  return median(({ swarmSamples }) => swarmSamples).map(({ x, y: step }, index) =>
-    event(
-      x / 1000,
-      varint(2, Math.round(step)),
-      ...curves.map(({ tag, points }) => bytesOf(5, value(tag, points[index]!.y))),
-    ),
-  );
+  const [scores, bytes] = [median(({ score }) => score), median(({ swarmBytesSent }) => swarmBytesSent)];
+  // TensorBoard discards the points after a step that goes back. The median does that when a slower peer joins it, and the
+  // swarm's count after a crash. The latest point of the highest step so far is kept.
+  const byStep = new Map<number, Buffer>();
+  let step = 0;
+  for (const [k, { x: atMs, y: samples }] of median(({ swarmSamples }) => swarmSamples).entries()) {
+    step = Math.max(step, Math.round(samples));
+    const values = [value(scoreTag, scores[k]!.y), ...(bytesTag === null ? [] : [value(bytesTag, bytes[k]!.y)])];
+    byStep.set(step, event(atMs / 1000, varint(2, step), ...values.map((each) => bytesOf(5, each))));
+  }
+  return [...byStep.values()];
 }
 
 function fileOf(records: readonly Buffer[], startedAtMs: number): TensorBoardFile | null {

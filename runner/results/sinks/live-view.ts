@@ -3,11 +3,11 @@ import pc from 'picocolors';
 import { formatCount, formatScore, formatSeconds } from '../../../src/support/format.ts';
 import { printable, writeStyled } from '../../../src/support/printable.ts';
 import type { Clock } from '../../../src/system/clock.ts';
-import type { Manifest } from '../../../trainer/manifest.ts';
 import type { EventSink, RunEvent } from '../../events/event-sink.ts';
-import type { RunMetrics } from '../../events/run-metrics.ts';
+import type { RunMetrics, RunOutline } from '../../events/run-metrics.ts';
 import type { ProgressOutput } from '../../local/progress-output.ts';
 import { spread } from '../summary/summary.ts';
+import type { Workload } from '../workload.ts';
 import { progressTable } from './progress-table.ts';
 
 /** The refresh interval on a terminal. */
@@ -19,9 +19,8 @@ const DEFAULT_COLUMNS = 100;
 const GAP = '  ';
 
 export interface ShownRun {
-  readonly manifest: Manifest;
+  readonly workload: Workload;
   readonly metrics: RunMetrics;
-  readonly startedAtMs: number;
   /** The run's clock. In a simulation it is virtual, and differs from the clock that schedules redraws. */
   readonly time: Clock;
 }
@@ -49,13 +48,13 @@ export class LiveView implements EventSink {
   }
 
   start(): void {
-    const { manifest, metrics, startedAtMs, time } = this.#run;
-    const { name, peers, exchange, seed } = manifest;
-    const size = `${peers} ${peers === 1 ? 'peer' : 'peers'}`;
-    const settings = `${size}, ${exchange.strategy}, ${manifest.model.name}, seed ${seed}`;
-    writeStyled(this.#output, `${this.#output.isTTY ? pc.bold(name) : name}: ${printable(settings)}\n`);
+    const { workload, metrics, time } = this.#run;
+    writeStyled(
+      this.#output,
+      `${printable(workload.heading ?? '').replace(/^[^:]*/, (name) => (this.#output.isTTY ? pc.bold(name) : name))}\n`,
+    );
     this.#drawnLines = 0;
-    const draw = () => this.#draw(manifest, metrics, time.nowMs() - startedAtMs);
+    const draw = () => this.#draw(workload, metrics, metrics.clock.secondsAt(time.nowMs()));
     const everyMs = this.#output.isTTY ? REDRAW_EVERY_MS : PRINT_EVERY_MS;
     const tick = () => {
       draw();
@@ -82,15 +81,15 @@ export class LiveView implements EventSink {
 
   #end = () => {};
 
-  #draw(manifest: Manifest, metrics: RunMetrics, elapsedMs: number): void {
+  #draw(workload: Workload, metrics: RunMetrics, seconds: number): void {
     if (!this.#output.isTTY) {
-      const lines = progressLines(manifest, metrics, elapsedMs / 1000);
+      const lines = progressLines(workload, metrics, seconds);
       this.#output.write(`${lines.map(stripVTControlCharacters).join('\n')}\n`);
       return;
     }
     // Some terminals report a width of 0.
     const columns = this.#output.columns || DEFAULT_COLUMNS;
-    const lines = progressLines(manifest, metrics, elapsedMs / 1000, columns);
+    const lines = progressLines(workload, metrics, seconds, columns);
     const fitted = lines.map((line) => (stripVTControlCharacters(line).length < columns ? line : cut(line, columns)));
     // Clear to the end of the screen, because the previous table may have been taller.
     writeStyled(this.#output, `${this.#toTop()}${fitted.map((line) => `\x1b[2K${line}`).join('\n')}\n\x1b[J`);
@@ -108,28 +107,28 @@ function cut(line: string, columns: number): string {
 
 /** Formats the progress table, followed by a status line for the swarm that wraps at `columns`. */
 export function progressLines(
-  manifest: Manifest,
+  workload: Workload,
   metrics: RunMetrics,
   elapsedSeconds: number,
   columns = Number.POSITIVE_INFINITY,
 ): string[] {
-  const { metric, value } = manifest.target;
-  const score = spread(metrics.peers.flatMap((peer) => peer[metric] ?? []))?.median ?? null;
+  const { limits, target } = workload.outline;
   const reported = metrics.peers.reduce((sum, { report, progress }) => sum + ((report ?? progress)?.samples ?? 0), 0);
   // An evaluation may be more recent than the peers' progress.
   const samples = Math.max(reported, ...metrics.peers.map((peer) => peer.evaluations.points.at(-1)?.swarmSamples ?? 0));
   const swarm = [
     `${formatSeconds(elapsedSeconds)}`,
-    `${formatCount(samples)} of ${formatCount(manifest.limits.samples)} samples`,
-    ...(value === null
-      ? [`median ${formatScore(score, metric)}`]
-      : [
-          `median ${formatScore(score, metric)}, target ${formatScore(value, metric)}`,
-          metrics.converged ? pc.green('reached') : 'not yet',
-        ]),
+    `${formatCount(samples)}${limits ? ` of ${formatCount(limits.samples)}` : ''} ${workload.unit}`,
+    ...(target ? scoreStatus(target, metrics) : []),
   ];
-  const [heading, ...rows] = aligned(progressTable(manifest, metrics, columns));
+  const [heading, ...rows] = aligned(progressTable(workload, metrics, columns));
   return [pc.dim(heading!), ...rows, ...wrapped('swarm', swarm, columns)];
+}
+
+function scoreStatus({ metric, value }: NonNullable<RunOutline['target']>, { peers, converged }: RunMetrics): string[] {
+  const score = `median ${formatScore(spread(peers.flatMap((peer) => peer[metric] ?? []))?.median ?? null, metric)}`;
+  if (value === null) return [score];
+  return [`${score}, target ${formatScore(value, metric)}`, converged ? pc.green('reached') : 'not yet'];
 }
 
 /** Pads each column to its widest cell. All columns but the last are right-aligned. */

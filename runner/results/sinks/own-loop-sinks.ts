@@ -1,5 +1,7 @@
+import { statSync } from 'node:fs';
 import type { OwnLoopRun } from '../../../peer/events/events.ts';
 import { combineSinks, type EventSink } from '../../events/event-sink.ts';
+import { ThinnedSink } from '../../events/thinned-sink.ts';
 import { AppendedLog } from './appended-log.ts';
 
 export interface OwnLoopSinksInit {
@@ -17,7 +19,7 @@ export interface OwnLoopSinksInit {
  * CONFIG_INVALID if the file is not writable or the port is unavailable.
  */
 export async function ownLoopSinks({ run, digest, eventsFile, metricsPort }: OwnLoopSinksInit): Promise<EventSink> {
-  const sinks: EventSink[] = eventsFile === null ? [] : [new AppendedLog(eventsFile)];
+  const sinks: EventSink[] = eventsFile === null ? [] : [logAt(eventsFile)];
   if (metricsPort === null) return combineSinks(sinks);
   try {
     // Imported on demand, because the Prometheus client is slow to load.
@@ -27,4 +29,10 @@ export async function ownLoopSinks({ run, digest, eventsFile, metricsPort }: Own
     await combineSinks(sinks).end();
     throw error;
   }
+}
+
+/** The agent of `murmur launch` reads a pipe, and thins its own log. */
+function logAt(path: string): EventSink {
+  const log = new AppendedLog(path);
+  return statSync(path).isFIFO() ? log : new ThinnedSink(log);
 }

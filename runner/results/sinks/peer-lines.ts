@@ -12,7 +12,7 @@ import {
 } from '../../../src/support/format.ts';
 import { printable } from '../../../src/support/printable.ts';
 import { type EventSink, isRunnerEvent, type RunEvent } from '../../events/event-sink.ts';
-import { replicaText } from '../../trainer/results/replica-lines.ts';
+import { replicaText } from '../summary/logged-values.ts';
 
 /** Prints each event of a peer as one human-readable line. */
 export class PeerLines implements EventSink {

@@ -1,9 +1,8 @@
-import type { Manifest } from '../../../trainer/manifest.ts';
 import { combineSinks, type EventSink, isRunnerEvent, type RunEvent } from '../../events/event-sink.ts';
 import type { RunMetrics } from '../../events/run-metrics.ts';
+import { ThinnedSink } from '../../events/thinned-sink.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
 import type { LiveView } from './live-view.ts';
-import { JsonLines, PeerLines } from './peer-lines.ts';
 
 /** The warnings that `murmur run` prints. Other warnings are routine in a swarm, or are reported by the runner. */
 const PRINTED_CODES: readonly string[] = [
@@ -62,31 +61,14 @@ export class EventsFile implements EventSink {
   }
 }
 
-export interface PeerSinksInit {
-  readonly json: boolean;
-  /** The port of the HTTP endpoint, or null to disable it. */
-  readonly metricsPort: number | null;
-}
-
-/** Creates the event sinks of `murmur peer`. Throws CONFIG_INVALID if the metrics port is unavailable. */
-export async function peerSinks(manifest: Manifest, { json, metricsPort }: PeerSinksInit): Promise<EventSink> {
-  const print = (line: string) => void process.stdout.write(`${line}\n`);
-  const lines = json ? new JsonLines(print) : new PeerLines(print, manifest.target.metric);
-  if (metricsPort === null) return lines;
-  // Imported on demand, because the Prometheus client is slow to load.
-  const { HttpEndpoint } = await import('./http-endpoint.ts');
-  return combineSinks([lines, await HttpEndpoint.start(manifest, metricsPort)]);
-}
-
 export interface RunSinksInit {
   readonly folder: RunFolder;
   readonly metrics: RunMetrics;
-  /** The terminal display, or null for none. */
-  readonly view: LiveView | null;
+  readonly view: LiveView;
 }
 
-/** Creates the event sinks of `murmur run` and `murmur report`. */
+/** Creates the event sinks of `murmur run`. */
 export function runSinks({ folder, metrics, view }: RunSinksInit): EventSink {
-  const terminal = view === null ? [] : [view, new PeerWarnings((line) => view.print(line))];
-  return combineSinks([new EventsFile(folder), metrics, ...terminal]);
+  const terminal = [view, new PeerWarnings((line) => view.print(line))];
+  return combineSinks([new ThinnedSink(new EventsFile(folder)), metrics, ...terminal]);
 }

@@ -1,4 +1,5 @@
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import { formatBytes } from '../../../src/support/format.ts';
 import type { EvaluationPoint, PeerMetrics, RunMetrics } from '../../events/run-metrics.ts';
 import { endingOf } from './endings.ts';
 
@@ -29,4 +30,10 @@ export function formatLogged(value: number | null): string {
 
 export function goalText({ metric, better, value }: LoggedTarget): string {
   return `${metric} ${better === 'lower' ? '<=' : '>='} ${value}`;
+}
+
+/** Describes what an own loop has logged and saved after `finish`. */
+export function replicaText(scores: Readonly<Record<string, number>>, fileBytes: number | null): string {
+  const values = Object.entries(scores).map(([name, score]) => `${name} ${formatLogged(score)}`);
+  return [...values, ...(fileBytes ? [formatBytes(fileBytes)] : [])].join(', ');
 }

@@ -1,148 +1,110 @@
-import { basename, join } from 'node:path';
-import { type MetricName, reaches } from '../../../src/config/metrics.ts';
 import {
   formatBytes,
   formatCount,
   formatList,
   formatPeer,
   formatPercent,
-  formatScore,
+  formatQuantity,
   formatSeconds,
 } from '../../../src/support/format.ts';
-import { REPRODUCIBLE_BACKEND } from '../../../trainer/compute/compute.ts';
 import type { ProcessEnd } from '../../events/run-metrics.ts';
-import { replicaLines } from '../../trainer/results/replica-lines.ts';
-import { dataLines } from './data-shares.ts';
+import type { Workload } from '../workload.ts';
 import type { PeerEnding } from './endings.ts';
-import { type PeerSummary, representativePeers, type Spread, type Summary } from './summary.ts';
+import type { PeerSummary, RunSummary } from './summary.ts';
 import type { SummaryLine } from './summary-line.ts';
 import { warningLines } from './warning-lines.ts';
 
-/** Where the output files of a run are. */
-export interface OutputPaths {
-  /** The folder that holds the peers' model files. By default, the path that the peer reported is shown. */
-  readonly modelFolder?: string | undefined;
-  readonly reportFile?: string | undefined;
+/** A summary with the workload that it describes. */
+interface SummarizedRun {
+  readonly workload: Workload;
+  readonly summary: RunSummary;
 }
 
 /** The summary that is printed after a run: its warnings, the main results, and the details. */
-export function finalLines(summary: Summary, control: Summary | null, paths: OutputPaths = {}): SummaryLine[] {
-  const warnings = warningLines(summary.warningMessages);
-  return [...warnings, ...resultLines(summary, paths), ...detailLines(summary, control), ...dataLines(summary.peers)];
+export function finalLines(run: SummarizedRun, reportFile: string): SummaryLine[] {
+  return [
+    ...warningLines(run.summary.warningMessages),
+    ...resultLines(run),
+    ['report', reportFile],
+    ...detailLines(run),
+  ];
 }
 
-/** The main results of a run: score, time, bytes and output files. */
-export function resultLines(summary: Summary, { modelFolder, reportFile }: OutputPaths): SummaryLine[] {
-  const { metric } = summary.target;
-  const lines: SummaryLine[] = [[`final ${metric}`, scoreText(summary.finalScore, metric)]];
-  if (summary.finalMeanAbsoluteError !== null) {
-    const error = formatScore(summary.finalMeanAbsoluteError.median, 'error');
-    lines.push(['mean absolute error', `${error} in the units of the target column`]);
+/** The main results of a run: scores, time, bytes and output files. */
+export function resultLines(run: SummarizedRun): SummaryLine[] {
+  const { summary } = run;
+  const { scores, outputs } = run.workload.linesOf(summary);
+  return [...scores, ...timeLines(run), ...trafficLines(summary), ...outputs, ...cutOffLines(summary.peers)];
+}
+
+/** The time to target, and the times that it excludes. */
+export function timeLines({ workload, summary }: SummarizedRun): SummaryLine[] {
+  const { target, timeSuffix } = workload.linesOf(summary);
+  const { converged, timeToTargetSeconds, trainingSeconds, trainingSamples, startupSeconds, pausesSeconds } = summary;
+  const lines: SummaryLine[] = [];
+  if (target !== null) {
+    const { goal, missedBy, milestones } = target;
+    if (!converged) lines.push(['target', `${goal} not reached${missedBy}`]);
+    else if (timeToTargetSeconds === null) lines.push(['time to target', `unknown, but ${goal} was reached`]);
+    else lines.push(['time to target', `${formatSeconds(timeToTargetSeconds)}${timeSuffix} to ${goal}`]);
+    lines.push(...milestones);
   }
-  lines.push(...replicaLines(summary.peers, metric), ...targetLines(summary), ['bytes sent', bytesText(summary.bytes)]);
-  if (summary.relayedShare)
-    lines.push(['relayed', `${formatPercent(summary.relayedShare)} of the updates came through another peer`]);
-  if (summary.backend !== null) lines.push(['backend', backendText(summary)]);
-  const model = modelText(summary.peers, modelFolder);
-  if (model !== null) lines.push(['model', model]);
-  lines.push(...cutOffLines(summary.peers));
-  const unfinished = summary.peers.flatMap(({ isCompressed, shard }, index) =>
-    isCompressed === false ? formatPeer(index, shard) : [],
-  );
-  if (unfinished.length > 0) lines.push(['compression', `UNFINISHED on ${formatList(unfinished)}`]);
-  if (reportFile !== undefined) lines.push(['report', reportFile]);
+  if (trainingSeconds !== null) {
+    const work = `${formatQuantity(trainingSamples, workload.unit.slice(0, -1))} of ${loggedPeersText(summary)}`;
+    const scope = summary.lacksEarlierLogs ? ', in these logs' : '';
+    lines.push(['training time', `${formatSeconds(trainingSeconds)} for ${work}${scope}`]);
+  }
+  if (startupSeconds !== null)
+    lines.push(['startup', `${formatSeconds(startupSeconds)} before the first step, not counted`]);
+  if (summary.lacksEarlierLogs) lines.push(['resumed', 'from earlier training whose logs are missing']);
+  else if (pausesSeconds.length > 0) {
+    const paused = formatSeconds(pausesSeconds.reduce((sum, seconds) => sum + seconds));
+    lines.push([
+      'resumed',
+      `after ${formatQuantity(pausesSeconds.length, 'pause')} of ${paused} in total, not counted`,
+    ]);
+  }
   return lines;
 }
 
-/**
- * Comparisons, peers that stopped early, and consistency checks.
- *
- * @param control the same swarm trained without any exchange, if that was run
- */
-export function detailLines(summary: Summary, control: Summary | null): SummaryLine[] {
+/** Comparisons, peers that stopped early, and consistency checks. */
+export function detailLines({ workload, summary }: SummarizedRun): SummaryLine[] {
   const lines: SummaryLine[] = [];
-  if (summary.converged) lines.push(['samples to target', formatCount(summary.samplesToTarget)]);
-  if (control !== null) {
-    const score = scoreText(control.finalScore, summary.target.metric);
-    lines.push(['each peer alone', `${score}, trained on its own shard without exchange`]);
-  }
-  return [...lines, ...exchangeLines(summary)];
-}
-
-type ExchangeSummary = Pick<Summary, 'bytes' | 'peers' | 'vectorsEqual' | 'fingerprintsEqual'>;
-
-/** The savings of compression, peers that stopped early, and consistency checks. */
-export function exchangeLines(summary: ExchangeSummary): SummaryLine[] {
-  const lines: SummaryLine[] = [];
+  if (summary.converged)
+    lines.push([`${workload.unit} to target`, `${formatCount(summary.samplesToTarget)} of all peers`]);
   const { ringEquivalent, wireSent } = summary.bytes;
   if (ringEquivalent !== null && ringEquivalent > 0 && wireSent > 0) {
     const ring = `${formatBytes(ringEquivalent)} with the ring all-reduce of DDP`;
     lines.push(['uncompressed', `${ring} (${formatRatio(ringEquivalent / wireSent)} times as much)`]);
   }
-  return [...lines, ...earlyExitLines(summary), ...consistencyLines(summary)];
+  return [...lines, ...earlyExitLines(summary), ...consistencyLines(summary), ...workload.linesOf(summary).details];
 }
 
-function backendText({ backend, mode }: Summary): string {
-  const isDefault = mode === 'simulated' && backend === REPRODUCIBLE_BACKEND;
-  return `${backend}${isDefault ? ", the simulator's default, which gives the same bits on every machine" : ''}`;
+function loggedPeersText({ peers, missingLogs }: RunSummary): string {
+  return missingLogs === 0 ? 'all peers' : `${peers.length - missingLogs} of the ${peers.length} peers`;
 }
 
-function scoreText(spread: Spread | null, metric: MetricName): string {
-  if (spread === null) return 'unknown';
-  const median = formatScore(spread.median, metric);
-  const min = formatScore(spread.min, metric);
-  const max = formatScore(spread.max, metric);
-  return min === max ? median : `${median} (median; ${min} to ${max})`;
-}
-
-function targetLines(summary: Summary): SummaryLine[] {
-  const { target, converged, mode, timeToTargetSeconds, timeToDenseTargetSeconds } = summary;
-  if (target.value === null) return [];
-  const value = formatScore(target.value, target.metric);
-  const goal = target.metric === 'accuracy' ? `${value} accuracy` : `${target.metric} ${value}`;
-  const timeText = (seconds: number | null) =>
-    `${formatSeconds(seconds)}${mode === 'simulated' ? ' of virtual time' : ''} to ${goal}`;
+function trafficLines(summary: RunSummary): SummaryLine[] {
+  const {
+    bytes: { sentToTarget, wireSent },
+    relayedShare,
+  } = summary;
+  const total = `${formatBytes(wireSent)} by ${loggedPeersText(summary)}`;
   const lines: SummaryLine[] = [
-    converged
-      ? ['time to target', timeText(timeToTargetSeconds)]
-      : ['target', `${goal} not reached${missingReplicasText(summary)}`],
+    ['bytes sent', sentToTarget === null ? total : `${total} (${formatBytes(sentToTarget)} to reach the target)`],
   ];
-  if (timeToDenseTargetSeconds !== undefined) lines.push(['before compression', timeText(timeToDenseTargetSeconds)]);
+  if (relayedShare) lines.push(['relayed', `${formatPercent(relayedShare)} of the updates came through another peer`]);
   return lines;
 }
 
-/** Names the compressed replicas that have missed the target. */
-function missingReplicasText({ peers, target }: Summary): string {
-  const missing = representativePeers(peers).flatMap((peer) => {
-    const { replica, shard, ending, [target.metric]: score } = peer;
-    if (replica === undefined || ending !== 'finished' || score === null) return [];
-    if (reaches({ loss: score, [target.metric]: score }, target)) return [];
-    return `${formatPeer(peers.indexOf(peer), shard)} (${replica}: ${formatScore(score, target.metric)})`;
-  });
-  return missing.length === 0 ? '' : ` by ${formatList(missing)}`;
-}
-
-export function cutOffLines(peers: readonly PeerSummary[]): SummaryLine[] {
+function cutOffLines(peers: readonly PeerSummary[]): SummaryLine[] {
   const names = peers.flatMap(({ cutOff, shard }, index) => (cutOff ? formatPeer(index, shard) : []));
   if (names.length === 0) return [];
   const models = names.length === 1 ? 'its model is' : 'their models are';
   return [['cut off', `${formatList(names)} ended without the majority in reach, so ${models} not a shared result`]];
 }
 
-export function bytesText({ sentToTarget, wireSent }: Summary['bytes']): string {
-  const total = `${formatBytes(wireSent)} by all peers`;
-  return sentToTarget === null ? total : `${total} (${formatBytes(sentToTarget)} to reach the target)`;
-}
-
-/** The path and size of one model file, preferably of a peer that finished with the majority. Null if no peer saved one. */
-function modelText(peers: readonly PeerSummary[], folder: string | undefined): string | null {
-  const [peer] = representativePeers(peers.filter(({ file }) => file !== null));
-  if (peer?.file == null) return null;
-  const path = folder === undefined ? peer.file : join(folder, basename(peer.file));
-  return peer.replicaBytes === null ? path : `${path} (${formatBytes(peer.replicaBytes)})`;
-}
-
-function earlyExitLines({ peers, vectorsEqual }: ExchangeSummary): SummaryLine[] {
+function earlyExitLines({ peers, vectorsEqual }: RunSummary): SummaryLine[] {
   const lines: SummaryLine[] = [];
   const lost = listPeers(peers, 'lost', ({ exit }) => exitText(exit));
   if (lost !== null) lines.push(['lost', lost]);
@@ -155,7 +117,7 @@ function earlyExitLines({ peers, vectorsEqual }: ExchangeSummary): SummaryLine[]
 }
 
 /** Whether the peers applied the same updates (version vectors) and computed the same weights (fingerprints). */
-function consistencyLines({ peers, vectorsEqual, fingerprintsEqual }: ExchangeSummary): SummaryLine[] {
+function consistencyLines({ peers, vectorsEqual, fingerprintsEqual }: RunSummary): SummaryLine[] {
   if (vectorsEqual === null) return [];
   const finished = peers.filter(({ ending }) => ending === 'finished').length;
   if (finished === 0 && fingerprintsEqual)

@@ -1,16 +1,11 @@
 import type { Footprint, Limit, Quantiles } from '../../../peer/events/events.ts';
-import { strategyOf } from '../../../peer/strategies/registry.ts';
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { manifestDigest } from '../../../src/config/run-identity.ts';
-import { trainableLayout } from '../../../src/config/variable-layout.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { MemoryUse } from '../../../src/system/process-memory.ts';
-import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';
-import type { Manifest } from '../../../trainer/manifest.ts';
-import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../../events/run-metrics.ts';
 import type { RunWarning } from '../../events/run-warnings.ts';
 import { agreement, endingOf, type PeerEnding, updatesIn } from './endings.ts';
+import type { Milestone } from './time-to-target.ts';
+import { costToReach } from './time-to-target.ts';
 import { addWireBytes, type WireBytes, wireBytes } from './wire-bytes.ts';
 
 /** The median and range of a value across peers. */
@@ -86,44 +81,39 @@ export interface PeerSummary {
   readonly updateAgeSeconds: Quantiles | null;
 }
 
-/** The results of a run, as written to `summary.json` and printed by `murmur run --json`. Unknown values are null. */
-export interface Summary {
+/** The results that every run has, as written to `summary.json`. Unknown values are null. */
+export interface RunSummary {
   readonly scenario: string;
-  readonly seed: number;
-  /** In a simulated run, all times are virtual. */
-  readonly mode: Scenario['mode'];
-  readonly strategy: Manifest['exchange']['strategy'];
-  /** The digest of the run's manifest. */
-  readonly manifest: string;
+  /** The digest that all peers of the run share. */
+  readonly manifest: string | null;
   readonly backend: string | null;
-  readonly target: Manifest['target'];
   /** The codes of the run's warnings, such as `CUT_OFF`. */
   readonly warnings: readonly string[];
   /** Those warnings with their messages and peers. */
   readonly warningMessages: readonly RunWarning[];
   /** Null if the run has no target. */
   readonly converged: boolean | null;
-  /**
-   * The time from the start of the run, including process startup, until more than half of the peers reached the
-   * target.
-   */
+  /** The time that the swarm had trained when it reached the target, over all launches. It excludes startup and pauses. */
   readonly timeToTargetSeconds: number | null;
-  /** The number of samples that all peers together had trained on when the target was reached. */
+  /** The number of samples that all peers together had trained on in that time. */
   readonly samplesToTarget: number | null;
-  /** If the dense weights of a compressed run reached the target first, the time until then. Compression started at that time. */
-  readonly timeToDenseTargetSeconds?: number;
-  /** The throughput of all peers together, from the first round to the last. Loading and shutdown are excluded. */
+  /** The same time and count until the end of training, as far as the logs cover them. */
+  readonly trainingSeconds: number | null;
+  readonly trainingSamples: number;
+  /** The time from the start of the first process to the first step. */
+  readonly startupSeconds: number | null;
+  /** The durations for which no peer trained, before the run was resumed. */
+  readonly pausesSeconds: readonly number[];
+  /** Whether the swarm has also trained in a time that no log covers. The time and the bytes to the target are then unknown. */
+  readonly lacksEarlierLogs: boolean;
+  /** The number of peers without a log. The bytes to the target are then unknown, and the other totals lack those peers. */
+  readonly missingLogs: number;
+  /** The throughput of all peers together: `trainingSamples / trainingSeconds`. */
   readonly samplesPerSecond: number | null;
-  /** The score of the shared weights on the whole test set, in the target's metric, across the peers that finished with the majority. */
+  /** The score in the target's metric, across the peers that finished with the majority. The built-in trainer scores the whole test set. */
   readonly finalScore: Spread | null;
-  /** Like `finalScore`, but always the accuracy. Null if the task has no accuracy. */
-  readonly finalAccuracy: Spread | null;
-  /** For regression, the mean absolute error in the units of the target column; null for other tasks. */
-  readonly finalMeanAbsoluteError: Spread | null;
-  /** The accuracy of the peers' local weights. */
-  readonly latentAccuracy: Spread | null;
   readonly bytes: {
-    /** The bytes that all peers wrote to their sockets before each reached the target, including protocol overhead. */
+    /** The bytes that all peers wrote to their sockets from their first steps until the target, including protocol overhead. */
     readonly sentToTarget: number | null;
     /** The bytes that all peers wrote to their sockets during the whole run. */
     readonly wireSent: number;
@@ -148,52 +138,49 @@ export interface Summary {
    * and only lack later updates (see `ending`). Null in the same cases as `fingerprintsEqual`.
    */
   readonly vectorsEqual: boolean | null;
-  /** The lowest `appliedShare` of any peer at any time after the first 5% of `limits.samples`. */
-  readonly appliedShareWhileRunning: number | null;
   /** The fraction of the received updates that came through another peer than their author. Null if none is known to have arrived. */
   readonly relayedShare: number | null;
   readonly peers: readonly PeerSummary[];
 }
 
-/** Summarizes a run, finished or not. `startedAtMs` is its start time in milliseconds since the epoch. */
-export function summarize(
-  manifest: Manifest,
+/** What a summary needs to know beyond the events. */
+export interface SummaryInit {
+  readonly plannedPeers: number;
+  /** Null if the target was missed, and undefined if the run has none. */
+  readonly reached: Milestone | null | undefined;
+  /** Returns how many of a peer's parameters are trained. */
+  readonly trainable: (parameters: number) => number;
+}
+
+/** Summarizes a run, finished or not. */
+export function summarizeRun(
   metrics: RunMetrics,
-  startedAtMs: number,
-  mode: Scenario['mode'] = 'real',
-): Summary {
-  const { converged, denseConverged } = metrics;
-  const peers = metrics.peers.map((peer) => trainerPeerSummary(manifest, peer, metrics));
-  const reports = representativePeers(peers).flatMap((peer) => metrics.peers[peers.indexOf(peer)]!.report ?? []);
-  const { isShared } = strategyOf(manifest.exchange);
-  // A dense exchange would not send frozen weights either.
-  const { layout } = modelSpecOf(manifest.model.topology);
-  const frozen = layout.size - trainableLayout(layout).size;
+  init: SummaryInit,
+): Omit<RunSummary, 'scenario' | 'manifest' | 'finalScore'> {
+  const { clock, startedAtMs, peers, warnings } = metrics;
+  const { reached } = init;
+  const cost = reached ? costToReach(metrics, reached) : null;
+  const trainingSamples = sum(peers.map(({ trained }) => trained.total));
+  const backends = new Set(peers.flatMap((peer) => peer.backend ?? []));
   return {
-    scenario: manifest.name,
-    seed: manifest.seed,
-    mode,
-    strategy: manifest.exchange.strategy,
-    manifest: manifestDigest(manifest),
-    backend: backendsOf(metrics),
-    target: manifest.target,
-    warnings: metrics.warnings.codes(),
-    warningMessages: metrics.warnings.list(),
-    converged: manifest.target.value === null ? null : converged !== null,
-    timeToTargetSeconds: converged && (converged.atMs - startedAtMs) / 1000,
-    samplesToTarget: converged?.swarmSamples ?? null,
-    ...(denseConverged && { timeToDenseTargetSeconds: (denseConverged.atMs - startedAtMs) / 1000 }),
-    samplesPerSecond: samplesPerSecond(metrics),
-    finalScore: spread(reports.flatMap((report) => report[manifest.target.metric] ?? [])),
-    finalAccuracy: spread(reports.flatMap((report) => report.accuracy ?? [])),
-    finalMeanAbsoluteError:
-      manifest.task?.name === 'regression' ? spread(reports.flatMap((report) => report.error ?? [])) : null,
-    latentAccuracy: spread(reports.flatMap((report) => report.latentAccuracy ?? [])),
-    bytes: byteTotals(metrics, manifest.peers, (parameters) => parameters - frozen),
-    ...(isShared ? agreement(metrics.peers) : { fingerprintsEqual: null, vectorsEqual: null }),
-    appliedShareWhileRunning: metrics.appliedShareWhileRunning,
+    backend: backends.size > 0 ? [...backends].join(', ') : null,
+    warnings: warnings.codes(),
+    warningMessages: warnings.list(),
+    converged: reached === undefined ? null : reached !== null,
+    timeToTargetSeconds: cost?.seconds ?? null,
+    samplesToTarget: cost?.samples ?? null,
+    trainingSeconds: clock.seconds,
+    trainingSamples,
+    startupSeconds:
+      clock.fromMs === null || startedAtMs === null ? null : Math.max(0, clock.fromMs - startedAtMs) / 1000,
+    pausesSeconds: clock.pauses,
+    lacksEarlierLogs: clock.lacksLogs,
+    missingLogs: metrics.missingLogs,
+    samplesPerSecond: clock.seconds ? trainingSamples / clock.seconds : null,
+    bytes: { sentToTarget: cost?.bytes ?? null, ...byteTotals(metrics, init) },
+    ...agreement(peers),
     relayedShare: relayedShare(metrics),
-    peers,
+    peers: peers.map((peer) => peerSummary(peer, metrics)),
   };
 }
 
@@ -203,35 +190,16 @@ export function representativePeers(peers: readonly PeerSummary[]): readonly Pee
   return [finished.filter(({ cutOff }) => !cutOff), finished].find(({ length }) => length > 0) ?? peers;
 }
 
-function trainerPeerSummary(manifest: Manifest, peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
-  const { shard, index, shardSamples, classCounts } = peer;
-  const replica = describeBudget(budgetOf(manifest, shard ?? index));
-  return {
-    ...peerSummary(peer, metrics),
-    ...(shardSamples !== null && { shardSamples }),
-    ...(classCounts && { classCounts }),
-    ...(replica !== null && { replica }),
-  };
-}
-
 function relayedShare({ peers }: RunMetrics): number | null {
   const deliveries = peers.flatMap(({ report }) => report?.deliveries ?? []);
   const received = sum(deliveries.map((each) => each.received));
   return received === 0 ? null : sum(deliveries.map(({ relayed }) => relayed)) / received;
 }
 
-export function backendsOf({ peers }: RunMetrics): string | null {
-  const backends = new Set(peers.flatMap((peer) => peer.backend ?? []));
-  return backends.size > 0 ? [...backends].join(', ') : null;
-}
-
-/** @param trainable returns how many of a peer's parameters are trained */
-export function byteTotals(
-  metrics: RunMetrics,
-  plannedPeers: number,
-  trainable: (parameters: number) => number,
-): Summary['bytes'] {
-  const { peers, converged } = metrics;
+function byteTotals(
+  { peers }: RunMetrics,
+  { plannedPeers, trainable }: SummaryInit,
+): Omit<RunSummary['bytes'], 'sentToTarget'> {
   const wireSent = sum(peers.map((peer) => peer.bytesSent));
   // The step count of a restarted peer is unknown, because a process only reports it on a clean exit.
   const dense = peers.map(({ report, parameters, starts }) =>
@@ -243,7 +211,6 @@ export function byteTotals(
   const headers = peers.map(({ report, progress }) => (report ?? progress)?.footprint?.headBytes);
   const denseEquivalent = dense.every((each) => each !== null) ? sum(dense) : null;
   return {
-    sentToTarget: converged && sum(peers.map((peer) => peer.converged?.bytesSent ?? peer.bytesSent)),
     wireSent,
     atInterfaces: headers.every((each) => each !== undefined) ? wireSent + sum(headers) : null,
     denseEquivalent,
@@ -253,7 +220,7 @@ export function byteTotals(
   };
 }
 
-export function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
+function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
   const { report, progress } = peer;
   const published = metrics.peers.map(({ name, report }) => ({ name, published: report?.published ?? 0 }));
   return {
@@ -309,12 +276,6 @@ function sentByKind({ report, progress }: PeerMetrics): WireBytes | null {
 function peak({ history }: PeerMetrics, select: (footprint: Footprint) => number | undefined): number | null {
   const values = history.points.flatMap(({ footprint }) => (footprint && select(footprint)) ?? []);
   return values.length === 0 ? null : values.reduce((max, value) => Math.max(max, value));
-}
-
-export function samplesPerSecond({ peers, trainingFromMs, trainingToMs }: RunMetrics): number | null {
-  if (trainingFromMs === null || trainingToMs === null || trainingToMs <= trainingFromMs) return null;
-  const samples = sum(peers.map(({ report, progress }) => report?.samples ?? progress?.samples ?? 0));
-  return samples / ((trainingToMs - trainingFromMs) / 1000);
 }
 
 function sum(values: readonly number[]): number {

@@ -1,11 +1,11 @@
-import type { OwnLoopRun, PeerEvent } from '../../../peer/events/events.ts';
+import type { PeerEvent } from '../../../peer/events/events.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import type { Manifest } from '../../../trainer/manifest.ts';
 import { parseEvent } from '../../events/event-schema.ts';
 import { RunMetrics } from '../../events/run-metrics.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
 import { indexIn, runnerLineIn } from '../logs/read-log.ts';
+import type { Workload } from '../workload.ts';
 
 /** The most events buffered for a peer that has no shard yet. A peer gets its shard before it starts training. */
 const MAX_BUFFERED_EVENTS = 1_000;
@@ -13,13 +13,8 @@ const MAX_BUFFERED_EVENTS = 1_000;
 /** The state of a run in progress, built from a peer's event stream or from `events.jsonl`. */
 export class FollowedRun {
   readonly name: string;
-  /** Null for a user's own training loop. */
-  readonly manifest: Manifest | null;
-  /** The description of a user's own training loop, once a peer has given it. */
-  ownLoop: OwnLoopRun | null = null;
+  readonly workload: Workload;
   readonly metrics: RunMetrics;
-  /** Null until the first event. */
-  startedAtMs: number | null = null;
   /** Whether the runner has reported the end of the run. */
   isOver = false;
   readonly #lines = new LineSplitter(
@@ -31,10 +26,10 @@ export class FollowedRun {
   /** Events that each peer sent before it had a shard. */
   readonly #early = new Map<PeerName, PeerEvent[]>();
 
-  constructor(name: string, manifest: Manifest | null) {
+  constructor(name: string, workload: Workload) {
     this.name = name;
-    this.manifest = manifest;
-    this.metrics = new RunMetrics(manifest ?? { peers: 0 });
+    this.workload = workload;
+    this.metrics = new RunMetrics(workload.outline);
   }
 
   push(chunk: Buffer): void {
@@ -45,11 +40,8 @@ export class FollowedRun {
     const event = parseEvent(line);
     const parsedLine = event ?? runnerLineIn(line);
     if (parsedLine === null) return;
-    this.startedAtMs ??= parsedLine.atMs;
-    if (this.manifest === null && event?.type === 'listening' && event.run !== undefined) {
-      this.metrics.growTo(event.run.peers);
-      this.ownLoop = { ...event.run, peers: this.metrics.peers.length };
-    }
+    this.metrics.startedAtMs ??= parsedLine.atMs;
+    if (event?.type === 'listening') this.metrics.growTo(event.run?.peers ?? 0);
     if (event !== null) this.#add(event, indexIn(line) ?? this.#placeOf(event));
     else if (parsedLine.type === 'run-ended') this.isOver = true;
     else if (parsedLine.type === 'peer-exited' && parsedLine.index < this.metrics.peers.length) {

@@ -1,15 +1,14 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { formatCount, formatPercent } from '../../../src/support/format.ts';
 import type { PeerMetrics } from '../../events/run-metrics.ts';
-import { summarizeOwnLoop } from '../../script/results/own-loop-summary.ts';
-import type { Figure } from '../report/figure.ts';
+import type { FinishedRun } from '../report/finished-run.ts';
 import { MAX_SHOWN_PEERS, peerLabel } from '../report/finished-run.ts';
-import { ownLoopDescription, ownLoopFigures } from '../report/own-loop-report.ts';
 import { escapeHtml, figureSection, page, table } from '../report/page.ts';
 import { runDescription, runFigures } from '../report/report.ts';
 import { workSection } from '../report/work-section.ts';
-import { ownLoopProgressTable, progressTable } from '../sinks/progress-table.ts';
-import { type PeerSummary, spread, summarize } from '../summary/summary.ts';
+import { progressTable } from '../sinks/progress-table.ts';
+import type { RunSummary } from '../summary/summary.ts';
+import { spread } from '../summary/summary.ts';
 import type { FollowedRun } from './followed-run.ts';
 import { pathHints } from './path-hints.ts';
 
@@ -36,63 +35,43 @@ poll();`;
   return page(`${name}: live`, `${lost}<main></main><script>${script}</script>`);
 }
 
-/** The parts of the page that depend on the kind of run. */
-interface View {
-  readonly description: string;
-  readonly progress: readonly string[][];
-  readonly peers: readonly PeerSummary[];
-  readonly figures: () => Figure[];
-}
-
 /** Returns null until enough is known about the run. */
-function viewOf({ manifest, ownLoop, metrics, startedAtMs }: FollowedRun): View | null {
-  if (startedAtMs === null) return null;
-  if (manifest !== null) {
-    const summary = summarize(manifest, metrics, startedAtMs);
-    return {
-      description: runDescription(manifest, summary),
-      progress: progressTable(manifest, metrics),
-      peers: summary.peers,
-      figures: () => runFigures({ manifest, metrics, summary, control: null, startedAtMs }),
-    };
-  }
-  if (ownLoop === null) return null;
-  const summary = summarizeOwnLoop({ run: ownLoop, digest: null, metrics, target: null, reached: null });
-  return {
-    description: ownLoopDescription(summary),
-    progress: ownLoopProgressTable(metrics),
-    peers: summary.peers,
-    figures: () => ownLoopFigures({ metrics, summary, startedAtMs: metrics.trainingFromMs ?? startedAtMs }),
-  };
+function soFar({ workload, metrics }: FollowedRun): FinishedRun | null {
+  if (metrics.startedAtMs === null || metrics.peers.length === 0) return null;
+  return { workload, metrics, summary: workload.summarize(metrics), remarks: [] };
 }
 
 /** Renders the current plots as HTML. This takes about half a second. */
-export function liveFigures(run: FollowedRun): string {
-  return viewOf(run)?.figures().map(figureSection).join('\n') ?? '';
+export async function liveFigures(followed: FollowedRun): Promise<string> {
+  const run = soFar(followed);
+  if (run === null) return '';
+  const { shown, diagnostic } = await runFigures(run);
+  return [...shown, ...diagnostic].map(figureSection).join('\n');
 }
 
 /** Renders the page's content around the already rendered `figures`. */
-export function liveContent(run: FollowedRun, figures: string): string {
-  const title = escapeHtml(run.name);
-  const view = viewOf(run);
-  if (view === null) return `<h1>${title}</h1><p>Waiting for the first event.</p>`;
-  const [heading, ...rows] = view.progress;
-  return `<h1>${title} ${stateOf(run)}</h1>
-<p>${escapeHtml(view.description)}</p>
+export function liveContent(followed: FollowedRun, figures: string): string {
+  const title = escapeHtml(followed.name);
+  const run = soFar(followed);
+  if (run === null) return `<h1>${title}</h1><p>Waiting for the first event.</p>`;
+  const { workload, metrics, summary } = run;
+  const [heading, ...rows] = progressTable(workload, metrics);
+  return `<h1>${title} ${stateOf(followed, summary)}</h1>
+<p>${escapeHtml(runDescription(run))}</p>
 ${table(heading!, rows)}
-${workSection(view.peers)}
+${workSection(summary.peers)}
 ${figures}
 <h2>Update delivery</h2>
-${deliveryTable(run.metrics.peers)}
-${pathsSection(run.metrics.peers)}`;
+${deliveryTable(metrics.peers)}
+${pathsSection(metrics.peers)}`;
 }
 
-function stateOf({ manifest, metrics: { converged, peers }, isOver }: FollowedRun): string {
-  if (manifest === null || manifest.target.value === null) {
+function stateOf({ metrics: { peers }, isOver }: FollowedRun, { converged }: RunSummary): string {
+  if (converged === null) {
     const seen = peers.filter(({ name }) => name !== null);
     return isOver || (seen.length > 0 && seen.every(({ report }) => report !== null)) ? 'has ended' : 'is running';
   }
-  if (converged !== null) return '<span class="good">has reached its target</span>';
+  if (converged) return '<span class="good">has reached its target</span>';
   const hasEnded = isOver || peers.every(({ report, exit }) => report !== null || exit !== null);
   return hasEnded ? '<span class="bad">stopped before reaching its target</span>' : 'is running';
 }

@@ -14,23 +14,23 @@ const FIGURE_CACHE_MS = 10_000;
 
 /** Serves the live page of a run and returns its URL. Throws CONFIG_INVALID if the port is unavailable. */
 export async function servePage(run: FollowedRun, clock: Clock, port: number): Promise<string> {
-  let figures = '';
+  let figures = Promise.resolve('');
   let drawnAtMs = Number.NEGATIVE_INFINITY;
-  const content = () => {
+  const content = async () => {
     if (clock.nowMs() - drawnAtMs >= FIGURE_CACHE_MS) {
       figures = liveFigures(run);
       drawnAtMs = clock.nowMs();
     }
-    return liveContent(run, figures);
+    return liveContent(run, await figures);
   };
-  const server = createServer(({ url }, response) => {
+  const server = createServer(async ({ url }, response) => {
     const path = url?.split('?')[0];
     if (path !== '/' && path !== CONTENT_PATH) {
       response.writeHead(404).end();
       return;
     }
     response.setHeader('content-type', 'text/html; charset=utf-8');
-    response.end(path === '/' ? livePage(run) : content());
+    response.end(path === '/' ? livePage(run) : await content());
   });
   try {
     await once(server.listen(port, HOST), 'listening');

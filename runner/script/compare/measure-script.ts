@@ -69,7 +69,7 @@ export function measureScript(script: CachedScript, given: LoggedTarget): Measur
     .filter((peer) => kindOf(peer) === null)
     .flatMap((peer) => (isPooled ? peer.logged.get(SITE_PREFIX + name)?.last.score : peer.finalScores.get(name)) ?? []);
   const sites = sameWeights.length > 1 ? spread(sameWeights) : null;
-  const planned = firsts.filter((event) => event !== undefined && event.atMs <= metrics.trainingFromMs!);
+  const planned = firsts.filter((event) => event !== undefined && event.atMs <= metrics.clock.fromMs!);
   const joinedAtMs = Math.max(...planned.map((event) => event!.atMs));
   const steps = sum(metrics.peers.map(({ report, progress }) => (report ?? progress)?.samples ?? 0));
   return {
@@ -107,7 +107,7 @@ function replicaResult(
   peers: readonly PeerMetrics[],
 ): ReplicaResult {
   const target = summary.target!;
-  const secondsAt = (atMs: number) => (atMs - metrics.trainingFromMs!) / 1000;
+  const secondsAt = (atMs: number) => metrics.clock.secondsAt(atMs);
   const median = (values: readonly number[]) => spread(values)?.median ?? null;
   const points = peers.map((peer) => {
     // The scores of a compressed replica count only once its compression is complete.

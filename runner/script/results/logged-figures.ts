@@ -3,18 +3,17 @@ import { POOLED_PREFIX, SITE_PREFIX } from '../../../src/support/score-names.ts'
 import type { EvaluationPoint } from '../../events/run-metrics.ts';
 import { curvesFigure } from '../../results/report/curves.ts';
 import type { Figure } from '../../results/report/figure.ts';
-import {
-  type OwnLoopPlots,
-  peerCurves,
-  peerLegend,
-  secondsInto,
-  stroke,
-  swarmCurve,
-} from '../../results/report/finished-run.ts';
+import type { PlottedRun } from '../../results/report/finished-run.ts';
+import { peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../../results/report/finished-run.ts';
 import { overPeers } from '../../results/report/over-peers.ts';
 import { bytes, type Quantity, runTime, steps } from '../../results/report/quantity.ts';
 import { loggedNames, loggedPoints } from '../../results/summary/logged-values.ts';
 import { spread } from '../../results/summary/summary.ts';
+import type { OwnLoopSummary } from './own-loop-summary.ts';
+
+interface OwnLoopPlots extends PlottedRun {
+  readonly summary: OwnLoopSummary;
+}
 
 interface Axis {
   readonly title: string;

@@ -40,23 +40,28 @@ export function requireLogged({ metric }: LoggedTarget, metrics: RunMetrics): vo
   throw new MurmurError({ code: 'CONFIG_INVALID', field: '--target', problem, hint });
 }
 
+export function meets(score: number, { value, better }: LoggedTarget): boolean {
+  return better === 'lower' ? score <= value : score >= value;
+}
+
 /**
  * Finds the first moment at which the latest value meets the target on more than half of `peersLogging`. If only one
  * peer logs the name, that peer decides. The events are replayed, because the curves in `metrics` skip points.
  */
 export function findTargetReached(
-  { metric, value, better }: LoggedTarget,
+  target: LoggedTarget,
   metrics: RunMetrics,
-  { events, rows }: MergedLogs,
+  events: MergedLogs['events'],
 ): EvaluationPoint | null {
-  const replay = new RunMetrics({ peers: rows });
+  const { metric } = target;
+  const replay = new RunMetrics({ peers: metrics.peers.length });
   const voters = new Set(peersLogging(metrics, metric).map(({ index }) => index));
   const meeting = new Set<number>();
   for (const event of events) {
     replay.add(event.index, event);
     const last = replay.peers[event.index]!.logged.get(metric)?.last;
     if (last === undefined || !voters.has(event.index)) continue;
-    if (better === 'lower' ? last.score <= value : last.score >= value) meeting.add(event.index);
+    if (meets(last.score, target)) meeting.add(event.index);
     else meeting.delete(event.index);
     if (2 * meeting.size > voters.size) return last;
   }

@@ -1,38 +1,31 @@
-import { formatCount, formatQuantity, formatSeconds } from '../../../src/support/format.ts';
-import { formatLogged, goalText } from '../../results/summary/logged-values.ts';
+import { formatLogged, goalText, replicaText } from '../../results/summary/logged-values.ts';
 import { simulationLines } from '../../results/summary/simulation-lines.ts';
-import type { Spread } from '../../results/summary/summary.ts';
+import type { PeerSummary, Spread } from '../../results/summary/summary.ts';
 import type { SummaryLine } from '../../results/summary/summary-line.ts';
-import { bytesText, cutOffLines, exchangeLines } from '../../results/summary/summary-lines.ts';
-import { ownLoopReplicaLines } from '../../trainer/results/replica-lines.ts';
+import type { OwnLines } from '../../results/workload.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
 
-/** The main results of a user's own training loop: logged values, time and bytes. */
-export function ownLoopResultLines(summary: OwnLoopSummary): SummaryLine[] {
-  const { logged, target, converged, timeToTargetSeconds, trainingSeconds, peers, bytes } = summary;
-  const lines = Object.entries(logged).map(([name, last]): SummaryLine => [`final ${name}`, spreadText(last)]);
-  lines.push(...ownLoopReplicaLines(peers));
-  if (target !== null) {
-    const goal = goalText(target);
-    if (converged) lines.push(['time to target', `${formatSeconds(timeToTargetSeconds)} to ${goal}`]);
-    else lines.push(['target', `${goal} not reached`]);
-  }
-  if (trainingSeconds !== null) {
-    const steps = peers.reduce((total, { samples }) => total + (samples ?? 0), 0);
-    lines.push([
-      'training time',
-      `${formatSeconds(trainingSeconds)} for ${formatQuantity(steps, 'step')} of all peers`,
-    ]);
-  }
-  return [...lines, ['bytes sent', bytesText(bytes)], ...cutOffLines(peers)];
+const MAX_REPLICA_LINES = 16;
+
+export function ownLoopLines({ logged, target, peers, simulation, fingerprint }: OwnLoopSummary): OwnLines {
+  const scores = Object.entries(logged).map(([name, last]): SummaryLine => [`final ${name}`, spreadText(last)]);
+  const details: SummaryLine[] = fingerprint === null ? [] : [['fingerprint', fingerprint]];
+  return {
+    scores: [...scores, ...ownLoopReplicaLines(peers)],
+    target: target && { goal: goalText(target), missedBy: '', milestones: [] },
+    timeSuffix: '',
+    outputs: [],
+    details: [...details, ...(simulation === undefined ? [] : simulationLines(simulation))],
+  };
 }
 
-export function ownLoopDetailLines(summary: OwnLoopSummary): SummaryLine[] {
-  const lines: SummaryLine[] = summary.simulation === undefined ? [] : simulationLines(summary.simulation);
-  if (summary.converged) lines.push(['steps to target', `${formatCount(summary.samplesToTarget)} of all peers`]);
-  lines.push(...exchangeLines(summary));
-  if (summary.fingerprint !== null) lines.push(['fingerprint', summary.fingerprint]);
-  return lines;
+/** One line for each own loop. Only what they have logged and saved after `finish` describes their final models. */
+function ownLoopReplicaLines(peers: readonly PeerSummary[]): [string, string][] {
+  const lines = peers.map(({ shard, finalScores = {}, replicaBytes }, index): [string, string] => [
+    `replica ${shard ?? index}`,
+    replicaText(finalScores, replicaBytes),
+  ]);
+  return lines.filter(([, text]) => text !== '').slice(0, MAX_REPLICA_LINES);
 }
 
 function spreadText({ median, min, max }: Spread): string {

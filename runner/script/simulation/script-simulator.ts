@@ -13,6 +13,7 @@ import { machineShares } from '../../local/machine-shares.ts';
 import { neverJoined } from '../../local/never-joined.ts';
 import type { Point } from '../../results/report/curves.ts';
 import { describeFault, type SimulatedSetup } from '../../results/summary/simulation-lines.ts';
+import type { EndedProcess } from '../../results/workload.ts';
 import { optionsIn } from '../../sidecar/loop-options.ts';
 import { departureSchema } from '../../sidecar/messages.ts';
 import { failureLine, logLine } from '../../sidecar/output-lines.ts';
@@ -22,7 +23,7 @@ import type { LoopMachine } from '../../simulator/loop-machine.ts';
 import { virtualLinks } from '../../simulator/virtual-links.ts';
 import { VirtualLoops } from '../../simulator/virtual-loops.ts';
 import { copyVariables } from '../copy-environments.ts';
-import { type EndedCopy, exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../script-run.ts';
+import { exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../script-run.ts';
 import type { ClientConnection, ClientMessage } from './client-connection.ts';
 import { parametersIn, requireMemoryFor } from './memory-check.ts';
 import { SimulatedCopy } from './simulated-copy.ts';
@@ -48,7 +49,7 @@ export class ScriptSimulator {
   #steps = 0;
   readonly #components: ScriptComponents;
   readonly #init: ScriptSimulatorInit;
-  readonly #loops: VirtualLoops<EndedCopy>;
+  readonly #loops: VirtualLoops<EndedProcess>;
   readonly #clock: VirtualClock;
   readonly #shareOf: (rank: number) => NodeJS.ProcessEnv;
   readonly #copies: SimulatedCopy[] = [];
@@ -143,7 +144,7 @@ export class ScriptSimulator {
     return this.#copies.at(-1)!;
   }
 
-  async #runScript(machine: LoopMachine, power: AbortSignal): Promise<EndedCopy> {
+  async #runScript(machine: LoopMachine, power: AbortSignal): Promise<EndedProcess> {
     const { index } = machine;
     const copy = this.#preloaded.get(index) ?? this.#spawn(index, machine.peers);
     this.#preloaded.delete(index);
@@ -229,7 +230,7 @@ export class ScriptSimulator {
   }
 }
 
-function earlyExitOf(copy: EndedCopy, hasJoined: boolean): MurmurError {
+function earlyExitOf(copy: EndedProcess, hasJoined: boolean): MurmurError {
   return copy.exit?.code === 0 && !hasJoined ? neverJoined(`copy ${copy.index}`) : exitedEarly(copy);
 }
 

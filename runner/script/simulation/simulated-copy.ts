@@ -7,7 +7,7 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { Notifier } from '../../../src/support/notifier.ts';
 import { JOIN_HINT } from '../../local/never-joined.ts';
-import { readLog } from '../../results/logs/read-log.ts';
+import { readLogs } from '../../results/logs/merge-logs.ts';
 import { failureLine } from '../../sidecar/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../../sidecar/simulator-proxy.ts';
 import { type Copy, type CopyInit, startCopy } from '../copy.ts';
@@ -86,7 +86,8 @@ export class SimulatedCopy {
 
   /** Returns the events that the script has written after its `finish`. */
   async results(): Promise<PeerEvent[]> {
-    return existsSync(this.resultsFile) ? (await readLog(this.resultsFile)).events.map(({ event }) => event) : [];
+    const logs = await readLogs([this.resultsFile].filter(existsSync));
+    return logs.flatMap(({ events }) => events.map(({ event }) => event));
   }
 
   /** Kills what is left of the process, and removes its socket. */

@@ -4,7 +4,9 @@ import type { PeerEvent } from '../../../peer/events/events.ts';
 import { RESTARTS_VARIABLE } from '../../../src/system/supervision.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { parseEvent } from '../../events/event-schema.ts';
+import type { EventSink } from '../../events/event-sink.ts';
 import type { ProcessEnd } from '../../events/run-metrics.ts';
+import { ThinnedSink } from '../../events/thinned-sink.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { machineShares } from '../../local/machine-shares.ts';
 import { neverJoined } from '../../local/never-joined.ts';
@@ -95,9 +97,10 @@ export class HostPeers implements SupervisedProgram<ProcessEnd & Activity> {
     const restarts = this.#init.restarts + attempt.restarts;
     const rank = starts.findIndex((each) => each.shard === shard);
     const { command, variables } = withAddresses(starts[rank]!, isScript);
+    const journal = new ThinnedSink({ event: (event) => this.#write({ type: 'event', shard, event }), end() {} });
     const lines = new LineSplitter(
       MAX_LINE_BYTES,
-      (line) => this.#record(shard, activity, line),
+      (line) => this.#record(shard, activity, line, journal),
       () => {},
     );
     const events = isScript ? new EventPipe(shard, (chunk) => lines.push(chunk)) : null;
@@ -127,6 +130,7 @@ export class HostPeers implements SupervisedProgram<ProcessEnd & Activity> {
     const exited = group.exited.then(async (exit) => {
       clearInterval(timer);
       await events?.close();
+      await journal.end();
       this.#activities.delete(shard);
       const { code, signal } = exit;
       const wasInterrupted = activity.ending === 'interrupted';
@@ -162,7 +166,7 @@ export class HostPeers implements SupervisedProgram<ProcessEnd & Activity> {
     return mayRestart;
   }
 
-  #record(shard: number, activity: Activity, line: string): void {
+  #record(shard: number, activity: Activity, line: string, journal: EventSink): void {
     // A wrapper script may have printed text without a newline.
     const event = parseEvent(line) ?? parseEvent(line.slice(Math.max(0, line.search(/\{"(atMs|peer|type)":/))));
     if (event === null) return;
@@ -171,7 +175,7 @@ export class HostPeers implements SupervisedProgram<ProcessEnd & Activity> {
       activity.ending = event.reason === 'asked' || this.supervisor.isStopping ? 'interrupted' : 'done';
     activity.phase = phaseAfter(activity, event);
     this.supervisor.record(shard, event);
-    this.#write({ type: 'event', shard, event });
+    journal.event(event);
   }
 
   #killIfHung(shard: number, activity: Activity, group: ProcessGroup): void {

@@ -1,5 +1,6 @@
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import type { Clock } from '../../../src/system/clock.ts';
+import { MAX_SERIES, seriesOf } from '../../events/event-series.ts';
 import type { Entry } from './protocol.ts';
 
 /** A journal takes every entry up to this size. */
@@ -8,14 +9,6 @@ export const COMPLETE_BYTES = 2 ** 24;
 const DOUBLING_BYTES = 2 ** 23;
 /** The lines of output that each interval keeps, which is enough for a traceback. */
 const KEPT_LINES = 100;
-/** Scripts choose the names of their values, and so the number of series. */
-const MAX_SERIES = 1024;
-/** The events that a process emits a few times at most. */
-const RARE_EVENTS: readonly PeerEvent['type'][] = [
-  ...(['listening', 'ready', 'restored', 'started', 'compressing'] as const),
-  ...(['converged', 'finishing', 'finished'] as const),
-];
-
 /** The latest entries of one kind, which wait for the end of an interval. */
 interface Series {
   readonly shard: number;
@@ -40,7 +33,7 @@ export class Journal {
   }
 
   write(entry: Entry): void {
-    const key = this.#bytes < COMPLETE_BYTES ? null : seriesOf(entry);
+    const key = this.#bytes < COMPLETE_BYTES ? null : seriesOfEntry(entry);
     if (key === null || !('shard' in entry)) {
       this.#flush();
       this.#add(entry);
@@ -85,11 +78,9 @@ export class Journal {
 }
 
 /** Returns what the entries have in common that this one makes obsolete, or null if it has to be written. */
-function seriesOf(entry: Entry): string | null {
+function seriesOfEntry(entry: Entry): string | null {
   if (entry.type === 'output') return `${entry.shard} output`;
   if (entry.type !== 'event') return null;
-  const event = entry.event as PeerEvent;
-  if (RARE_EVENTS.includes(event.type)) return null;
-  const detail = 'values' in event ? Object.keys(event.values) : 'code' in event ? event.code : '';
-  return `${entry.shard} ${event.type} ${detail}`;
+  const series = seriesOf(entry.event as PeerEvent);
+  return series && `${entry.shard} ${series}`;
 }

@@ -12,7 +12,7 @@ import { cacheKeyOf, RunCache } from '../../compare/run-cache.ts';
 import { fileStamps } from '../../local/file-stamps.ts';
 import type { ProgressOutput } from '../../local/progress-output.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
-import { type ComparedRun, comparedRunSchema, trainingSecondsOf } from './compared-run.ts';
+import { type ComparedRun, comparedRunSchema } from './compared-run.ts';
 import type { Contestant } from './contestants.ts';
 import type { PeerHosts } from './peer-hosts.ts';
 
@@ -54,7 +54,7 @@ export async function cachedRun(
           run.total.seconds,
           run.replicas.map(({ finalScore }) => finalScore),
         )
-      : reachedText(trainingSecondsOf(run), run.bytes);
+      : reachedText(run.seconds, run.bytes);
   const kept = (await cache.find(setting))?.record;
   if (kept !== undefined) {
     progress.report(label, textOf(kept), 'cached');

@@ -13,9 +13,9 @@ const curve = z.array(z.strictObject({ x: z.number(), y: z.number() }));
 export const comparedRunSchema = z.object({
   seed: z.number(),
   tookMs: z.number(),
-  /** The time to reach the target, including loading, or null if it was missed. */
+  /** The time to target, or null if it was missed. */
   seconds: measured,
-  /** The part of `seconds` before the first step. */
+  /** The time before the first step, which `seconds` excludes. */
   loadingSeconds: measured,
   bytes: measured,
   samples: measured,
@@ -45,20 +45,16 @@ export type ComparedRun = z.output<typeof comparedRunSchema>;
 /** The measurements of a run, without its identity. */
 export type Measures = Omit<ComparedRun, 'seed' | 'tookMs'>;
 
-/** The time from the first step to the target, by which runs are compared. Null if the target was missed. */
-export function trainingSecondsOf({ seconds, loadingSeconds }: Measures): number | null {
-  return seconds === null ? null : seconds - (loadingSeconds ?? 0);
-}
-
 /** @param sentBy the byte counter of the network interfaces, or null to use the peers' own counts */
 export function measuresOf(outcome: ScenarioOutcome, manifest: Manifest, sentBy: SentBy | null): Measures {
-  const { summary, metrics, startedAtMs } = outcome;
+  const { summary, metrics } = outcome;
+  const startedAtMs = metrics.startedAtMs!;
   const { timeToTargetSeconds: seconds } = summary;
-  const endMs = metrics.finishedAtMs ?? metrics.trainingToMs ?? startedAtMs;
+  const endMs = metrics.finishedAtMs ?? metrics.clock.toMs ?? startedAtMs;
   return {
     seconds,
-    loadingSeconds: metrics.trainingFromMs && (metrics.trainingFromMs - startedAtMs) / 1000,
-    bytes: sentBy === null || seconds === null ? summary.bytes.sentToTarget : sentBy(startedAtMs + 1000 * seconds),
+    loadingSeconds: summary.startupSeconds,
+    bytes: sentBy === null || seconds === null ? summary.bytes.sentToTarget : sentBy(metrics.converged!.atMs),
     samples: summary.samplesToTarget,
     denseSamples: metrics.denseConverged?.swarmSamples ?? summary.samplesToTarget,
     finalScore: summary.finalScore?.median ?? null,
@@ -73,10 +69,7 @@ export function measuresOf(outcome: ScenarioOutcome, manifest: Manifest, sentBy:
   };
 }
 
-function replicaResults(
-  { summary, metrics, startedAtMs }: ScenarioOutcome,
-  { target }: Manifest,
-): Measures['replicas'] {
+function replicaResults({ summary, metrics }: ScenarioOutcome, { target }: Manifest): Measures['replicas'] {
   const median = (values: readonly number[]) => spread(values)?.median ?? null;
   const kinds = summary.peers.map(({ replica = null }) => replica);
   const saved = representativePeers(summary.peers).filter(
@@ -96,7 +89,7 @@ function replicaResults(
       replica: kind,
       finalScore: median(peers.flatMap((peer) => peer[target.metric] ?? [])),
       fileBytes: median(peers.flatMap(({ replicaBytes }) => replicaBytes ?? [])),
-      byTime: curveOf(({ atMs }) => (atMs - startedAtMs) / 1000),
+      byTime: curveOf(({ atMs }) => metrics.clock.secondsAt(atMs)),
       byBytes: curveOf(({ swarmBytesSent }) => swarmBytesSent),
     };
   });

@@ -52,10 +52,10 @@ export interface SystemResult {
   /** @deprecated Never set, because every run is measured. */
   readonly followed?: number;
   /** The time of the shortest complete run that meets the target, by which systems are compared. */
-  readonly trainingSeconds: Estimate | null;
-  /** The time to the target, including loading. */
   readonly timeToTargetSeconds: Estimate | null;
-  /** The part of the time to target that was spent before the first step. */
+  /** @deprecated Equal to `timeToTargetSeconds`. */
+  readonly trainingSeconds: Estimate | null;
+  /** The mean `startupSeconds` of the runs. Only its part that is spent on joining counts toward the time to target. */
   readonly loadingSeconds: Mean | null;
   readonly bytesToTarget: Mean | null;
   readonly samplesToTarget: Mean | null;
@@ -87,7 +87,7 @@ function resultOf({ system: { name }, results }: Row<TrainerRun>, { rates }: Rev
     runs: results.length,
     missed: results.filter(({ seconds }) => seconds === null).length,
     trainingSeconds: costOf(results, ({ seconds }) => seconds),
-    timeToTargetSeconds: costOf(results, ({ seconds, run }) => seconds && seconds + (run.loadingSeconds ?? 0)),
+    timeToTargetSeconds: costOf(results, ({ seconds }) => seconds),
     loadingSeconds: mean(trimmedMean(results.flatMap(({ run }) => run.loadingSeconds ?? []))),
     bytesToTarget: mean(costOf(results, ({ bytes }) => bytes)),
     samplesToTarget: mean(costOf(results, ({ samples }) => samples)),

@@ -18,7 +18,7 @@ export function trainerRunOf({ manifest, ...run }: CachedRun, samplesPerLength: 
       bytes: null,
       samples: null,
       finalNoise: 0,
-      byTime: replica.byTime.map(({ x, y }) => ({ x: x - loadingSeconds, y })).filter(({ x }) => x > 0),
+      byTime: replica.byTime.filter(({ x }) => x > 0),
     }),
   );
   const samplesPerStep = peers * training.batchSize;

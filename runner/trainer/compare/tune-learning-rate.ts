@@ -1,5 +1,5 @@
 import { type MetricName, merit } from '../../../src/config/metrics.ts';
-import { type ComparedRun, trainingSecondsOf } from './compared-run.ts';
+import type { ComparedRun } from './compared-run.ts';
 
 /** Formats a learning rate with two significant digits. */
 export function formatRate(rate: number): string {
@@ -52,7 +52,7 @@ function bestOf(trials: readonly Trial[], metric: MetricName): Trial {
 /** Whether `one` reached the target sooner than `other` or, if neither reached it, had the better final score. */
 export function isFaster(one: ComparedRun, other: ComparedRun, metric: MetricName): boolean {
   if (one.seconds !== null || other.seconds !== null) {
-    return (trainingSecondsOf(one) ?? Infinity) < (trainingSecondsOf(other) ?? Infinity);
+    return (one.seconds ?? Infinity) < (other.seconds ?? Infinity);
   }
   if (one.finalScore === null || other.finalScore === null) return one.finalScore !== null;
   return merit(one.finalScore, metric) > merit(other.finalScore, metric);

@@ -1,6 +1,5 @@
 import type { MetricName } from '../../../src/config/metrics.ts';
 import { formatBytes, formatScore } from '../../../src/support/format.ts';
-import { formatLogged } from '../../results/summary/logged-values.ts';
 import { type PeerSummary, spread } from '../../results/summary/summary.ts';
 
 /** The files of equally compressed replicas differ in size by less than this factor. */
@@ -33,18 +32,4 @@ export function replicaLines(peers: readonly PeerSummary[], metric: MetricName):
 function areAlike(a: PeerSummary, b: PeerSummary): boolean {
   const ratio = a.replicaBytes! / b.replicaBytes!;
   return a.replica === b.replica && ratio < SAME_SIZE && 1 / ratio < SAME_SIZE;
-}
-
-/** One line for each own loop. Only what they have logged and saved after `finish` describes their final models. */
-export function ownLoopReplicaLines(peers: readonly PeerSummary[]): [string, string][] {
-  const lines = peers.map(({ shard, finalScores = {}, replicaBytes }, index): [string, string] => [
-    `replica ${shard ?? index}`,
-    replicaText(finalScores, replicaBytes),
-  ]);
-  return lines.filter(([, text]) => text !== '').slice(0, MAX_LINES);
-}
-
-export function replicaText(scores: Readonly<Record<string, number>>, fileBytes: number | null): string {
-  const values = Object.entries(scores).map(([name, score]) => `${name} ${formatLogged(score)}`);
-  return [...values, ...(fileBytes ? [formatBytes(fileBytes)] : [])].join(', ');
 }

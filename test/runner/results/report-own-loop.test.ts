@@ -5,8 +5,9 @@ import { parseHTML } from 'linkedom';
 import { afterAll, expect, test } from 'vitest';
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import { MAX_POINTS } from '../../../runner/events/series.ts';
-import { reportOwnLoop } from '../../../runner/results/report-own-loop.ts';
+import { reportLogs } from '../../../runner/results/report-run.ts';
 import { parseLoggedTarget } from '../../../runner/script/results/logged-target.ts';
+import { scriptWorkload } from '../../../runner/script/results/script-workload.ts';
 import { jsonLines, losses, ownLoopEvents } from './logs/own-loop-logs.ts';
 import { abc, START_MS, swarmLogs } from './logs/swarm-logs.ts';
 
@@ -17,7 +18,7 @@ afterAll(() => rm(folder, { recursive: true }));
 async function report(logs: readonly PeerEvent[][], target?: string) {
   const files = logs.map((_, index) => join(folder, `${index}.jsonl`));
   for (const [index, events] of logs.entries()) await writeFile(files[index]!, jsonLines(events));
-  return reportOwnLoop(files, out, target === undefined ? null : parseLoggedTarget(target));
+  return reportLogs(scriptWorkload(target === undefined ? null : parseLoggedTarget(target)), files, out);
 }
 
 test.each([
@@ -52,7 +53,7 @@ test('the target is reached when most peers meet it at once, counted from the st
   });
   const files = await readdir(dirname(reportFile));
   expect(files).toEqual(['events.jsonl', expect.stringContaining('tfevents'), 'report.html', 'summary.json']);
-  const again = await reportOwnLoop([join(dirname(reportFile), 'events.jsonl')], out, summary.target);
+  const again = await reportLogs(scriptWorkload(summary.target), [join(dirname(reportFile), 'events.jsonl')], out);
   expect(again.summary).toEqual(summary);
 });
 

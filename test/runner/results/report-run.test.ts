@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { reportRun } from '../../../runner/results/report-run.ts';
+import { reportLogs } from '../../../runner/results/report-run.ts';
+import { trainerWorkload } from '../../../runner/trainer/results/trainer-workload.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { abc, manifest, START_MS, swarmLogs } from './logs/swarm-logs.ts';
 
@@ -19,7 +20,7 @@ const text = (lines: readonly string[]) => `${lines.join('\n')}\n`;
 async function told(files: Record<string, string | Uint8Array>) {
   for (const [name, content] of Object.entries(files)) await writeFile(join(folder, name), content);
   const names = Object.keys(files).map((name) => join(folder, name));
-  const { remarks, ...rest } = await reportRun(manifest, names, join(folder, 'runs'));
+  const { remarks, ...rest } = await reportLogs(trainerWorkload(manifest), names, join(folder, 'runs'));
   return { ...rest, remarks: remarks.map((remark) => remark.replaceAll(`${folder}/`, '')) };
 }
 
@@ -31,7 +32,7 @@ function files(logs: readonly string[][]): Record<string, string> {
 test('a run is measured from what its peers printed', async () => {
   const { summary, remarks } = await told(files(swarmLogs(abc)));
   expect(remarks).toEqual([]);
-  expect(summary).toMatchObject({ converged: true, timeToTargetSeconds: 9.1, vectorsEqual: true, mode: 'real' });
+  expect(summary).toMatchObject({ converged: true, timeToTargetSeconds: 7.1, vectorsEqual: true, mode: 'real' });
   expect(summary.peers.map(({ shard, ending }) => [shard, ending])).toEqual([
     [0, 'finished'],
     [1, 'finished'],
@@ -96,13 +97,17 @@ describe('clocks that differ', () => {
   ])('are corrected %s', async (_how, leads) => {
     const swarm = [abc[0]!, { ...abc[1]!, aheadMs: hour, ages: { p50: 3600.2, p99: 3600.9 } }, abc[2]!];
     const { summary, remarks, reportFile } = await told(files(swarmLogs(swarm, { leads })));
-    expect(summary.timeToTargetSeconds).toBeCloseTo(9.1, 1);
+    expect(summary.timeToTargetSeconds).toBeCloseTo(7.1, 1);
     expect(summary.samplesPerSecond).toBeCloseTo(30_000 / 8, -2);
     expect(remarks).toEqual([expect.stringMatching(/^clocks differ: peer 1 was 1 h 0 min ahead; timestamps were/)]);
     expect(summary.peers.map(({ updateAgeSeconds }) => updateAgeSeconds)).toEqual([null, null, null]);
     expect(await readFile(reportFile, 'utf8')).toContain(remarks[0]!);
     // What is left behind can be reported again.
-    const again = await reportRun(manifest, [join(dirname(reportFile), 'events.jsonl')], join(folder, 'again'));
+    const again = await reportLogs(
+      trainerWorkload(manifest),
+      [join(dirname(reportFile), 'events.jsonl')],
+      join(folder, 'again'),
+    );
     expect(again.remarks).toEqual([]);
     expect(again.summary.timeToTargetSeconds).toBeCloseTo(summary.timeToTargetSeconds!, 6);
   });
@@ -111,7 +116,7 @@ describe('clocks that differ', () => {
     const swarm = [abc[0]!, { ...abc[1]!, aheadMs: 2 }, abc[2]!];
     const { summary, remarks } = await told(files(swarmLogs(swarm)));
     expect(remarks).toEqual([]);
-    expect(summary.timeToTargetSeconds).toBe(9.102);
+    expect(summary.timeToTargetSeconds).toBe(7.102);
     expect(summary.peers[1]!.updateAgeSeconds).toEqual({ p50: 0.2, p99: 0.9 });
   });
 });
@@ -140,7 +145,7 @@ describe('logs of more than one run', () => {
     expect(remarks).toHaveLength(3);
     expect(remarks[0]).toMatch(/^0\.jsonl: ignored a peer that never connected/);
     expect(summary.peers.map(({ peer }) => peer)).toEqual(['a', 'b', null]);
-    expect(summary.timeToTargetSeconds).toBe(9.1);
+    expect(summary.timeToTargetSeconds).toBe(7.1);
   });
 
   test('with another model are refused', async () => {
@@ -161,7 +166,7 @@ describe('logs of more than one run', () => {
   test("that another manifest's folder holds are refused", async () => {
     const { reportFile } = await told(files(swarmLogs(abc)));
     const events = join(dirname(reportFile), 'events.jsonl');
-    await expect(reportRun({ ...manifest, seed: 7 }, [events], join(folder, 'runs'))).rejects.toThrow(
+    await expect(reportLogs(trainerWorkload({ ...manifest, seed: 7 }), [events], join(folder, 'runs'))).rejects.toThrow(
       /events\.jsonl: skipped because it belongs to a run with another manifest/,
     );
   });
@@ -195,7 +200,7 @@ test('a peer that was started again is one peer, and counts on', async () => {
   expect(remarks).toEqual([]);
   // The first process told of 3 s of training, and none of a checkpoint is told.
   expect(summary.peers[1]).toMatchObject({ starts: 2, samples: 13_000, bytesSent: 270 + 900, ending: 'finished' });
-  expect(summary).toMatchObject({ converged: true, timeToTargetSeconds: 9.2 });
+  expect(summary).toMatchObject({ converged: true, timeToTargetSeconds: 7.2 });
 });
 
 test('two peers that had one shard are two peers, and it is said', async () => {

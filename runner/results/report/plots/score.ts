@@ -1,9 +1,10 @@
-import { metrics as directions, type Goal, perfect } from '../../../../src/config/metrics.ts';
+import { metrics as directions, type Goal, perfect, type Target } from '../../../../src/config/metrics.ts';
 import { formatScore } from '../../../../src/support/format.ts';
 import type { EvaluationPoint } from '../../../events/run-metrics.ts';
 import { type CurvesInit, curvesFigure, type Point } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type FinishedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
+import type { PlottedRun } from '../finished-run.ts';
+import { peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
 import { bytes, type Quantity, runTime, samples, scoreIn } from '../quantity.ts';
 import { medianScores, scoresOf } from '../score-curves.ts';
 
@@ -14,8 +15,13 @@ import { medianScores, scoresOf } from '../score-curves.ts';
 const SHOWN_BELOW = 0.25;
 const SHOWN_TIMES = 2;
 
+/** A run whose peers have reported evaluations. */
+interface EvaluatedRun extends PlottedRun {
+  readonly target: Target;
+}
+
 /** Plots the target's metric against time, bytes and samples, to show hardware, network and statistical efficiency. */
-export function scoreFigures(run: FinishedRun): Figure[] {
+export function scoreFigures(run: EvaluatedRun): Figure[] {
   const { converged } = run.metrics;
   return [
     figure(run, 'time', runTime, (point) => secondsInto(run, point.atMs), run.summary.timeToTargetSeconds),
@@ -25,14 +31,14 @@ export function scoreFigures(run: FinishedRun): Figure[] {
 }
 
 function figure(
-  run: FinishedRun,
+  run: EvaluatedRun,
   by: string,
   x: Quantity,
   xOf: (point: EvaluationPoint) => number,
   reachedAt: number | null,
 ): Figure {
-  const { manifest, metrics } = run;
-  const { metric, value } = manifest.target;
+  const { target, metrics } = run;
+  const { metric, value } = target;
   const points = scoresOf(metrics, xOf);
   const name = `${metric[0]!.toUpperCase()}${metric.slice(1)}`;
   return curvesFigure({

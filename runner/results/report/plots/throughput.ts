@@ -7,7 +7,7 @@ import { rate, runTime } from '../quantity.ts';
 /** The averaging window. Samples are counted once per round, so a shorter window would be noisy. */
 const SPAN_SECONDS = 5;
 
-/** Plots samples or steps per second of wall-clock time, including time spent loading, evaluating and waiting. */
+/** Plots samples or steps per second of training time, which includes evaluating and waiting. */
 export function throughputFigure(run: PlottedRun, unit: 'samples' | 'steps'): Figure {
   const samples = run.metrics.peers.map(({ history }) =>
     history.points.map((point) => ({ x: secondsInto(run, point.atMs), y: point.samples })),

@@ -103,7 +103,7 @@ export async function externalRun(
   }
   if (interrupt.aborted) return null;
   if (over.signal.reason !== null) throw over.signal.reason;
-  const secondsAt = ({ atMs }: Score) => (atMs - startedMs) / 1000;
+  const secondsAt = ({ atMs }: Score) => (atMs - begunMs) / 1000;
   const reached = scores.find(isReached);
   const last = scores.at(-1);
   if (last === undefined) throw failed(system, `no score was reported within ${limits.seconds} s`);

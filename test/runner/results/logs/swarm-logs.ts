@@ -36,7 +36,7 @@ interface LogOptions {
 
 const last = { rounds: 100, samples: 10_000, accuracy: 0.92, latentAccuracy: 0.92, bytesSent: 900, bytesReceived: 900 };
 
-/** Builds one log per peer. All peers reach the target after 9 s and exit after 12 s. */
+/** Builds one log per peer. All peers start to train after 2 s, reach the target after 9 s and exit after 12 s. */
 export function swarmLogs(
   peers: readonly ToldPeer[],
   { startMs = START_MS, leads = true, parameters, digest }: LogOptions = {},

@@ -26,7 +26,7 @@ describe.skipIf(browser === null)(name, () => {
   let url: string;
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'murmur-report-'));
-    await writeFile(join(folder, 'report.html'), renderReport(await sampleRun()));
+    await writeFile(join(folder, 'report.html'), await renderReport(await sampleRun()));
     url = pathToFileURL(join(folder, 'report.html')).href;
   });
   afterAll(() => rm(folder, { recursive: true }));

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { axisLabel, bytes, runTime, samples, scoreIn, unitFor } from '../../../../runner/results/report/quantity.ts';
 
 test.each([
-  [runTime, 40, 'elapsed time (s)'],
-  [runTime, 100, 'elapsed time (min)'],
-  [runTime, 7200, 'elapsed time (h)'],
+  [runTime, 40, 'training time (s)'],
+  [runTime, 100, 'training time (min)'],
+  [runTime, 7200, 'training time (h)'],
   [bytes('bytes sent'), 1400, 'bytes sent (B)'],
   [bytes('bytes sent'), 897_000, 'bytes sent (kB)'],
   [bytes('bytes sent'), 1.2e10, 'bytes sent (GB)'],

@@ -2,6 +2,7 @@ import { parseHTML } from 'linkedom';
 import { describe, expect, test } from 'vitest';
 import { peerColors } from '../../../../runner/results/report/colors.ts';
 import { renderReport } from '../../../../runner/results/report/report.ts';
+import { trainerWorkload } from '../../../../runner/trainer/results/trainer-workload.ts';
 import { sampleRun } from './sample-run.ts';
 
 const parsed = (html: string) => parseHTML(html).document;
@@ -9,7 +10,7 @@ const emptyCharts = (html: string) => /Nothing was measured for: (.*)\.<\/p>/.ex
 
 describe('the report', () => {
   test('has plots with one line per peer and the target, a peer table, and the summary', async () => {
-    const document = parsed(renderReport(await sampleRun()));
+    const document = parsed(await renderReport(await sampleRun()));
     const drawn = (where: string) => [...document.querySelectorAll(`${where} svg.chart`)];
     const lines = drawn('.wide-only').map((chart) => [
       chart.getAttribute('aria-label'),
@@ -34,13 +35,13 @@ describe('the report', () => {
     expect(data!.map((row) => row.children[1]!.textContent)).toEqual(Array(4).fill('2,000'));
     expect(work!.map((row) => row.children[1]!.textContent)).toEqual(Array(4).fill('25.00 %'));
     expect(peers!.length).toBe(4);
-    expect(document.querySelector('h1')!.textContent).toContain('reached its target in 23.6 s');
+    expect(document.querySelector('h1')!.textContent).toContain('reached its target in 21.6 s');
     expect(document.querySelector('.results + dl')!.textContent).toContain('equal on all peers');
   });
 
   test('plots the loss and never mentions accuracy if the target is a loss', async () => {
     const run = await sampleRun(4, { metric: 'loss', value: 1.88 });
-    const document = parsed(renderReport(run));
+    const document = parsed(await renderReport(run));
     const [first] = document.querySelectorAll('.wide-only svg.chart');
     expect(first!.getAttribute('aria-label')).toBe('Loss vs. time');
     expect(first!.textContent).toContain('target 1.88');
@@ -51,13 +52,12 @@ describe('the report', () => {
     expect(Math.max(...ticks)).toBeLessThanOrEqual(4);
     expect(Math.max(...ticks)).toBeGreaterThan(3);
     expect([...document.querySelectorAll('th')].map((cell) => cell.textContent)).toContain('loss');
-    expect(document.querySelector('dl')!.textContent).toContain('final loss1.79time to target23.6 s to loss 1.88');
+    expect(document.querySelector('dl')!.textContent).toContain('final loss1.79time to target21.6 s to loss 1.88');
     expect(document.body.textContent).not.toMatch(/accuracy|latent/i);
   });
 
-  test("plots the controllers' settings only if they are adaptive", async () => {
+  test("plots the controllers' settings only if they have changed any", async () => {
     const run = await sampleRun();
-    const { exchange } = run.manifest;
     for (const [index, peer] of run.metrics.peers.entries()) {
       for (const seconds of [2, 9]) {
         const atMs = run.startedAtMs + 1000 * seconds;
@@ -66,16 +66,16 @@ describe('the report', () => {
         run.metrics.add(index, { type: 'tuned', peer: peer.name!, atMs, reason: 'egress', ...setting, ...sent });
       }
     }
-    const of = (control: 'auto' | 'fixed') =>
-      parsed(
-        renderReport({ ...run, manifest: { ...run.manifest, exchange: { ...exchange, control } } }),
-      ).querySelectorAll('.wide-only svg.chart[aria-label^="Adaptive compression"] g[aria-label="line"] path');
-    expect(of('auto')).toHaveLength(4);
-    expect(of('fixed')).toHaveLength(0);
+    const linesOf = async (shown: typeof run) =>
+      parsed(await renderReport(shown)).querySelectorAll(
+        '.wide-only svg.chart[aria-label^="Adaptive compression"] g[aria-label="line"] path',
+      ).length;
+    expect(await linesOf(run)).toBe(4);
+    expect(await linesOf(await sampleRun())).toBe(0);
   });
 
   test('has no scripts or external resources', async () => {
-    const html = renderReport(await sampleRun());
+    const html = await renderReport(await sampleRun());
     expect(html).not.toMatch(/https?:|\/\/[a-z]|@import|url\((?!#)/i);
     expect(html).not.toMatch(/<(script|link|img|iframe)|\ssrc=/i);
   });
@@ -86,10 +86,10 @@ describe('the report', () => {
     for (const peer of run.metrics.peers) peer.name = evil;
     const model = { name: evil, topology: {} };
     const peers = run.summary.peers.map((peer) => ({ ...peer, peer: evil }));
-    const html = renderReport({
+    const html = await renderReport({
       ...run,
-      manifest: { ...run.manifest, name: evil, model, data: { ...run.manifest.data, path: evil } },
-      summary: { ...run.summary, backend: evil, peers },
+      workload: trainerWorkload({ ...run.manifest, name: evil, model, data: { ...run.manifest.data, path: evil } }),
+      summary: { ...run.summary, scenario: evil, backend: evil, peers },
     });
     expect(html).not.toContain('<script');
     expect(parsed(html).querySelector('h1')!.textContent).toContain(evil);
@@ -100,14 +100,14 @@ describe('the report', () => {
     for (const peer of run.metrics.peers) peer.evaluations.points.length = peer.history.points.length = 0;
     const peers = run.summary.peers.map((peer) => ({ ...peer, sentByKind: null }));
     const summary = { ...run.summary, peers, converged: false, timeToTargetSeconds: null };
-    const html = renderReport({ ...run, summary });
+    const html = await renderReport({ ...run, summary });
     expect(html).not.toContain('class="chart');
     expect(emptyCharts(html)).toHaveLength(9);
     expect(html).toContain('missed its target');
   });
 
   test('shows the total of each traffic category', async () => {
-    const text = parsed(renderReport(await sampleRun())).body.textContent!;
+    const text = parsed(await renderReport(await sampleRun())).body.textContent!;
     expect(text).toContain('update payloads 1.44 MB, 64.3 %');
     expect(text).toContain('update headers 160 kB, 7.1 %');
     expect(text).toContain('encryption and multiplexing 400 kB, 17.9 %');
@@ -124,18 +124,18 @@ describe('the report', () => {
       );
     }
     const peers = run.summary.peers.map((peer) => ({ ...peer, sentByKind: null }));
-    const html = renderReport({ ...run, summary: { ...run.summary, peers } });
+    const html = await renderReport({ ...run, summary: { ...run.summary, peers } });
     expect(emptyCharts(html)).toHaveLength(4);
   });
 
   test('gives every peer its own color', async () => {
     expect(new Set(peerColors(40)).size).toBe(40);
-    const legends = parsed(renderReport(await sampleRun(12))).querySelectorAll('figure .legend');
+    const legends = parsed(await renderReport(await sampleRun(12))).querySelectorAll('figure .legend');
     expect(legends[0]!.querySelectorAll('li')).toHaveLength(12 + 1);
   });
 
   test('shows the median and range for a large swarm', async () => {
-    const document = parsed(renderReport(await sampleRun(64)));
+    const document = parsed(await renderReport(await sampleRun(64)));
     const paths = [...document.querySelectorAll('.wide-only svg.chart')].map(
       (chart) => chart.querySelectorAll('g[aria-label="line"] path').length,
     );

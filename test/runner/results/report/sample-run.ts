@@ -1,5 +1,6 @@
 import { RunMetrics } from '../../../../runner/events/run-metrics.ts';
-import { summarize } from '../../../../runner/results/summary/summary.ts';
+import { summarize } from '../../../../runner/trainer/results/trainer-summary.ts';
+import { trainerWorkload } from '../../../../runner/trainer/results/trainer-workload.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../../scenarios/manifest.ts';
 
@@ -90,5 +91,12 @@ export async function sampleRun(peers = 4, target: ScenarioDefinition['target'] 
     add(33, { type: 'finishing', reason: 'target' });
     add(34, { type: 'finished', report });
   }
-  return { manifest, metrics, summary: summarize(manifest, metrics, startedAtMs), control: null, startedAtMs };
+  return {
+    manifest,
+    metrics,
+    workload: trainerWorkload(manifest),
+    summary: summarize(manifest, metrics),
+    remarks: [],
+    startedAtMs,
+  };
 }

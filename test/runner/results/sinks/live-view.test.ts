@@ -1,6 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { LiveView, progressLines } from '../../../../runner/results/sinks/live-view.ts';
+import { trainerWorkload } from '../../../../runner/trainer/results/trainer-workload.ts';
 import { sleep } from '../../../../src/system/clock.ts';
 import { VirtualClock } from '../../../../src/system/virtual-clock.ts';
 import { sampleRun } from '../report/sample-run.ts';
@@ -9,7 +10,7 @@ async function shownFor(milliseconds: number, terminal: { isTTY?: boolean; colum
   const { manifest, metrics, startedAtMs } = await sampleRun();
   const clock = new VirtualClock(startedAtMs);
   const written: string[] = [];
-  const run = { manifest, metrics, startedAtMs, time: clock };
+  const run = { workload: trainerWorkload(manifest), metrics, time: clock };
   const view = new LiveView({ ...terminal, write: (text) => written.push(text) }, clock, run);
   view.event({ atMs: startedAtMs, peer: 'runner', type: 'run-started', manifest: '' });
   await clock.run(sleep(clock, milliseconds));
@@ -21,7 +22,7 @@ async function shownFor(milliseconds: number, terminal: { isTTY?: boolean; colum
 describe('live progress', () => {
   test('has one line per peer and one for the swarm', async () => {
     const { manifest, metrics } = await sampleRun();
-    const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
+    const lines = progressLines(trainerWorkload(manifest), metrics, 34).map(stripVTControlCharacters);
     expect(lines).toHaveLength(1 + 4 + 1);
     expect(lines[1]!.split(/\s{2,}/)).toEqual([
       '',
@@ -41,7 +42,7 @@ describe('live progress', () => {
 
   test('shows the loss if the target is a loss', async () => {
     const { manifest, metrics } = await sampleRun(4, { metric: 'loss', value: 1.88 });
-    const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
+    const lines = progressLines(trainerWorkload(manifest), metrics, 34).map(stripVTControlCharacters);
     expect(lines[0]).toMatch(/ samples\/s +train loss +loss +sent /);
     expect(lines[1]!.split(/\s{2,}/)[5]).toBe('1.79');
     expect(lines.at(-1)).toMatch(/median 1\.79, target 1\.88 {2}reached$/);
@@ -50,7 +51,7 @@ describe('live progress', () => {
   test('summarizes a large swarm by median, range and state counts', async () => {
     const { manifest, metrics } = await sampleRun(64);
     for (const peer of metrics.peers.slice(0, 10)) peer.report = null;
-    const lines = progressLines(manifest, metrics, 34).map(stripVTControlCharacters);
+    const lines = progressLines(trainerWorkload(manifest), metrics, 34).map(stripVTControlCharacters);
     expect(lines).toHaveLength(1 + 3 + 1);
     expect(lines.slice(1, 4).map((line) => line.trim().split(/\s{2,}/))).toEqual([
       ['median', '500', '806', '0.100', '97.10 %', '560 kB', '0.31 s', '54 finished'],
@@ -69,7 +70,7 @@ describe('live progress', () => {
       const totals = { rounds: 12_345_678, samples: 9_876_543_210, accuracy: 1, bytesSent: 999_950 };
       peer.report = { ...peer.report!, ...totals, updateAgeSeconds: ages };
     }
-    const [heading, ...rows] = progressLines(manifest, metrics, 12_345).map(stripVTControlCharacters);
+    const [heading, ...rows] = progressLines(trainerWorkload(manifest), metrics, 12_345).map(stripVTControlCharacters);
     const cells = (line: string) => line.trim().split(/ {2,}/);
     expect(cells(heading!)).toEqual([
       'peer',
@@ -94,7 +95,7 @@ describe('live progress', () => {
       peer.trainingToMs = null;
       peer.progress = { ...peer.progress!, updateAgeSeconds: { p50: 3599, p99: 3599 } };
     }
-    const lines = progressLines(manifest, metrics, 3599, 80).map(stripVTControlCharacters);
+    const lines = progressLines(trainerWorkload(manifest), metrics, 3599, 80).map(stripVTControlCharacters);
     for (const line of lines) expect(line.length).toBeLessThan(80);
     expect(lines[1]).toMatch(/ {2}59 min 59 s {2}training, 4 members$/);
     expect(lines.slice(-2)).toEqual([
@@ -109,7 +110,7 @@ describe('live progress', () => {
       peer.progress = null;
       peer.trainingToMs = peer.trainingFromMs! + 500;
     }
-    const [, first] = progressLines(manifest, metrics, 1).map(stripVTControlCharacters);
+    const [, first] = progressLines(trainerWorkload(manifest), metrics, 1).map(stripVTControlCharacters);
     expect(first!.split(/\s{2,}/).slice(2, 4)).toEqual(['500', '50,000']);
   });
 
@@ -126,7 +127,7 @@ describe('live progress', () => {
     const { manifest, metrics, startedAtMs } = await sampleRun();
     const clock = new VirtualClock(startedAtMs);
     const written: string[] = [];
-    const run = { manifest, metrics, startedAtMs, time: clock };
+    const run = { workload: trainerWorkload(manifest), metrics, time: clock };
     const view = new LiveView({ isTTY: true, write: (text) => written.push(text) }, clock, run);
     view.start();
     await clock.run(sleep(clock, 300));
@@ -141,11 +142,11 @@ describe('live progress', () => {
     const clock = new VirtualClock();
     const time = new VirtualClock(startedAtMs + 7_000);
     const written: string[] = [];
-    const run = { manifest, metrics, startedAtMs, time };
+    const run = { workload: trainerWorkload(manifest), metrics, time };
     const view = new LiveView({ write: (text) => written.push(text) }, clock, run);
     view.start();
     view.end();
-    expect(written.at(-1)).toMatch(/^swarm {2}7\.00 s /m);
+    expect(written.at(-1)).toMatch(/^swarm {2}5\.00 s /m);
   });
 
   test('prints plain lines every few seconds to a pipe, until it is stopped', async () => {

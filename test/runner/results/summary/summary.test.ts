@@ -2,14 +2,14 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { PeerReport } from '../../../../peer/events/events.ts';
 import { appliedShare, RunMetrics } from '../../../../runner/events/run-metrics.ts';
-import { spread, summarize } from '../../../../runner/results/summary/summary.ts';
-import { finalLines } from '../../../../runner/results/summary/summary-lines.ts';
+import { spread } from '../../../../runner/results/summary/summary.ts';
+import { summarize } from '../../../../runner/trainer/results/trainer-summary.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../../../scenarios/manifest.ts';
 import type { Manifest } from '../../../../trainer/manifest.ts';
 import { sampleRun } from '../report/sample-run.ts';
+import { printedLines } from './printed-lines.ts';
 
-const startedAtMs = 50_000;
 const report: PeerReport = {
   rounds: 5,
   samples: 100,
@@ -53,7 +53,10 @@ async function swarm(strategy: 'partial' | 'none' = 'partial', target: ScenarioD
     metrics.add(index, { atMs, peer: 'abc'[index]!, ...event } as never);
   const finish = (index: number, more: Partial<PeerReport> = {}) =>
     print(index, 90_000, { type: 'finished', report: { ...report, ...more } });
-  return { print, finish, metrics, summary: () => summarize(manifest, metrics, startedAtMs) };
+  const start = () => {
+    for (const index of [0, 1, 2]) print(index, 50_000, { type: 'started', members: 3 });
+  };
+  return { start, print, finish, metrics, summary: () => summarize(manifest, metrics) };
 }
 
 const progress = (swarmSamples: number, published: number, applied: object, bytesSent = 10) => ({
@@ -95,7 +98,8 @@ describe('the summary', () => {
   });
 
   test('times the target by when more than half of the peers reached it', async () => {
-    const { print, finish, summary } = await swarm();
+    const { start, print, finish, summary } = await swarm();
+    start();
     print(2, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
     expect(summary().converged).toBe(false);
     print(0, 61_500, { type: 'converged', swarmSamples: 520, bytesSent: 110 });
@@ -106,7 +110,8 @@ describe('the summary', () => {
   });
 
   test('uses the latest byte count of a peer that never reached the target', async () => {
-    const { print, summary } = await swarm();
+    const { start, print, summary } = await swarm();
+    start();
     print(0, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
     print(1, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
     print(2, 61_000, progress(500, 0, {}, 77));
@@ -188,7 +193,7 @@ describe('the summary', () => {
       ['lost', { code: null, signal: 'SIGKILL' }],
       ['finished', { code: 0, signal: null }],
     ]);
-    const lines = Object.fromEntries(finalLines(summary(), null));
+    const lines = Object.fromEntries(printedLines(summary()));
     expect(lines).toMatchObject({
       lost: 'peer 1 killed by SIGKILL',
       'applied updates': 'equal on the 2 that stayed to the end',
@@ -211,7 +216,7 @@ describe('the summary', () => {
     finish(1);
     finish(2);
     expect(summary()).toMatchObject({ vectorsEqual: true, fingerprintsEqual: true, finalAccuracy: { min: 0.9 } });
-    expect(Object.fromEntries(finalLines(summary(), null))).toMatchObject({
+    expect(Object.fromEntries(printedLines(summary()))).toMatchObject({
       'left early': 'peer 0 with 5 of 16 updates',
       'applied updates': 'equal on the 2 that stayed to the end',
       'shared weights': 'equal on the 2 that stayed to the end',
@@ -229,7 +234,7 @@ describe('the summary', () => {
     finish(1);
     finish(2);
     expect(summary().vectorsEqual).toBe(false);
-    expect(Object.fromEntries(finalLines(summary(), null))).toMatchObject({
+    expect(Object.fromEntries(printedLines(summary()))).toMatchObject({
       'applied updates': 'DIFFERENT between peers',
       'shared weights': 'equal on peers that applied the same updates',
     });
@@ -271,7 +276,7 @@ describe('the summary', () => {
       latentAccuracy: null,
     });
     expect(summary().peers[2]).toMatchObject({ accuracy: null, loss: 0.5, error: 30 });
-    expect(finalLines(summary(), null).slice(0, 2)).toEqual([
+    expect(printedLines(summary()).slice(0, 2)).toEqual([
       ['final error', '20.0 (median; 10.0 to 30.0)'],
       ['target', 'error 20.0 not reached'],
     ]);
@@ -314,12 +319,12 @@ test('the applied fraction is null if nothing was published', () => {
 });
 
 test('a regression reports its mean absolute error in the units of the target column', async () => {
-  const { manifest, metrics, startedAtMs } = await sampleRun(4, { metric: 'loss', value: 0.5 });
+  const { manifest, metrics } = await sampleRun(4, { metric: 'loss', value: 0.5 });
   for (const peer of metrics.peers) peer.report = { ...peer.report!, error: 43.21 };
-  expect(summarize(manifest, metrics, startedAtMs).finalMeanAbsoluteError).toBeNull();
-  const summary = summarize({ ...manifest, task: { name: 'regression' } }, metrics, startedAtMs);
+  expect(summarize(manifest, metrics).finalMeanAbsoluteError).toBeNull();
+  const summary = summarize({ ...manifest, task: { name: 'regression' } }, metrics);
   expect(summary.finalMeanAbsoluteError).toEqual({ median: 43.21, min: 43.21, max: 43.21 });
-  expect(finalLines(summary, null)).toContainEqual(['mean absolute error', '43.2 in the units of the target column']);
+  expect(printedLines(summary)).toContainEqual(['mean absolute error', '43.2 in the units of the target column']);
 });
 
 test('the final lines start with the score, the time, the bytes and the output files', async () => {
@@ -330,14 +335,23 @@ test('the final lines start with the score, the time, the bytes and the output f
     file: `/elsewhere/${index}.mur`,
     replicaBytes: 2000,
   }));
-  const lines = finalLines({ ...summary, peers }, null, { modelFolder: 'models', reportFile: 'report.html' });
-  const labels = lines.slice(0, 6).map(([label]) => label);
-  expect(labels).toEqual(['final accuracy', 'time to target', 'bytes sent', 'backend', 'model', 'report']);
+  const lines = printedLines({ ...summary, peers }, { modelFolder: 'models' });
+  const labels = lines.slice(0, 8).map(([label]) => label);
+  expect(labels).toEqual([
+    'final accuracy',
+    'time to target',
+    'training time',
+    'startup',
+    'bytes sent',
+    'backend',
+    'model',
+    'report',
+  ]);
   // Peer 0 left early, so the model of a peer that finished is shown.
   expect(lines).toContainEqual(['model', `${join('models', '1.mur')} (2 kB)`]);
-  expect(finalLines({ ...summary, peers }, null)).toContainEqual(['model', '/elsewhere/1.mur (2 kB)']);
+  expect(printedLines({ ...summary, peers })).toContainEqual(['model', '/elsewhere/1.mur (2 kB)']);
   const unsaved = peers.map((peer) => ({ ...peer, file: null }));
-  expect(Object.fromEntries(finalLines({ ...summary, peers: unsaved }, null))).not.toHaveProperty('model');
+  expect(Object.fromEntries(printedLines({ ...summary, peers: unsaved }))).not.toHaveProperty('model');
 });
 
 test('a simulated peer that stops because it diverged is lost', async () => {
@@ -345,5 +359,5 @@ test('a simulated peer that stops because it diverged is lost', async () => {
   metrics.peers[1]!.report = null;
   metrics.peers[1]!.exit = null;
   metrics.add(1, { type: 'warning', atMs: startedAtMs, peer: 'peer-1', code: 'TRAINING_DIVERGED', message: 'stopped' });
-  expect(summarize(manifest, metrics, startedAtMs, 'simulated').peers[1]!.ending).toBe('lost');
+  expect(summarize(manifest, metrics).peers[1]!.ending).toBe('lost');
 });

@@ -24,7 +24,7 @@ test('the result has the keys that programs read, and counts misses', () => {
         runs: 5,
         missed: 1,
         trainingSeconds: { mean: 12, ...interval },
-        timeToTargetSeconds: { mean: 12.5, ...interval },
+        timeToTargetSeconds: { mean: 12, ...interval },
         loadingSeconds: { mean: 0.5 },
         bytesToTarget: { mean: 12_000 },
         samplesToTarget: { mean: 12 },
