@@ -28,6 +28,8 @@ export interface StartupHooks {
   readonly onReady?: () => void;
   /** Called after the wait for the other peers, and before catching up with them. */
   readonly onMet?: () => Promise<void>;
+  /** Called last. It may raise the peer's sample count, which the `started` event reports. */
+  readonly onTraining?: () => Promise<void>;
 }
 
 export interface StartupInit extends StartupHooks {
@@ -92,10 +94,11 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   if (!isCaughtUp) {
     reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
   }
+  node.enter('training');
+  if (init.onTraining !== undefined) await init.onTraining();
   const { swarm } = node.metrics;
   const counters = { samples: swarm.own, swarmSamples: swarm.samples(), bytesSent: network.traffic().bytesSent };
   reporter.emit({ type: 'started', members: members.contributing(), ...counters });
-  node.enter('training');
 }
 
 async function startReplica(

@@ -19,6 +19,8 @@ interface Span {
 
 interface Process {
   span: Span | null;
+  /** The samples or steps of its checkpoint. */
+  restored: number;
   isContinued: boolean;
   isTraining: boolean;
 }
@@ -32,11 +34,16 @@ export class TrainingClock {
 
   add(index: number, event: PeerEvent): void {
     if (event.type === 'listening' || !this.#processes.has(index))
-      this.#processes.set(index, { span: null, isContinued: false, isTraining: false });
+      this.#processes.set(index, { span: null, restored: 0, isContinued: false, isTraining: false });
     const process = this.#processes.get(index)!;
-    if (event.type === 'listening' && event.run?.resumedAt) process.isContinued = true;
-    if (event.type === 'restored' && event.samples > 0) process.isContinued = true;
-    if (event.type === 'started') this.#begin(process, event.atMs, event.swarmSamples ?? null);
+    if (event.type === 'listening') process.restored = event.run?.resumedAt ?? 0;
+    if (event.type === 'restored') process.restored = event.samples;
+    process.isContinued ||= process.restored > 0;
+    if (event.type === 'started') {
+      // A loop that joins late skips to the step of the others, and the swarm's count includes the skipped steps.
+      const skipped = Math.max(0, (event.samples ?? 0) - process.restored);
+      this.#begin(process, event.atMs, event.swarmSamples === undefined ? null : event.swarmSamples - skipped);
+    }
     if (event.type === 'progress' && process.span === null) {
       process.isContinued ||= event.progress.samples > 0;
       this.#begin(process, event.atMs, null);
@@ -90,7 +97,12 @@ export class TrainingClock {
     const ms = 1000 * (this.seconds ?? 0);
     const samples = spans.reduce((sum, span) => sum + span.toSamples - (span.fromSamples ?? 0), 0);
     const tolerated = (samples / ms) * (UNLOGGED.ms + UNLOGGED.share * ms);
-    return spans.some(({ fromSamples }, k) => (fromSamples ?? 0) - (spans[k - 1]?.toSamples ?? 0) > tolerated);
+    let logged = 0;
+    for (const { fromSamples, toSamples } of spans) {
+      if ((fromSamples ?? 0) - logged > tolerated) return true;
+      logged = Math.max(logged, toSamples);
+    }
+    return false;
   }
 
   #begin(process: Process, atMs: number, fromSamples: number | null): void {

@@ -30,6 +30,8 @@ test('a peer serves every metric that the dashboard shows', async () => {
   const told = peer.events().flatMap((event) => (event.type === 'progress' ? event.progress.samples : []));
   expect(told).toContain(Number(samples));
   const shown = new Set(deployed('grafana-dashboard.json').match(/(murmuration|process)_\w+/g));
+  // Only a script logs values. See own-loop-sinks.test.ts.
+  expect(shown.delete('murmuration_logged')).toBe(true);
   expect([...shown].filter((name) => !text.includes(`\n# TYPE ${name} `))).toEqual([]);
 });
 

@@ -1,9 +1,11 @@
 /** @module-tag slow */
+
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
 import { START_MS } from '../../scenarios/simulation.ts';
+import { formatSeconds } from '../../src/support/format.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
@@ -86,6 +88,19 @@ test('a simulated run writes identical files for the same seed, and different on
   }
   const other = await run('troubled.mjs', 'other', '--seed', '2', '--set', 'control=null');
   for (const file of ['summary.json', 'events.jsonl', replicas[0]!]) expect(other.files[file]).not.toBe(files[file]);
+});
+
+test('a simulated run has one time to target: in its summary, in its JSON and in a report from its logs', async () => {
+  await workplace.write('troubled.mjs', troubled);
+  const { summary, text } = await run('troubled.mjs', 'timed');
+  const files = ['events.jsonl', 'manifest.json'].map((name) => workplace.write(name, text(name)));
+  const [events, manifest] = await Promise.all(files);
+  const reported = await workplace.run('report', events!, '--run', manifest!, '--json', '--out', 'again');
+  const { timeToTargetSeconds, samplesToTarget, bytes } = summary;
+  const cost = { timeToTargetSeconds, samplesToTarget, bytes: { sentToTarget: bytes.sentToTarget } };
+  expect(JSON.parse(reported.stdout)).toMatchObject(cost);
+  expect(JSON.parse(text('summary.json'))).toMatchObject(cost);
+  expect(text('report.html')).toContain(`${formatSeconds(timeToTargetSeconds!)} of virtual time`);
 });
 
 test('a measured step time is recorded, and reproduces the run when set explicitly', async () => {

@@ -39,3 +39,13 @@ test('murmur report summarizes the logs of peers that were started by hand', asy
   ]);
   expect(await readFile(workplace.path(`runs/${folder}/report.html`), 'utf8')).toContain('reached its target');
 });
+
+test('without further flags, a peer keeps its model and its events, and prints its time to target', async () => {
+  await workplace.run('plan', 'small.mjs', '--peers', '1', '--out', 'alone.json');
+  const { status, stdout } = await workplace.run('peer', '--run', 'alone.json', '--listen', '127.0.0.1:0');
+  expect(status).toBe(0);
+  const printed = (label: string) => new RegExp(`^${label} {2,}(.+)$`, 'm').exec(stdout)![1]!;
+  expect((await workplace.run('inspect', printed('model'))).status).toBe(0);
+  const reported = await workplace.run('report', printed('events'), '--run', 'alone.json', '--out', 'alone');
+  expect(reported.stdout).toMatch(new RegExp(`^time to target +${printed('time to target')}$`, 'm'));
+});

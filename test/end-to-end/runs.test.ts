@@ -25,6 +25,7 @@ const summaryKeys = [
     'fingerprintsEqual',
   ],
   ...['vectorsEqual', 'appliedShareWhileRunning', 'relayedShare', 'peers', 'warnings', 'warningMessages'],
+  ...['trainingSeconds', 'trainingSamples', 'startupSeconds', 'pausesSeconds', 'lacksEarlierLogs', 'missingLogs'],
 ];
 const peerKeys = [
   'complete',

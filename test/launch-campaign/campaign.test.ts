@@ -11,16 +11,17 @@ const workplace = new Workplace();
 
 /** Returns the command of a build in which one function returns a constant. */
 function plant(name: string, result: string): string {
-  const chunks = workplace.path('dist/shared');
-  cpSync(join(CHECKOUT, 'dist'), workplace.path('dist'), {
+  const chunks = workplace.path(`${name}/dist/shared`);
+  cpSync(join(CHECKOUT, 'dist'), workplace.path(`${name}/dist`), {
     recursive: true,
     filter: (path) => !path.endsWith('.d.ts'),
   });
-  for (const name of ['package.json', 'node_modules']) symlinkSync(join(CHECKOUT, name), workplace.path(name));
+  for (const file of ['package.json', 'node_modules'])
+    symlinkSync(join(CHECKOUT, file), workplace.path(`${name}/${file}`));
   const head = new RegExp(`function ${name}\\([^)]*\\)\\s*{`);
   const chunk = readdirSync(chunks).find((file) => head.test(readFileSync(join(chunks, file), 'utf8')))!;
   writeFileSync(join(chunks, chunk), readFileSync(join(chunks, chunk), 'utf8').replace(head, `$&return ${result};`));
-  return workplace.path('dist/bin/murmur.js');
+  return workplace.path(`${name}/dist/bin/murmur.js`);
 }
 
 test('200 seeds draw every fault before every command', () => {
@@ -45,5 +46,16 @@ describeOnHosts("the launcher's campaign", () => {
     // It then knows only the files that the agent has listed, which are those in the working copy.
     const { violations } = await runFaultyLaunch(drawn, plant('resultsAmong', '[]'));
     expect(violations).toContainEqual(expect.stringMatching(/^saved file lost: \.\.\/above/));
+  });
+
+  test.concurrent('finds a launcher that forgets the launches before a resume', async ({ expect }) => {
+    const drawn = {
+      workload: 'script',
+      detaches: false,
+      faults: [{ kind: 'launcher interrupted', moment: 'training', delayMs: 1000, hosts: [], durationMs: 0 }],
+      commands: ['stop', 'resume'],
+    } as const;
+    const { violations } = await runFaultyLaunch(drawn, plant('inheritEvents', 'undefined'));
+    expect(violations).toContainEqual(expect.stringMatching(/^false figure/));
   });
 });

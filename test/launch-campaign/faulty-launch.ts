@@ -6,7 +6,8 @@ import { builtModule } from '../end-to-end/built-murmur.ts';
 import { Checkers } from './checkers.ts';
 import { type DrawnLaunch, type Fault, HOSTS, type HostName } from './draw-launch.ts';
 import { injectFault } from './faults.ts';
-import { Lab } from './lab.ts';
+import { Lab, textOf } from './lab.ts';
+import { falseFigures } from './tally.ts';
 import { writeWorkload } from './workloads.ts';
 
 /** A restarted peer looks for the others for 128 s, and one that finishes waits for a lost one. */
@@ -15,6 +16,8 @@ const POLL_MS = 200;
 
 export interface LaunchOutcome {
   readonly violations: readonly string[];
+  /** Whether the run reached its end, so that its time, samples and bytes were checked. */
+  readonly hasFigures: boolean;
   /** The faults and the output of each command. */
   readonly trace: readonly string[];
 }
@@ -50,6 +53,7 @@ class FaultyLaunch {
   readonly #recoveries: Promise<void>[] = [];
   /** A host has one fault at a time, but for a signal. */
   readonly #busyUntil = new Map<HostName, Promise<void>>();
+  #hasFigures = false;
 
   constructor(lab: Lab, drawn: DrawnLaunch, murmur: string) {
     this.#lab = lab;
@@ -58,7 +62,8 @@ class FaultyLaunch {
     this.#checkers = new Checkers(lab, drawn.workload);
     const project = lab.path('project');
     mkdirSync(project);
-    const places = { project, enough: lab.path('enough'), ledger: lab.path('ledger'), murmur: builtModule };
+    const files = { enough: lab.path('enough'), ledger: lab.path('ledger'), tally: lab.path('tally') };
+    const places = { project, ...files, murmur: builtModule };
     const connection = ['--hosts', lab.path('hosts'), '--ssh', `sh ${lab.path('connect')}`, '--timeout=15'];
     this.#launchArguments = [...connection, ...writeWorkload(drawn.workload, places)];
   }
@@ -81,7 +86,7 @@ class FaultyLaunch {
     } finally {
       clearInterval(observer);
     }
-    return { violations: [...new Set(checkers.violations)], trace: this.#trace };
+    return { violations: [...new Set(checkers.violations)], hasFigures: this.#hasFigures, trace: this.#trace };
   }
 
   async #inject(fault: Fault, launcher: Command): Promise<void> {
@@ -125,10 +130,17 @@ class FaultyLaunch {
       ended = await this.#start('launch', '--resume', this.#latestRun()!, ...this.#launchArguments).ended;
     if (ended.status !== 0 && checkers.hasCheckpoints) checkers.violations.push('the run cannot be finished');
     const run = this.#latestRun();
+    if (ended.status === 0) this.#checkFigures(run!);
     if (run !== undefined && (await this.#start('stop', run).ended).status !== 0)
       checkers.violations.push('stop fails');
     checkers.checkStopped(HOSTS);
     await checkers.checkIdle();
+  }
+
+  #checkFigures(run: string): void {
+    this.#hasFigures = true;
+    const summary = JSON.parse(textOf(this.#lab.path(`project/${run}/summary.json`)));
+    this.#checkers.violations.push(...falseFigures(summary, textOf(this.#lab.path('tally')), this.#drawn));
   }
 
   async #checkStatus(mayRestart: boolean): Promise<void> {

@@ -13,6 +13,7 @@ const { first, seeds, jobs, trace } = program
 
 const waiting = Array.from({ length: seeds }, (_, index) => first + index);
 let failed = 0;
+let completed = 0;
 
 async function work(): Promise<void> {
   for (let seed = waiting.shift(); seed !== undefined; seed = waiting.shift()) {
@@ -24,9 +25,12 @@ async function work(): Promise<void> {
     const verdict = hasFailed ? `FAILED: ${outcome.violations.join('; ')}` : 'passed';
     console.log(`seed ${seed} (${Math.round((performance.now() - startMs) / 1000)} s) ${verdict}`);
     if (hasFailed) failed++;
+    if (outcome.hasFigures) completed++;
   }
 }
 
 await Promise.all(Array.from({ length: jobs }, work));
-console.log(`${seeds - failed} passed, ${failed} failed`);
+console.log(
+  `${seeds - failed} passed, ${failed} failed; ${completed} runs reached their end and had their figures checked`,
+);
 process.exitCode = failed === 0 ? 0 : 1;

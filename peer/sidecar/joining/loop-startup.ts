@@ -42,6 +42,20 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
   let isLate = false;
   let sourceShard: number | null = null;
   let isRestoring = false;
+  let ownStep = 0;
+  const setFirstStep = async () => {
+    // Updates that have arrived may not have been applied yet.
+    await engine.rounds.absorb();
+    ownStep = metrics.swarm.own;
+    if (status.schedule !== null) {
+      status.schedule.agree(!isLate && !isRestoring && !status.hasMetResumingPeer);
+      status.advance(0);
+    } else if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
+      // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
+      const others = members.live().length > 0 || isRestoring ? members.live() : [...members.all()];
+      metrics.swarm.recordOwn(Math.max(0, ...others.map(({ samples }) => samples)));
+    }
+  };
   await engine.join(
     {
       onLoaded: (hasCheckpoint) => {
@@ -59,21 +73,11 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
         isLate ||= status.hasMetRunningPeer;
         if (isLate) node.exchange.catchUp.onJoinedLate();
       },
+      onTraining: setFirstStep,
     },
     init.signal,
     { run: init.run },
   );
-  // Updates that have arrived may not have been applied yet.
-  await engine.rounds.absorb();
-  const ownStep = metrics.swarm.own;
-  if (status.schedule !== null) {
-    status.schedule.agree(!isLate && !isRestoring && !status.hasMetResumingPeer);
-    status.advance(0);
-  } else if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
-    // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
-    const others = members.live().length > 0 || isRestoring ? members.live() : [...members.all()];
-    metrics.swarm.recordOwn(Math.max(0, ...others.map(({ samples }) => samples)));
-  }
   const source = sourceOf(components, { isLate, isRestoring, sourceShard, ownStep });
   warnOfReplacedWeights(components, init, source);
   return source;

@@ -16,7 +16,7 @@ export function costToReach(
   { atMs, swarmSamples, swarmBytesSent }: Milestone,
 ): Cost {
   const hasAllLogs = missingLogs === 0 && !clock.lacksLogs;
-  // The swarm's own count omits the samples that a restarted peer has repeated, although their time counts.
+  // The swarm's own count omits the samples that a restarted peer has repeated, and includes those that it has skipped.
   const hasRestarts = hasAllLogs && peers.some(({ starts }) => starts > 1);
   return {
     seconds: clock.lacksLogs || clock.fromMs === null ? null : clock.secondsAt(atMs),
