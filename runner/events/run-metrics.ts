@@ -306,11 +306,11 @@ export class RunMetrics implements EventSink {
     this.#settleConvergence();
   }
 
-  /** Finds when a majority of the peers, excluding lost ones, reached the target. Events may arrive in any order. */
+  /** Finds when a majority of the peers, excluding those that were lost or have left, reached the target. Events may arrive in any order. */
   #settleConvergence(): void {
-    const present = this.peers.filter(
-      ({ name, exit, report }) => (exit === null || report !== null) && (name !== null || !this.#hasAllEvents),
-    );
+    const present = this.peers
+      .filter(({ name, exit, report }) => (exit === null || report !== null) && (name !== null || !this.#hasAllEvents))
+      .filter(({ outlived, converged }) => !outlived || converged !== null);
     const reached = present.flatMap(({ converged }) => converged ?? []).sort((one, other) => one.atMs - other.atMs);
     this.converged = reached[Math.floor(present.length / 2)] ?? null;
   }

@@ -30,7 +30,10 @@ export class TrainingClock {
   readonly #spans: Span[] = [];
   /** The latest process of each peer. */
   readonly #processes = new Map<number, Process>();
+  readonly #trained = new Set<number>();
   #merged: Span[] | null = null;
+  /** Whether the log of some peer begins with a resumed process. */
+  hasPartialLog = false;
 
   add(index: number, event: PeerEvent): void {
     if (event.type === 'listening' || !this.#processes.has(index))
@@ -52,6 +55,8 @@ export class TrainingClock {
     if (event.type === 'warning' && event.code === 'TARGET_LOST') process.isTraining = true;
     const { span } = process;
     if (span === null) return;
+    this.hasPartialLog ||= span.isContinued && !this.#trained.has(index);
+    this.#trained.add(index);
     const counts = event.type === 'progress' ? event.progress : 'swarmSamples' in event ? event : null;
     span.toSamples = Math.max(span.toSamples, counts?.swarmSamples ?? 0);
     if (process.isTraining) span.toMs = Math.max(span.toMs, event.atMs);
@@ -88,6 +93,10 @@ export class TrainingClock {
   get pauses(): number[] {
     const spans = this.#union;
     return spans.slice(1).map(({ fromMs }, before) => (fromMs - spans[before]!.toMs) / 1000);
+  }
+
+  hasPausedBefore(atMs: number): boolean {
+    return (this.#union[1]?.fromMs ?? Number.POSITIVE_INFINITY) <= atMs;
   }
 
   /** Whether the swarm has also trained before the logs begin, or in one of their pauses. */

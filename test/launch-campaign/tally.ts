@@ -54,7 +54,8 @@ export function falseFigures(summary: RunSummary, tally: string, { workload, fau
   const jitter = (processes.length * JITTER_MS) / 1000;
   return [
     ...outside('seconds', summary.timeToTargetSeconds, least.seconds - jitter, most.seconds + jitter),
-    ...outside('samples', summary.samplesToTarget, least.samples, most.samples),
+    // A script may be stopped after a step and before it has noted that step.
+    ...outside('samples', summary.samplesToTarget, least.samples, most.samples + processes.length - endsMs.length),
     ...outside('bytes', summary.bytes.sentToTarget, leastBytes, most.bytes + processes.length * JITTER_BYTES),
   ];
 }

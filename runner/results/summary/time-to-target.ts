@@ -15,11 +15,13 @@ export function costToReach(
   { clock, peers, missingLogs }: RunMetrics,
   { atMs, swarmSamples, swarmBytesSent }: Milestone,
 ): Cost {
-  const hasAllLogs = missingLogs === 0 && !clock.lacksLogs;
+  const hasAllLogs = missingLogs === 0 && !clock.lacksLogs && !clock.hasPartialLog;
+  // The peers without a log may have trained during a pause of the others.
+  const hasTime = clock.fromMs !== null && !clock.lacksLogs && !(missingLogs > 0 && clock.hasPausedBefore(atMs));
   // The swarm's own count omits the samples that a restarted peer has repeated, and includes those that it has skipped.
   const hasRestarts = hasAllLogs && peers.some(({ starts }) => starts > 1);
   return {
-    seconds: clock.lacksLogs || clock.fromMs === null ? null : clock.secondsAt(atMs),
+    seconds: hasTime ? clock.secondsAt(atMs) : null,
     samples: hasRestarts ? Math.round(peers.reduce((sum, { trained }) => sum + trained.at(atMs), 0)) : swarmSamples,
     bytes: hasAllLogs ? swarmBytesSent : null,
   };

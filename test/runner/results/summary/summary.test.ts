@@ -109,6 +109,14 @@ describe('the summary', () => {
     expect(summary()).toMatchObject({ timeToTargetSeconds: 11.5, samplesToTarget: 520, bytes: { sentToTarget: 330 } });
   });
 
+  test('does not wait for the votes of peers that have left', async () => {
+    const { start, print, summary } = await swarm();
+    start();
+    for (const member of ['b', 'c']) print(0, 55_000, { type: 'member', member, state: 'left' });
+    print(0, 60_000, { type: 'converged', swarmSamples: 500, bytesSent: 100 });
+    expect(summary()).toMatchObject({ converged: true, timeToTargetSeconds: 10 });
+  });
+
   test('uses the latest byte count of a peer that never reached the target', async () => {
     const { start, print, summary } = await swarm();
     start();

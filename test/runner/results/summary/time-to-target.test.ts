@@ -65,10 +65,12 @@ describe.each<[string, Workload]>([
   ['the trainer', trainerWorkload(manifest)],
   ['a script', scriptWorkload(parseLoggedTarget(`step>=${TARGET_STEP}`))],
 ])('the time to target of %s', (name, workload) => {
-  async function report(launches: readonly Launch[], shards = SHARDS) {
+  async function report(launches: readonly Launch[], shards = SHARDS, lacking?: number) {
     const files = shards.map((shard) => join(folder, `${name}-${shard}.jsonl`));
     for (const [k, shard] of shards.entries()) {
-      const events = launches.flatMap((launch) => eventsOf(shard, launch, name === 'a script'));
+      const events = launches
+        .slice(shard === lacking ? 1 : 0)
+        .flatMap((launch) => eventsOf(shard, launch, name === 'a script'));
       await writeFile(files[k]!, events.map((event) => `${JSON.stringify(event)}\n`).join(''));
     }
     const { metrics, events } = await readRun(workload, files);
@@ -117,6 +119,15 @@ describe.each<[string, Workload]>([
     expect(summary).toMatchObject({ converged: true, timeToTargetSeconds: null, bytes: { sentToTarget: null } });
     expect(lines['time to target']).toMatch(/^unknown, but .* was reached$/);
     expect(lines['resumed']).toBe('from earlier training whose logs are missing');
+  });
+
+  test("is known if one peer's log lacks a launch, but the swarm's bytes are not", async () => {
+    const { summary } = await report([first, second], SHARDS, 1);
+    expect(summary).toMatchObject({ ...cost, bytes: { sentToTarget: null } });
+  });
+
+  test('is unknown from the log of one peer that has paused', async () => {
+    expect((await report([first, second], [0])).summary).toMatchObject({ converged: true, timeToTargetSeconds: null });
   });
 
   test("is known from one peer's log, but the swarm's bytes are not", async () => {
