@@ -38,7 +38,11 @@ export function takesPeerFlags(command: Command): Command {
         'if omitted, the launcher determines --listen, --join and --shard, or any free port is used',
       collectAddresses('--listen'),
     )
-    .option('--port <n>', `first port on each host if --listen is omitted (default: ${FIRST_PORT})`, parsePort)
+    .option(
+      '--port <n>',
+      `first port on each host if --listen is omitted (default: the job's own ports, or else ${FIRST_PORT})`,
+      parsePort,
+    )
     .option(
       '--announce <host:port>',
       'address that other peers should dial, if it differs from --listen (repeatable)',
@@ -110,7 +114,11 @@ export async function runPeerProcess(
 
 async function train(peers: PreparedPeers, flags: PeerFlags, signal: AbortSignal): Promise<number> {
   const { manifest } = peers;
-  const { models, events } = await peerFiles(manifest, { ...flags, models: settingsOf(flags).models });
+  const { models, events } = await peerFiles(manifest, {
+    ...flags,
+    state: peers.state,
+    models: settingsOf(flags).models,
+  });
   const sinks = await peerSinks(manifest, flags, events);
   const components = { emit: (event: PeerEvent) => sinks.event(event), signal, progress: process.stderr };
   const { converged, reports } = await peers.run(components, models).finally(() => sinks.end());

@@ -5,6 +5,13 @@
 #   kubectl apply -f kubernetes.yaml
 # Build the image from deploy/Containerfile, and replace `image: murmuration` with its name in your registry.
 #
+# If the run has initial weights or its own data, the pods wait until you have put those on their volume:
+#   kubectl rollout status deploy/murmuration-results
+#   tar c start.mur data | kubectl exec -i deploy/murmuration-results -- \
+#     sh -c 'mkdir -p /results/input && cd /results/input && tar x && touch ready'
+# Send the file of initial weights that `plan` has named, and set DATA below to the data's path in that archive. A
+# `data.testPath` must be planned as /results/input/NAME. Built-in data sets are downloaded by each pod.
+#
 # Models and event logs are kept on a persistent volume. To fetch them at any time and build a report:
 #   mkdir results
 #   kubectl exec deploy/murmuration-results -- tar c -C /results . | tar x -C results
@@ -71,8 +78,21 @@ spec:
             - -c
             - |
               cd /results
+              manifest=/run/murmuration/manifest.json
+              # A pod that returns after the end of the run would find no peer.
+              hasEnded() { cmp -s $manifest ended; }
+              hasEnded && exit 0
+              # This shell is PID 1, which ignores SIGTERM unless it has a handler.
+              trap 'exit 143' TERM
+              if [ -n "${DATA:-}" ] || grep -q '"start": *{' $manifest; then
+                [ -e input/ready ] || echo "waiting for the initial weights and the data in /results/input" >&2
+                until [ -e input/ready ]; do sleep 1; done
+              fi
+              # A manifest names its initial weights relative to its own folder.
+              mkdir -p input && cat $manifest > "input/manifest-$JOB_COMPLETION_INDEX.json" || exit
               # There are two join addresses, because one may be down or may be this pod itself.
-              murmur peer --json --run /run/murmuration/manifest.json --listen /ip4/0.0.0.0/tcp/4001 \
+              murmur peer --json --run "input/manifest-$JOB_COMPLETION_INDEX.json" ${DATA:+--data "input/$DATA"} \
+                --listen /ip4/0.0.0.0/tcp/4001 \
                 --join /dns4/murmuration-0.murmuration/tcp/4001 --join /dns4/murmuration-1.murmuration/tcp/4001 \
                 --shard "$JOB_COMPLETION_INDEX" --state "state-$JOB_COMPLETION_INDEX" --models . \
                 >> "$JOB_COMPLETION_INDEX.jsonl" &
@@ -81,8 +101,18 @@ spec:
               wait $!
               status=$?
               # Without a signal, exit code 3 means that the run reached a limit, which counts as success.
-              [ $status = 3 ] || exit $status
+              case $status in
+                0 | 3) cat $manifest > ended ;;
+                *) hasEnded || exit $status ;;
+              esac
+          resources:
+            # Raise these for a larger model. A peer refuses to start if its model does not fit.
+            requests: { cpu: "2", memory: 4Gi }
+            # For a GPU, use the CUDA image, and add `nvidia.com/gpu: 1` to the limits.
+            limits: { memory: 4Gi }
           env:
+            - name: DATA
+              value: ""
             - name: MURMUR_KEY
               valueFrom:
                 secretKeyRef: { name: murmuration, key: swarm.key }

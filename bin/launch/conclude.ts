@@ -43,7 +43,7 @@ async function printOutcome(run: LaunchedRun, collected: Collected, json: boolea
     return printError(await failureOf(run, collected));
   }
   const status = await printResults(run, json, isRunning);
-  for (const line of run.setbacks) printNotice(line);
+  for (const line of run.warnings) printNotice(line);
   if (isRunning) {
     printNotice('the run is still going on, so these results are preliminary');
     return exitStatus.reached;

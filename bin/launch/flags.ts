@@ -69,7 +69,10 @@ export function takesHosts(command: Command): Command {
     )
     .option('--port <n>', `first port on each host (default: the first free one from ${FIRST_PORT})`, parsePort)
     .option('--detach', "return once training has begun, and print the run's folder")
-    .option('--resume <run>', 'continue from the checkpoints that this earlier launch has left on the hosts')
+    .option(
+      '--resume <run>',
+      'continue this earlier launch from its checkpoints, also on other hosts; while it runs, replace its lost hosts',
+    )
     .option(
       '--copy',
       `run in a copy of this folder, without what .gitignore lists (at most ${formatBytes(MAX_COPY_BYTES)})`,

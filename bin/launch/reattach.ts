@@ -76,7 +76,7 @@ export const statusCommand = launchedCommand(
     const abandoned = hasEnded ? unfetched.filter(({ ended }) => ended === null) : [];
     const notices = [
       ...new Set([...run.failures.map(({ message }) => message), ...recordedFailures(run)]),
-      ...run.setbacks,
+      ...run.warnings,
       ...run.hosts.filter(({ isDiskFull }) => isDiskFull).map(describeFullDisk),
       ...lost.map(describeLost),
       ...abandoned.map(({ name }) => `${name} may still hold the key; murmur stop ${quote(run.folder)} removes it`),

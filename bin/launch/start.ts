@@ -4,6 +4,7 @@ import { launchedScript } from '../../runner/script/launched-script.ts';
 import { REMIND_AFTER_MS } from '../../runner/script/script-run.ts';
 import { given } from '../../runner/script/simulation/simulation-options.ts';
 import { packArchive } from '../../runner/ssh/agent/archive.ts';
+import { readLaunchRecord } from '../../runner/ssh/launch-record.ts';
 import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import { Launcher, type LaunchInit } from '../../runner/ssh/launcher.ts';
@@ -40,7 +41,9 @@ export const launchScriptCommand = takesHosts(
 export async function launchScript(definition: ScriptScenarioDefinition, flags: HostFlags): Promise<number> {
   const { target, workdir } = flags;
   refuseLineBreaks({ '--workdir': workdir });
-  const cluster = await readHostFlags(flags, flags.peers ?? definition.peers);
+  const earlier = flags.resume === undefined ? undefined : await readLaunchRecord(flags.resume);
+  const earlierPeers = earlier?.hosts.flatMap(({ shards }) => shards).length;
+  const cluster = await readHostFlags(flags, flags.peers ?? definition.peers ?? earlierPeers);
   const scenario = resolveScriptScenario({ ...definition, ...given({ target }), peers: cluster.hosts.length });
   return launch(launchedScript(scenario, workdir ?? null), { ...cluster, copied: copiedFiles(flags) }, flags);
 }
@@ -73,10 +76,14 @@ export async function launch(
   });
   const { signal, release } = stopOnSignals({ outlivesTerminal: true });
   try {
-    run = await launcher.prepare();
+    if (resumed !== null) resumed.notify = printNotice;
+    const goesOn = resumed !== null && (await launcher.replaceLostHosts(resumed));
+    run = goesOn ? resumed : await launcher.prepare();
     const folder = quote(run.folder);
-    if (run.failures.length === 0) printNotice(`launching ${folder}; it outlives this terminal, and Ctrl-C stops it`);
-    if (!(await showing(run, json, (shown) => startAndFollow(launcher, shown, flags.detach ?? false, signal))))
+    if (run.failures.length === 0)
+      printNotice(`${goesOn ? 'following' : 'launching'} ${folder}; it outlives this terminal, and Ctrl-C stops it`);
+    const options = { starts: !goesOn, detaches: flags.detach ?? false };
+    if (!(await showing(run, json, (shown) => startAndFollow(launcher, shown, options, signal))))
       return (await concludeLaunch(run, json)).status;
     printNotice(`training has begun; follow it with murmur attach ${folder}, or use status, stop or fetch`);
     process.stdout.write(`${json ? JSON.stringify({ folder: run.folder }) : run.folder}\n`);
@@ -90,7 +97,7 @@ export async function launch(
 async function startAndFollow(
   launcher: Launcher,
   run: LaunchedRun,
-  detaches: boolean,
+  { starts, detaches }: { readonly starts: boolean; readonly detaches: boolean },
   interrupt: AbortSignal,
 ): Promise<boolean> {
   const stop = () => {
@@ -102,7 +109,7 @@ async function startAndFollow(
   const { peers } = run.metrics;
   const { startHint } = run.workload.launch;
   const reminder = setTimeout(() => {
-    const slow = peers.filter(({ starts }) => starts === 0).length;
+    const slow = peers.filter((peer) => peer.starts === 0).length;
     if (slow > 0)
       run.notify(
         `still waiting for ${formatQuantity(slow, 'peer')} to start${startHint === null ? '' : `; ${startHint}`}`,
@@ -114,7 +121,10 @@ async function startAndFollow(
     run.hasTrained &&
     peers.every(({ trainingFromMs, exit }) => trainingFromMs !== null || exit !== null);
   if (detaches) void waitUntil(hasBegun, run.changes, detach.signal).then(() => detach.abort());
-  await Promise.all([launcher.start(run), run.follow(detach.signal, (host) => launcher.reinstall(run, host))]);
+  await Promise.all([
+    starts && launcher.start(run),
+    run.follow(detach.signal, (host) => launcher.reinstall(run, host)),
+  ]);
   clearTimeout(reminder);
   interrupt.removeEventListener('abort', stop);
   return detach.signal.aborted;

@@ -1,4 +1,4 @@
-import { link, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { link, mkdir, open, readdir, readFile, rename, rm, utimes, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -14,6 +14,9 @@ const KEY_MODE = 0o600;
 /** On Linux, this file holds an ID that changes with every boot. */
 const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id';
 const LOCK_POLL_MS = 100;
+/** The holder of a lock touches it at this interval. One on another host counts as dead after it has missed ten. */
+const HEARTBEAT_MS = 1_000;
+const SILENCE_MS = 10 * HEARTBEAT_MS;
 
 /**
  * The `--state` folder, which holds a peer's identity key and latest checkpoint across restarts. A lock file restricts
@@ -22,12 +25,16 @@ const LOCK_POLL_MS = 100;
 export class StateFolder {
   readonly #disk: Disk;
   readonly #folder: string;
+  readonly #heartbeat: NodeJS.Timeout;
   readonly checkpoints: CheckpointStore;
 
   private constructor(disk: Disk, folder: string) {
     this.#disk = disk;
     this.#folder = folder;
     this.checkpoints = checkpointFile(disk, folder);
+    // The next checkpoint reports a folder that cannot be written.
+    const touch = () => utimes(lockIn(folder), new Date(), new Date()).catch(() => {});
+    this.#heartbeat = setInterval(touch, HEARTBEAT_MS).unref();
   }
 
   /**
@@ -65,6 +72,7 @@ export class StateFolder {
   }
 
   async close(): Promise<void> {
+    clearInterval(this.#heartbeat);
     await rm(lockIn(this.#folder), { force: true });
   }
 }
@@ -81,7 +89,7 @@ async function lock(folder: string, waitMs: number): Promise<void> {
     // The lock was released in the meantime.
     if (content === null) continue;
     const holder = readHolder(content);
-    if (holder === null || !(await mayRun(holder, self))) await removeStale(path, content);
+    if (holder === null || !(await mayRun(holder, self, path))) await removeStale(path, content);
     else if (performance.now() < deadlineMs) await setTimeout(LOCK_POLL_MS);
     else throw inUse(path, holder);
   }
@@ -131,12 +139,11 @@ async function contentOf(path: string): Promise<string | null> {
 }
 
 /**
- * Whether the holder of a lock may still be running. A holder on another host, such as a container that shares the
- * volume, cannot be checked and is assumed to be running. Process IDs are reused after a reboot, and a restarted
+ * Whether the holder of a lock may still be running. Process IDs are reused after a reboot, and a restarted
  * container often gets the same ID as before.
  */
-async function mayRun({ pid, boot, host }: Holder, self: Holder): Promise<boolean> {
-  if (host !== self.host) return true;
+async function mayRun({ pid, boot, host }: Holder, self: Holder, path: string): Promise<boolean> {
+  if (host !== self.host) return isTouched(path);
   if (boot !== self.boot || pid === self.pid || (await isZombie(pid))) return false;
   try {
     process.kill(pid, 0);
@@ -144,6 +151,23 @@ async function mayRun({ pid, boot, host }: Holder, self: Holder): Promise<boolea
   } catch (error) {
     return codeOf(error) === 'EPERM';
   }
+}
+
+/** Whether a lock changes within `SILENCE_MS`. The hosts' clocks need not agree. */
+async function isTouched(path: string): Promise<boolean> {
+  const first = await modifiedAtMs(path);
+  for (let ms = 0; ms < SILENCE_MS; ms += LOCK_POLL_MS) {
+    await setTimeout(LOCK_POLL_MS);
+    const latest = await modifiedAtMs(path);
+    if (latest !== first) return latest !== null;
+  }
+  return false;
+}
+
+/** Opens the file, because NFS caches the result of a plain `stat` for up to a minute. */
+async function modifiedAtMs(path: string): Promise<number | null> {
+  const file = await open(path).catch(() => null);
+  return file && (await file.stat().finally(() => file.close())).mtimeMs;
 }
 
 /** Whether a process has exited without being reaped, as orphans do in a container with no init process. Linux only. */

@@ -51,6 +51,8 @@ export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'cre
   readonly identity: Identity;
   /** The addresses of peers that are already in the run. */
   readonly join: readonly string[];
+  /** See `HelloOptions`. */
+  readonly job?: string | undefined;
   readonly emit: (event: PeerEvent) => void;
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes?: number | undefined;
@@ -123,7 +125,10 @@ export class SwarmNode {
     this.conflicts = new PeerConflicts(members, reporter, { planned: config.peers, shard });
     const lacks = (origin: OriginKey, sequence: number) => this.exchange.lacks(origin, sequence);
     this.split = new SplitWatch({ network, clock, members, reporter, lacks });
-    const hello = new Hello({ network, clock }, manifestDigests(config.manifest), init.explainMismatch);
+    const hello = new Hello({ network, clock }, manifestDigests(config.manifest), {
+      explain: init.explainMismatch,
+      job: init.job,
+    });
     const connector = new Connector(
       { network, clock, members, hello },
       {

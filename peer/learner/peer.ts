@@ -19,7 +19,10 @@ import { collectVotes } from './target-vote.ts';
 import { TrainingLoop } from './training-loop.ts';
 
 export interface PeerInit
-  extends Pick<EngineInit, 'config' | 'shard' | 'identity' | 'join' | 'emit' | 'logBytes' | 'checkpointSeconds'> {
+  extends Pick<
+    EngineInit,
+    'config' | 'shard' | 'identity' | 'join' | 'job' | 'emit' | 'logBytes' | 'checkpointSeconds'
+  > {
   /** Abort this signal to stop the peer early. */
   readonly signal: AbortSignal;
 }

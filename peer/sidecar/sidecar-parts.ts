@@ -81,6 +81,8 @@ export interface SidecarInit {
   readonly shard: OwnShard;
   readonly identity: Identity;
   readonly join: readonly string[];
+  /** See `HelloOptions`. */
+  readonly job?: string | undefined;
   /** The limit on the average upload rate in bytes per second, or null for none. */
   readonly budget: number | null;
   /** The memory limit of the update log. */

@@ -5,7 +5,7 @@ import { RateLimit } from '../../src/support/rate-limit.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Network } from '../network.ts';
 import { HELLO_MAX_BYTES, HELLO_PROTOCOL, HELLO_RATE, HELLO_TIMEOUT_MS } from './constants.ts';
-import { decodeHello, differingSections, encodeHello, type Greeting, OWN_VERSION } from './messages.ts';
+import { decodeHello, differingSections, encodeHello, type Greeting, jobDigest, OWN_VERSION } from './messages.ts';
 
 export interface HelloComponents {
   readonly network: Network;
@@ -15,20 +15,28 @@ export interface HelloComponents {
 /** Returns a more specific error than MANIFEST_MISMATCH for a peer that failed the handshake, or null if there is none. */
 export type ExplainMismatch = (peer: PeerName) => Promise<MurmurError | null>;
 
+export interface HelloOptions {
+  readonly explain?: ExplainMismatch | undefined;
+  /** Identifies the cluster job that has started this peer. The peers of other jobs are rejected. */
+  readonly job?: string | undefined;
+}
+
 /** The handshake protocol: serves this peer's manifest digests, and checks those of other peers against them. */
 export class Hello {
   readonly #components: HelloComponents;
   readonly #digests: Readonly<Record<ManifestSection, string>>;
   readonly #explain: ExplainMismatch | undefined;
+  readonly #job: string | null;
 
   constructor(
     components: HelloComponents,
     digests: Readonly<Record<ManifestSection, string>>,
-    explain?: ExplainMismatch,
+    { explain, job }: HelloOptions = {},
   ) {
     this.#components = components;
     this.#digests = digests;
     this.#explain = explain;
+    this.#job = job ?? null;
   }
 
   /** Registers the protocol handler. Call it before the network starts. */
@@ -37,7 +45,7 @@ export class Hello {
     this.#components.network.handle(HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES }, async (channel) => {
       if (!requests.allows(channel.remote, this.#components.clock.nowMs())) return channel.abort();
       try {
-        await channel.send(encodeHello(this.#digests));
+        await channel.send(encodeHello(this.#digests, this.#job));
         await channel.close();
       } catch {
         // The requester has disconnected, so no response is needed.
@@ -46,9 +54,17 @@ export class Hello {
     });
   }
 
-  /** Performs the handshake with `peer`. Throws like `fetchGreeting`, and MANIFEST_MISMATCH if its manifest differs. */
+  /**
+   * Performs the handshake with `peer`. Throws like `fetchGreeting`, JOIN_FAILED if it belongs to another job, and
+   * MANIFEST_MISMATCH if its manifest differs.
+   */
   async greet(peer: PeerName): Promise<void> {
-    const sections = differingSections(await fetchGreeting(this.#components, peer), this.#digests);
+    const greeting = await fetchGreeting(this.#components, peer);
+    if (this.#job !== null && greeting.job !== null && greeting.job !== jobDigest(this.#job)) {
+      const hint = 'give each job its own --port, or omit that option';
+      throw new MurmurError({ code: 'JOIN_FAILED', address: peer, problem: 'that peer belongs to another job', hint });
+    }
+    const sections = differingSections(greeting, this.#digests);
     if (sections.length === 0) return;
     const hint = 'start all peers with the same manifest file';
     throw (await this.#explain?.(peer)) ?? new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections, hint });

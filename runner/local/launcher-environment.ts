@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 
 /** The default port of a host's first peer. Its other peers use the following ports. */
 export const FIRST_PORT = 4001;
@@ -16,7 +16,7 @@ export interface LaunchedPlace {
   readonly firstHost: string;
 }
 
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** A process's position among the peers on its own host. */
 export interface LocalPlace {
@@ -49,6 +49,11 @@ const MPICH: Launcher = {
 /** Set by torchrun, by `murmur launch`, and by hand. */
 const TORCH: Launcher = { rank: 'RANK', size: 'WORLD_SIZE', localRank: 'LOCAL_RANK', localSize: 'LOCAL_WORLD_SIZE' };
 const KUBERNETES: Launcher = { ...TORCH, rank: 'JOB_COMPLETION_INDEX' };
+
+/** Open MPI 4 and 5, older Open MPI, and Intel MPI. */
+const MPI_JOB_VARIABLES = ['PMIX_NAMESPACE', 'OMPI_MCA_ess_base_jobid', 'I_MPI_HYDRA_UUID'];
+/** Slurm numbers the batch script and the shell of `salloc` from here on. */
+const FIRST_SPECIAL_STEP = 0xff_ff_ff_f0;
 
 function numberIn(env: Environment, name: string | null): number | null {
   const text = name === null ? '' : (env[name] ?? '');
@@ -83,7 +88,7 @@ function runsInsideSlurm(launcher: Launcher, env: Environment): boolean {
   // `srun --mpi=pmi2` and wrapper scripts copy Slurm's rank, but not its local rank.
   const isCopy = env[launcher.rank] === env[SLURM.rank] && env[launcher.size] === env[SLURM.size];
   if (isCopy && env[launcher.localRank] === undefined) return false;
-  const isStep = (env['SLURM_STEP_ID'] ?? env['SLURM_STEP_NODELIST']) !== undefined;
+  const isStep = isSlurmStep(env);
   // If Slurm runs several tasks and the inner launcher reports a world size of 1, only Slurm's rank identifies the
   // task.
   if (isStep && numberIn(env, launcher.size) === 1 && numberIn(env, SLURM.size) !== 1) return false;
@@ -91,6 +96,45 @@ function runsInsideSlurm(launcher: Launcher, env: Environment): boolean {
   // A plain RANK is often left over from a batch script, so it counts only if it is known to be newer than Slurm's.
   const isBatchScript = !isStep && env[SLURM.rank] === '0';
   return env[TORCH.localRank] !== undefined && (taskVariables !== null || isBatchScript);
+}
+
+function isSlurmStep(env: Environment): boolean {
+  if (Number(env['SLURM_STEP_ID']) >= FIRST_SPECIAL_STEP) return false;
+  return (env['SLURM_STEP_ID'] ?? env['SLURM_STEP_NODELIST']) !== undefined;
+}
+
+/** Throws CONFIG_INVALID if this is the only process of a Slurm allocation for several tasks. */
+export function requireSrun(env: Environment): void {
+  const tasks = numberIn(env, SLURM.size) ?? 1;
+  const isBatchScript = innermostLauncher(env) === SLURM && env[SLURM.rank] === '0' && !isSlurmStep(env);
+  if (!isBatchScript || tasks === 1 || env['SLURM_JOB_ID'] === undefined) return;
+  const problem = `Slurm has allocated ${tasks} tasks, but only this process was started`;
+  throw configError('srun', problem, 'put srun before the command, or request one task');
+}
+
+/** Returns what all processes of this job have in common, and no other job on their hosts has. Null if that is unknown. */
+export function jobId(env: Environment): string | null {
+  const launcher = innermostLauncher(env);
+  const idOf = (...names: string[]) => (env[names[0]!] ? names.map((name) => env[name] ?? '').join('/') : null);
+  if (launcher === null || launcher === KUBERNETES) return null;
+  if (launcher === SLURM) return idOf('SLURM_JOB_ID', 'SLURM_STEP_ID');
+  if (launcher === TORCH) return idOf('MASTER_PORT', 'TORCHELASTIC_RUN_ID');
+  const own = MPI_JOB_VARIABLES.map((name) => env[name]).find(Boolean);
+  return own ?? hydraControlPort() ?? idOf('SLURM_JOB_ID');
+}
+
+/** MPICH names its job in no variable. Each of its processes descends from a proxy that has the address of mpiexec. */
+function hydraControlPort(): string | null {
+  try {
+    for (let pid = process.ppid; pid > 1; ) {
+      const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
+      if (words[0]!.endsWith('hydra_pmi_proxy')) return words[words.indexOf('--control-port') + 1]!;
+      pid = Number(/^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]);
+    }
+  } catch {
+    // Only Linux has these files.
+  }
+  return null;
 }
 
 /** The `NAME=value` pairs that Slurm started this task with, or null if they cannot be read. */

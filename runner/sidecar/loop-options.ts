@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import { type Criterion, MAX_SCORE_NAME_LENGTH } from '../../protocols/evaluation/messages.ts';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
-import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
+import { LAN, toJoinAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { type CompressionPlan, compressionOptionsSchema, planCompression } from '../../src/compression/named/plan.ts';
@@ -10,7 +10,9 @@ import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/config/swarm-c
 import { MurmurError } from '../../src/support/errors.ts';
 import { knownGreaterIsBetter } from '../../src/support/score-names.ts';
 import { type Invitation, redactInvitations } from '../keys/invitation.ts';
-import { FIRST_PORT, launchedPlace, launchedRanks } from '../local/launcher-environment.ts';
+import type { JobAddresses } from '../local/job-placement.ts';
+import { jobAddresses, stateOfRank } from '../local/job-placement.ts';
+import { FIRST_PORT, launchedRanks } from '../local/launcher-environment.ts';
 import { type Environment, expandHome, unknownVariables, variableIn } from './environment.ts';
 
 const addresses = z.array(z.string().max(256)).max(64);
@@ -45,7 +47,7 @@ export const loopOptionsSchema = z
 export type LoopOptions = z.infer<typeof loopOptionsSchema>;
 
 /** The options with their defaults. `peers` is undefined if it has to be learned from the swarm. */
-export interface ResolvedOptions extends LoopOptions {
+export interface ResolvedOptions extends LoopOptions, Pick<JobAddresses, 'job' | 'jobPorts'> {
   readonly listen: string[];
   readonly announce: string[];
   readonly join: string[];
@@ -192,8 +194,8 @@ function withLauncherDefaults(options: LoopOptions, env: Environment): LoopOptio
   return {
     ...(peers !== null && { peers }),
     shard: rank,
-    listen: [`0.0.0.0:${FIRST_PORT + localRank}`],
-    join: options.join ?? [hostAddress(launchedPlace(env).firstHost, FIRST_PORT)],
     ...options,
+    ...(options.join === undefined ? jobAddresses(env) : { listen: [`0.0.0.0:${FIRST_PORT + localRank}`] }),
+    ...(options.state && { state: stateOfRank(options.state, rank) }),
   };
 }

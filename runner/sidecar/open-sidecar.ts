@@ -22,6 +22,7 @@ import { INVITATION_VARIABLE, readInvitation } from '../keys/invitation.ts';
 import { unlessKeysDiffer } from '../keys/key-watch.ts';
 import { readRunKey } from '../keys/run-key.ts';
 import { type VisitInit, visitSwarm } from '../keys/visit-swarm.ts';
+import { claimJobPort } from '../local/job-placement.ts';
 import { ownLoopSinks } from '../results/sinks/own-loop-sinks.ts';
 import { expandHome, variableIn } from './environment.ts';
 import type { LoopLog } from './loop-log.ts';
@@ -54,7 +55,8 @@ export async function openSidecar(
   criterionOf(given);
   const invite = given.invite ?? variableIn(process.env, INVITATION_VARIABLE);
   const invitation = invite ? await readInvitation(expandHome(invite), 'invite') : null;
-  const options = resolveLoopOptions(given, process.env, inGroup, invitation);
+  const resolved = resolveLoopOptions(given, process.env, inGroup, invitation);
+  const options = { ...resolved, ...(await claimJobPort(resolved)) };
   options.state &&= options.state.replaceAll(RUN_PLACEHOLDER, String(1 + (request.finishedRuns ?? 0)));
   const sharedKey = invitation !== null && options.key === undefined ? invitation.key : await readRunKey(options.key);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
@@ -98,7 +100,16 @@ export async function openSidecar(
         pool,
         arePeersStarting,
       },
-      { ...settings, streaming, join: options.join, shard, identity, emit, isRestarted: isRestarted() },
+      {
+        ...settings,
+        streaming,
+        join: options.join,
+        job: options.job,
+        shard,
+        identity,
+        emit,
+        isRestarted: isRestarted(),
+      },
     );
     const close = async () => {
       await sidecar.stop();

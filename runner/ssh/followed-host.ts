@@ -27,7 +27,7 @@ export interface FollowedHostInit {
  * several processes may follow one run.
  */
 export class FollowedHost {
-  readonly folder: RemoteFolder;
+  folder: RemoteFolder;
   readonly shards: readonly number[];
   readonly mirror: string;
   ready: ReadyHost | null = null;
@@ -83,6 +83,15 @@ export class FollowedHost {
             'unless the host has rebooted, it ends your processes at logout: ask its administrator to set KillUserProcesses=no in logind.conf, or to add you to KillExcludeUsers',
           ];
     return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
+  }
+
+  /** Follows another host, which continues this one's journal. */
+  moveTo(folder: RemoteFolder): void {
+    this.#remote?.abandon('it was replaced');
+    this.folder = folder;
+    this.ended = this.gone = null;
+    this.restarts = 0;
+    this.isGivenUp = false;
   }
 
   /** Reads what the mirror has. */
@@ -160,6 +169,7 @@ export class FollowedHost {
     if (entry === undefined || ('shard' in entry && !this.shards.includes(entry.shard))) return;
     if (entry.type === 'ready') {
       this.ready = entry;
+      this.ended = null;
       this.agents++;
     }
     if (entry.type === 'result') this.results.add(entry.path);

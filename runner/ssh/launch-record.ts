@@ -58,6 +58,15 @@ export async function readLaunchRecord(folder: string): Promise<LaunchRecord> {
   );
 }
 
+/** Returns the hosts as the record has them now, or none if it cannot be read. */
+export function recordedHosts(folder: string): LaunchRecord['hosts'] {
+  try {
+    return recordSchema.parse(jsonIn(readFileSync(join(folder, RECORD_FILE), 'utf8'))).hosts;
+  } catch {
+    return [];
+  }
+}
+
 /** Returns the working folder if it is that of a launch, or else the latest launch in `runs`. Throws CONFIG_INVALID. */
 export function latestLaunch(): string {
   const launchedAt = (folder: string) => statsOf(join(folder, RECORD_FILE))?.mtimeMs ?? 0;

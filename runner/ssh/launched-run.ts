@@ -10,7 +10,7 @@ import type { Workload } from '../results/workload.ts';
 import type { Entry } from './agent/protocol.ts';
 import { ConnectionWatch } from './connection-watch.ts';
 import { FollowedHost } from './followed-host.ts';
-import { journalOf, type LaunchRecord, otherLauncher, readLaunchRecord } from './launch-record.ts';
+import { journalOf, type LaunchRecord, otherLauncher, readLaunchRecord, recordedHosts } from './launch-record.ts';
 import { LaunchedPeer, type Setback } from './launched-peer.ts';
 import { RemoteFolder } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
@@ -36,8 +36,8 @@ export class LaunchedRun {
   readonly changes = new Notifier();
   /** Why training could not start. */
   readonly failures: Error[] = [];
-  /** A line about each restart that has lost progress. */
-  readonly setbacks: string[] = [];
+  /** The agents' warnings, and a line about each restart that has lost progress. They are repeated at the end. */
+  readonly warnings = new Set<string>();
   /** Called with each new line of a peer's output, and with each notice. */
   onOutput = (_shard: number, _text: string): void => {};
   notify = (_line: string): void => {};
@@ -53,9 +53,9 @@ export class LaunchedRun {
     this.metrics = new RunMetrics(workload.outline, peers);
     this.peers = Array.from({ length: peers }, () => new LaunchedPeer());
     this.hosts = record.hosts.map(
-      ({ name, folder: path, shards }, index) =>
-        new FollowedHost(new RemoteFolder(new RemoteHost(name, record.ssh, record.timeoutSeconds), path), {
-          shards,
+      (host, index) =>
+        new FollowedHost(this.#folderOf(host), {
+          shards: host.shards,
           journal: journalOf(record),
           mirror: join(folder, HOSTS_FOLDER, `${index}.journal`),
           onEntry: (entry) => this.#read(this.hosts[index]!, entry),
@@ -168,8 +168,21 @@ export class LaunchedRun {
     this.changes.notify();
   }
 
+  #folderOf({ name, folder }: LaunchRecord['hosts'][number]): RemoteFolder {
+    return new RemoteFolder(new RemoteHost(name, this.record.ssh, this.record.timeoutSeconds), folder);
+  }
+
+  /** Follows the hosts that have replaced lost ones, according to the record. */
+  followReplacements(): void {
+    for (const [index, recorded] of recordedHosts(this.folder).entries()) {
+      const host = this.hosts[index];
+      if (host !== undefined && host.folder.path !== recorded.folder) host.moveTo(this.#folderOf(recorded));
+    }
+  }
+
   /** Ends what would otherwise wait forever. */
   #watch(): void {
+    this.followReplacements();
     if (!this.#isStopping && existsSync(join(this.folder, STOPPED_FILE))) this.stop();
     if (this.isEnding) return;
     if (this.finishedShards.length > 0) for (const host of this.hosts) host.request('dismiss');
@@ -196,6 +209,7 @@ export class LaunchedRun {
         this.onOutput(entry.shard, entry.text);
         break;
       case 'notice':
+        if (entry.text.startsWith('warning: ')) this.warnings.add(entry.text);
         this.notify(entry.text);
         break;
       case 'exit':
@@ -230,7 +244,7 @@ export class LaunchedRun {
     const setback = this.peers[shard]!.record(event);
     if (setback === null) return;
     const line = `warning: [${shard}] on ${host} ${describeSetback(setback, this.workload.unit)}`;
-    this.setbacks.push(line);
+    this.warnings.add(line);
     this.notify(line);
   }
 }

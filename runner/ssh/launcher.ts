@@ -18,15 +18,16 @@ import {
   markLaunching,
   RECORD_FILE,
   RECORD_VERSION,
+  recordedHosts,
 } from './launch-record.ts';
 import type { OpenWorkload } from './launched-run.ts';
 import { LaunchedRun } from './launched-run.ts';
 import type { LaunchedWorkload } from './launched-workload.ts';
 import { inheritEvents } from './merged-logs.ts';
+import { moveStates, placeShards } from './place-shards.ts';
 import { type PlacedHost, peerStarts } from './placement.ts';
 import { RemoteFolder, type UploadOptions } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
-import { prepareResume } from './resume.ts';
 import { requireSameCode } from './same-code.ts';
 import { agentModule, packageArchive } from './uploads.ts';
 
@@ -59,33 +60,42 @@ type Files = Map<string, Uint8Array>;
 export class Launcher {
   readonly #notify: (line: string) => void;
   readonly #init: LaunchInit;
-  readonly #id = randomBytes(6).toString('hex');
-  readonly #sshAddresses = new Map<string, readonly string[]>();
+  #id = randomBytes(6).toString('hex');
+  #key: Uint8Array;
+  readonly #sshAddresses = new Map<string, Promise<string[]>>();
   #package: Uint8Array | undefined;
 
   constructor(notify: (line: string) => void, init: LaunchInit) {
     this.#notify = notify;
     this.#init = init;
+    this.#key = init.key;
   }
 
   /** Creates the run's folder, and starts the agents. If one cannot start, the run has a failure. */
   async prepare(): Promise<LaunchedRun> {
-    const { workload, hosts, ssh, timeoutSeconds, state, args, resumed, out } = this.#init;
-    if (resumed !== null) await prepareResume(resumed, this.#init, this.#notify);
+    const { workload, ssh, timeoutSeconds, state, args, resumed, out } = this.#init;
+    const assignment = await placeShards(this.#init, this.#notify);
+    const shardsOf = (host: string) => assignment.hosts.flatMap((name, shard) => (name === host ? shard : []));
+    const earlierFolderOf = (host: string) => resumed?.record.hosts.find(({ name }) => name === host)?.folder;
     const results = RunFolder.open(await createFreshFolder(out, safeFolderName(workload.name, systemClock.nowMs())));
     const failures: Error[] = [];
-    const uploads = [...new Set(hosts)].map(async (name, index) => {
+    const uploads = [...new Set(assignment.hosts)].map((name, index) => {
       // The index keeps folders apart if hosts share their home folder.
-      const path = resumed?.record.hosts[index]?.folder ?? `murmuration-${this.#id}-${index}`;
-      const host = new RemoteHost(name, ssh, timeoutSeconds);
-      this.#sshAddresses.set(name, await host.sshAddresses());
-      return this.#install(host, path, results.path).catch((error) => void failures.push(error));
+      const path = earlierFolderOf(name) ?? `murmuration-${this.#id}-${index}`;
+      return this.#install({ host: this.#connect(name), path }, shardsOf(name), results.path).catch(
+        (error) => void failures.push(error),
+      );
     });
     const folders = (await Promise.all(uploads)).filter((folder) => folder !== undefined);
+    if (failures.length === 0)
+      await moveStates(assignment, folders, { ...this.#init, scratch: results.path }, this.#notify).catch((error) =>
+        failures.push(error),
+      );
     if (failures.length > 0) {
+      const release = (folder: RemoteFolder) => folder.release(null, earlierFolderOf(folder.host.name) !== undefined);
       await Promise.all([
         rm(results.path, { recursive: true }),
-        ...folders.map((folder) => folder.release(null, resumed !== null).catch((error) => failures.push(error))),
+        ...folders.map((folder) => release(folder).catch((error) => failures.push(error))),
       ]);
       for (const { message } of failures.slice(1)) this.#notify(message);
       throw failures[0];
@@ -104,7 +114,7 @@ export class Launcher {
       isResumed: resumed !== null,
       cwd: process.cwd(),
       args,
-      hosts: folders.map(({ host: { name }, path }) => ({ name, folder: path, shards: [...this.#jobOf(name).shards] })),
+      hosts: folders.map(({ host: { name }, path }) => ({ name, folder: path, shards: shardsOf(name) })),
     } satisfies LaunchRecord);
     const run = await LaunchedRun.open(results.path, this.#init.openWorkload);
     for (const [shard, { swarmSamples }] of resumed?.peers.entries() ?? [])
@@ -135,18 +145,79 @@ export class Launcher {
 
   /** Starts a host again whose folder has lost its files. */
   async reinstall(run: LaunchedRun, host: FollowedHost): Promise<void> {
-    const { folder, mirror, ready } = host;
+    const { folder, mirror } = host;
     const journal: Files = new Map([[journalOf(run.record), await readFile(mirror)]]);
-    await this.#install(folder.host, folder.path, run.folder, journal);
-    await this.#startAgent(folder, host.agents);
-    host.gone = null;
-    while (host.ready === ready && !host.isOver && host.lost === null) await host.connect(false);
+    await this.#install(folder, host.shards, run.folder, journal);
+    await this.#restartAgent(host);
     await this.#startPeers(run, host);
   }
 
-  #jobOf(host: string): Job {
-    const { workload, hosts, port, copy, maxRestarts, timeoutSeconds } = this.#init;
-    const shards = hosts.flatMap((name, shard) => (name === host ? shard : []));
+  /**
+   * If the resumed run is still going on, and the host file replaces its lost hosts one for one, starts their peers on the
+   * new hosts. Returns whether it has. Throws CONFIG_INVALID or PEER_FAILED.
+   */
+  async replaceLostHosts(run: LaunchedRun): Promise<boolean> {
+    const { hosts, workload, allowsDifferentCode } = this.#init;
+    const dropped = run.hosts.filter(({ name }) => !hosts.includes(name));
+    const added = [...new Set(hosts)].filter((name) => !run.hosts.some((host) => host.name === name));
+    if (added.length === 0 || added.length !== dropped.length) return false;
+    await run.refresh();
+    const isRunning = ({ isOver, lost }: FollowedHost) => !isOver && lost === null;
+    const survivor = run.hosts.find(isRunning);
+    if (survivor === undefined || dropped.some(isRunning) || !run.hasTrained || run.wasStopped) return false;
+    this.#id = run.record.id;
+    this.#key = await survivor.folder.readKey();
+    for (const [k, host] of dropped.entries()) {
+      this.#notify(
+        `${added[k]} replaces ${host.name}, and takes the weights from the other peers; ${host.folder.path} remains on ${host.name}, possibly with the key`,
+      );
+      await this.#moveHost(run, host, added[k]!);
+      const checkouts = [survivor, host].map(({ name, ready }) => ({ name, sources: ready!.sources }));
+      try {
+        if (!allowsDifferentCode) requireSameCode(workload.sources, checkouts);
+        await this.#startPeers(run, host);
+      } catch (error) {
+        await host.folder.release(null, true);
+        throw error;
+      }
+    }
+    return true;
+  }
+
+  /** Starts an agent on another host, which continues the lost host's journal. Throws PEER_FAILED. */
+  async #moveHost(run: LaunchedRun, host: FollowedHost, name: string): Promise<void> {
+    const index = run.hosts.indexOf(host);
+    const place = { host: this.#connect(name), path: `murmuration-${randomBytes(6).toString('hex')}-${index}` };
+    const journal: Files = new Map([[journalOf(run.record), await readFile(host.mirror)]]);
+    const folder = await this.#install(place, host.shards, run.folder, journal);
+    const hosts = recordedHosts(run.folder).with(index, { name, folder: folder.path, shards: [...host.shards] });
+    await RunFolder.open(run.folder).writeJson(RECORD_FILE, { ...run.record, args: this.#init.args, hosts });
+    run.followReplacements();
+    const { agents } = host;
+    await this.#restartAgent(host);
+    if (host.agents > agents) return;
+    await folder.release(null, true);
+    throw folder.host.failure({ status: 1, message: 'its agent has failed to start' });
+  }
+
+  async #restartAgent(host: FollowedHost): Promise<void> {
+    const { agents } = host;
+    await this.#startAgent(host.folder, agents);
+    host.gone = host.lost = null;
+    while (host.agents === agents && !host.isOver && host.lost === null) await host.connect(false);
+  }
+
+  #connect(name: string): RemoteHost {
+    return new RemoteHost(name, this.#init.ssh, this.#init.timeoutSeconds);
+  }
+
+  #sshAddressesOf({ name, folder }: FollowedHost): Promise<string[]> {
+    if (!this.#sshAddresses.has(name)) this.#sshAddresses.set(name, folder.host.sshAddresses());
+    return this.#sshAddresses.get(name)!;
+  }
+
+  #jobOf(host: string, shards: readonly number[]): Job {
+    const { workload, port, copy, maxRestarts, timeoutSeconds } = this.#init;
     return {
       host,
       journal: journalOf({ id: this.#id }),
@@ -161,9 +232,14 @@ export class Launcher {
   }
 
   /** Creates a host's folder with all but the secrets. */
-  #install(host: RemoteHost, path: string, runFolder: string, more: Files = new Map()): Promise<RemoteFolder> {
+  #install(
+    { host, path }: Pick<RemoteFolder, 'host' | 'path'>,
+    shards: readonly number[],
+    runFolder: string,
+    more: Files = new Map(),
+  ): Promise<RemoteFolder> {
     const { workload, copy } = this.#init;
-    const job = this.#jobOf(host.name);
+    const job = this.#jobOf(host.name, shards);
     const files: Files = new Map([...workload.files, ...more]);
     if (copy !== null) files.set(FILES.copy, copy);
     files.set(FILES.agent, agentModule());
@@ -175,7 +251,7 @@ export class Launcher {
 
   /** The secrets are sent last, so that a launch that is cut short leaves none without a record. */
   async #startAgent(folder: RemoteFolder, restarts: number): Promise<void> {
-    const { key, variables } = this.#init;
+    const { variables } = this.#init;
     const { name } = folder.host;
     const startWith = async (files: Files) => {
       let platform = null as string | null;
@@ -188,7 +264,7 @@ export class Launcher {
       });
       return platform;
     };
-    const secrets: Files = new Map([[FILES.key, Buffer.from(formatSharedKey(key))]]);
+    const secrets: Files = new Map([[FILES.key, Buffer.from(formatSharedKey(this.#key))]]);
     const platform = await startWith(secrets.set(FILES.variables, jsonOf(variables)));
     if (platform === null) return;
     if (platform === `${type()} ${machine()}`) {
@@ -210,13 +286,14 @@ export class Launcher {
       this.#notify(`installing this version of murmur on ${host.name} (${formatBytes(this.#package.length)})`);
       files.set(FILES.package, this.#package);
     }
+    const sshAddresses = await Promise.all(run.hosts.map((each) => this.#sshAddressesOf(each)));
     const hosts = run.hosts.map(
-      ({ name, folder, shards, ready }): PlacedHost => ({
+      ({ name, folder, shards, ready }, index): PlacedHost => ({
         name,
         folder: folder.path,
         shards,
         ready: ready!,
-        sshAddresses: this.#sshAddresses.get(name)!,
+        sshAddresses: sshAddresses[index]!,
       }),
     );
     files.set(FILES.start, jsonOf(peerStarts(this.#init.workload, hosts[run.hosts.indexOf(host)]!, hosts, this.#init)));

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream, lstatSync } from 'node:fs';
 import { posix } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { FILES } from './agent/protocol.ts';
 import { Download, MAX_DOWNLOAD_BYTES, saveLink } from './download.ts';
@@ -68,7 +69,8 @@ export class RemoteFolder {
   ): Promise<RemoteFolder> {
     const enter = `folder=${name.startsWith('/') ? quoted(name) : `${RUNS_FOLDER}/${name}`};
       [ -d "$folder" ] || existed=false;
-      mkdir -p "$folder" && cd "$folder" && folder=$PWD || exit;
+      problem=$(mkdir -p "$folder" 2>&1) || { echo "$problem; to use another folder, export XDG_STATE_HOME in the host's login scripts" >&2; exit 1; };
+      cd "$folder" && folder=$PWD || exit;
       [ -O . ] || { echo "$folder belongs to another user" >&2; exit 1; };
       ${RUNNING} ${REFUSE_IF_RUNNING}
       frame folder "$folder";`;
@@ -96,6 +98,16 @@ export class RemoteFolder {
       if (kind === 'found') found = payload;
     });
     return found;
+  }
+
+  /** Returns the key of the run that is going on in this folder. Throws PEER_FAILED. */
+  async readKey(): Promise<Uint8Array> {
+    let key = null as Uint8Array | null;
+    await this.host.run(`cd ${quoted(this.path)} && frame key "$(tail -n 1 ${FILES.key})";`, ({ kind, payload }) => {
+      if (kind === 'key') key = parseSharedKey(payload);
+    });
+    if (key !== null) return key;
+    throw this.host.failure({ status: 1, message: `${this.path} no longer has the key of the run` });
   }
 
   /** Returns null if the folder is gone, or belongs to a launch with another journal. Throws if it cannot be listed. */

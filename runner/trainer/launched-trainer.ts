@@ -1,9 +1,11 @@
-import { basename, posix, relative, sep } from 'node:path';
+import { basename, posix, relative, resolve, sep } from 'node:path';
 import { START_FILE } from '../../scenarios/manifest.ts';
 import { withStoredNames } from '../../src/config/former-names.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
 import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import type { DataFingerprint } from '../local/data-fingerprint.ts';
+import { dataFingerprint } from '../local/data-fingerprint.ts';
 import { FILES, pathFromHome } from '../ssh/agent/protocol.ts';
 import type { LaunchedWorkload } from '../ssh/launched-workload.ts';
 import type { WorkingCopy } from '../ssh/uploads.ts';
@@ -36,6 +38,12 @@ export function launchedTrainer(
   const remote = { ...manifest, data: { ...manifest.data, ...places } };
   const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(withStoredNames(remote)))]]);
   if (weights !== null) files.set(START_FILE, weights);
+  const isCommon = manifest.data.shards !== 'own' && !paths && (data === undefined || resolve(data) === path);
+  const fingerprintOf = (each: string) => (onHost(each, copy) === each ? dataFingerprint(each) : null);
+  const fingerprints = {
+    train: path && isCommon ? (data === undefined ? fingerprintOf(path) : dataFingerprint(path)) : null,
+    test: testPath ? fingerprintOf(testPath) : null,
+  };
   return {
     name: manifest.name,
     settingsFiles: { 'manifest.json': withStoredNames(manifest) },
@@ -44,17 +52,25 @@ export function launchedTrainer(
     sources: {},
     files,
     inputsOf: (shards) => {
-      const input = (field: string, each: string) => ({
+      const input = (field: string, each: string, fingerprint: DataFingerprint | null) => ({
         field,
+        fingerprint,
         path: onHost(each, copy),
         hint: hintForMissing(each, copy),
       });
       const own = paths ? shards.flatMap((shard) => pathsOfShard(paths, manifest.peers, shard)) : path ? [path] : [];
       return [
         ...(data === undefined
-          ? own.map((each) => input('data.path', each))
-          : [{ field: '--data', path: data, hint: 'a relative path starts at the home folder' }]),
-        ...(testPath ? [input('data.testPath', testPath)] : []),
+          ? own.map((each) => input('data.path', each, fingerprints.train))
+          : [
+              {
+                field: '--data',
+                path: data,
+                hint: 'a relative path starts at the home folder',
+                fingerprint: fingerprints.train,
+              },
+            ]),
+        ...(testPath ? [input('data.testPath', testPath, fingerprints.test)] : []),
       ];
     },
     invocationOf: ({ shard, localRank, host, state }) => ({

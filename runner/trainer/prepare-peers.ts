@@ -12,6 +12,8 @@ import type { Manifest } from '../../trainer/manifest.ts';
 import { allowedPeers } from '../keys/allowed-peers.ts';
 import { readRunKey } from '../keys/run-key.ts';
 import { showDownloads } from '../local/download-bar.ts';
+import type { JobAddresses } from '../local/job-placement.ts';
+import { claimJobPort, jobAddresses, stateOfRank } from '../local/job-placement.ts';
 import {
   FIRST_PORT,
   launchedPlace,
@@ -43,7 +45,7 @@ export interface PeerSettings {
   readonly models?: string | undefined;
 }
 
-type PlacedSettings = PeerSettings & { readonly listen: readonly string[] };
+type PlacedSettings = PeerSettings & Pick<JobAddresses, 'job' | 'jobPorts'> & { readonly listen: readonly string[] };
 
 interface PeerComponents {
   readonly emit: (event: PeerEvent) => void;
@@ -54,6 +56,8 @@ interface PeerComponents {
 
 export interface PreparedPeers {
   readonly manifest: Manifest;
+  /** The state folder, which under a launcher is a subfolder of the given one. */
+  readonly state: string | undefined;
   /**
    * Trains until the run ends. `converged` is true if every peer in this process saw the target being reached.
    *
@@ -73,7 +77,8 @@ export async function prepareRun(
   key: Uint8Array | null,
   given: PeerSettings,
 ): Promise<PreparedPeers> {
-  const settings = withLauncherDefaults(given, planned);
+  const placed = withLauncherDefaults(given, planned);
+  const settings = { ...placed, ...(await claimJobPort(placed)) };
   const manifest = withLocalOverrides(planned, settings);
   if (settings.checkpointSeconds !== undefined && settings.state === undefined) {
     throw invalid('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
@@ -81,6 +86,7 @@ export async function prepareRun(
   checkShards(settings, manifest);
   return {
     manifest,
+    state: settings.state,
     run: (components, models = settings.models) => run(components, manifest, { ...settings, models }, key),
   };
 }
@@ -110,6 +116,7 @@ async function run(
     join: (settings.join ?? [])
       .map((address) => toJoinAddress(address, '--join'))
       .filter((address) => address !== LAN || manifest.peers > 1),
+    job: settings.job,
     relays: multiaddrsOf('relay'),
     key,
     allowed: settings.allow === undefined ? null : await allowedPeers(settings.allow),
@@ -144,9 +151,12 @@ function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): Place
     const problem = `the launcher started ${size} peers, but the manifest is for ${manifest.peers}`;
     throw invalid('--run', problem, `start ${manifest.peers}, or plan the run with --peers ${size}`);
   }
+  const state = settings.state && (size === 1 ? settings.state : stateOfRank(settings.state, rank));
+  const ranked = { ...settings, shards: settings.shards ?? [rank], state };
+  const isWholeJob = settings.join === undefined && (settings.shards === undefined || size === manifest.peers);
+  if (isWholeJob) return { ...ranked, ...jobAddresses(process.env, settings.port) };
   return {
-    ...settings,
-    shards: settings.shards ?? [rank],
+    ...ranked,
     join: settings.join ?? [hostAddress(firstHost, port)],
     listen: [`/ip4/0.0.0.0/tcp/${port + localRank}`],
   };

@@ -23,7 +23,7 @@ import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { type MemoryUse, memoryOfProcess } from '../../src/system/process-memory.ts';
-import { arePeersStarting } from '../../src/system/supervision.ts';
+import { arePeersStarting, isSupervised } from '../../src/system/supervision.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
 import { readTrainableStart } from '../../trainer/learner/start-values.ts';
@@ -32,6 +32,7 @@ import { LearnerThreads } from '../../trainer/learner/threads/learner-threads.ts
 import { requireHostMemory } from '../../trainer/machine/memory-needs.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import { backUpIfChanged } from '../local/output-files.ts';
 import { readRunFile } from './run-files.ts';
 
 export interface PeersOptions {
@@ -44,6 +45,8 @@ export interface PeersOptions {
    * Multiaddrs of peers to join, or `LAN`. Empty to start a new run, in which case later peers of this process join the first.
    */
   readonly join: readonly string[];
+  /** See `HelloOptions`. */
+  readonly job?: string | undefined;
   /** Multiaddrs of relays. They require a key. */
   readonly relays?: readonly string[];
   /** The run's pre-shared key, which every peer must have. If null, any peer may connect. */
@@ -176,7 +179,12 @@ interface ProcessResources {
 
 async function runPeer(options: PeersOptions, wanted: number | null, resources: ProcessResources): Promise<void> {
   const { threads, start, reader, state, memory } = resources;
-  const { manifest, replicas, join, emit, signal, logBytes, checkpointSeconds } = options;
+  const { manifest, replicas, join, job, signal, logBytes, checkpointSeconds } = options;
+  let isResumed = false;
+  const emit = (event: PeerEvent) => {
+    isResumed ||= event.type === 'restored';
+    options.emit(event);
+  };
   const network = await createNetwork(options, state);
   const warn = (code: string, message: string) =>
     emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message });
@@ -191,14 +199,15 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
       clock,
       reader: reader ?? undefined,
       pause: yieldWhenDue,
-      storeModel: (bytes) => storeModel(replicas, shard.number, bytes),
+      storeModel: (bytes) =>
+        storeModel(replicas && resolve(replicas, `${shard.number}.mur`), bytes, isResumed ? null : warn),
     },
     { config, start, origin: identity.origin },
   );
   const optional = { ...(memory && { memory }), ...(state && { checkpoints: state.checkpoints }) };
   const peer = new Peer(
     { network, clock, learner, arePeersStarting, ...optional },
-    { config, shard, identity, join, emit, signal, logBytes, checkpointSeconds },
+    { config, shard, identity, join, job, emit, signal, logBytes, checkpointSeconds },
   );
   await peer.run();
 }
@@ -226,12 +235,24 @@ async function createNetwork(
   return network;
 }
 
-/** Writes `<shard>.mur`, unless the folder is null. A write error is returned, so that the run's results are not lost. */
-async function storeModel(folder: string | null, shard: number, bytes: Uint8Array): Promise<SavedModel> {
+/**
+ * Writes a model, unless `file` is null. A write error is returned, so that the run's results are not lost.
+ *
+ * @param warn Null if this peer has resumed, so that the model continues the one in the file.
+ */
+async function storeModel(
+  file: string | null,
+  bytes: Uint8Array,
+  warn: ((code: string, message: string) => void) | null,
+): Promise<SavedModel> {
   const replicaBytes = bytes.length;
-  const file = folder && resolve(folder, `${shard}.mur`);
+  if (file === null) return { file, replicaBytes };
   try {
-    if (file !== null) await nodeDisk.replace(file, bytes);
+    // A supervisor has a folder for this run alone.
+    const kept = warn === null || isSupervised() ? null : await backUpIfChanged(file, bytes);
+    if (kept !== null)
+      warn?.('MODEL_KEPT', `this peer has not resumed the run that saved ${file}, so that model is kept as ${kept}`);
+    await nodeDisk.replace(file, bytes);
     return { file, replicaBytes };
   } catch (error) {
     if (!isFailure(error)) throw error;

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
+import { copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, beforeEach, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
@@ -145,4 +145,22 @@ test('a pod completes when the run reaches a limit, and fails on bad input', { t
   }
   const bad = await volume({ murmuration: 0 });
   expect(await new Pod(bad, 0).ended).toBe(2);
+});
+
+test('pods wait for their initial weights, and one that returns after the end completes', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  await workplace.run('run', 'small.mjs', '--peers', '1', '--out', 'trained');
+  const [trained] = readdirSync(workplace.path('trained'));
+  const start = `start=trained/${trained}/replicas/0.mur`;
+  await workplace.run('plan', 'small.mjs', '--peers', '2', '--set', start, '--out', 'manifest.json');
+  const tuned = await volume(JSON.parse(readFileSync(workplace.path('manifest.json'), 'utf8')));
+  const pods = [0, 1].map((index) => new Pod(tuned, index));
+  await mkdir(workplace.path(`${tuned}/input`));
+  await copyFile(workplace.path('start.mur'), workplace.path(`${tuned}/input/start.mur`));
+  await workplace.write(`${tuned}/input/ready`, '');
+  expect(await Promise.all(pods.map((pod) => pod.ended))).toEqual([0, 0]);
+  const back = new Pod(tuned, 1);
+  expect(await back.ended).toBe(0);
+  expect(back.count('listening')).toBe(1);
 });

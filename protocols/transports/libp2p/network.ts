@@ -163,7 +163,7 @@ class Libp2pNetwork implements ProbingNetwork {
       await this.#node.start();
     } catch (error) {
       this.#monitor.stop();
-      const hint = 'choose another --listen address, or port 0 for any free port';
+      const hint = 'choose another --listen address or --port, or port 0 for any free port';
       const problem = causeOf(error);
       throw new MurmurError({ code: 'ADDRESS_UNAVAILABLE', address: this.#listen.join(', '), problem, hint });
     }

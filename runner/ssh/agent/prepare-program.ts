@@ -1,9 +1,11 @@
 /** Checks that a host has what a job needs, before any peer starts. */
+
 import { existsSync, lstatSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, join, relative, resolve, sep } from 'node:path';
 import { configError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
+import { dataDifference } from '../../local/data-fingerprint.ts';
 import { localModules } from '../../local/local-modules.ts';
 import { checkScript, sourceDigest, workdirOf } from './check-script.ts';
 import { FILES, type Job, pathFromHome, type ReadyHost, type ScriptProgram } from './protocol.ts';
@@ -20,8 +22,7 @@ export async function prepareProgram(job: Job, signal: AbortSignal): Promise<Pre
   const { program, host, copies } = job;
   if (program.kind === 'trainer') {
     if (copies) unpackWorkingCopy(null);
-    requireInputs(job);
-    return { cwd: process.cwd(), sources: {}, warnings: [] };
+    return { cwd: process.cwd(), sources: {}, warnings: checkInputs(job) };
   }
   const workdir = workdirOf(program, host);
   const kept = copies ? unpackWorkingCopy(workdir) : [];
@@ -41,11 +42,16 @@ export async function prepareProgram(job: Job, signal: AbortSignal): Promise<Pre
   return { cwd, sources: digestsOf(filesByName(program, cwd)), warnings };
 }
 
-function requireInputs({ host, inputs }: Job): void {
-  for (const { field, path, hint } of inputs) {
+/** Throws CONFIG_INVALID if an input is missing, and returns a warning for each one that differs from the launcher's. */
+function checkInputs({ host, inputs }: Job): string[] {
+  return inputs.flatMap(({ field, path, hint, fingerprint }) => {
     const file = path.startsWith(`${FILES.work}/`) || path === FILES.work ? path : pathFromHome(homedir(), path);
     if (!existsSync(file)) throw configError(field, `${host} has no ${file}`, hint);
-  }
+    const difference = fingerprint && dataDifference(fingerprint, file);
+    return difference
+      ? `the data on ${host} is not that of the launcher: ${difference}; update it, or send it with --copy`
+      : [];
+  });
 }
 
 /** Returns the digests of the files that the script would really load, wherever its project is installed. */

@@ -1,7 +1,9 @@
 /** The files through which a launcher and a host's agent communicate. See ../README.md. */
+
 import { isIPv6 } from 'node:net';
 import { posix } from 'node:path';
 import * as z from 'zod';
+import type { DataFingerprint } from '../../local/data-fingerprint.ts';
 
 /** All that the launcher and the agent create in a host's folder, except for the journals and the peers' event logs. */
 export const FILES = {
@@ -66,13 +68,22 @@ export interface TrainerProgram {
   readonly murmur: string | null;
 }
 
+/** A file or folder that a host must have. */
+export interface Input {
+  readonly path: string;
+  /** The field that names it, and what to do if it is missing. */
+  readonly field: string;
+  readonly hint: string;
+  /** What the launcher has at the same path, unless the data is private. */
+  readonly fingerprint?: DataFingerprint | null;
+}
+
 export interface Job {
   /** The host's name in the host file. */
   readonly host: string;
   readonly journal: string;
   readonly program: ScriptProgram | TrainerProgram;
-  /** The files that the host must have, each with the field that names it and what to do if it is missing. */
-  readonly inputs: readonly { readonly path: string; readonly field: string; readonly hint: string }[];
+  readonly inputs: readonly Input[];
   readonly shards: readonly number[];
   /** The first port, or null for any free ones. */
   readonly port: number | null;

@@ -1,9 +1,9 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { StateFolder } from '../../../peer/checkpoint/state-folder.ts';
 import { identityKey } from '../../../protocols/transports/libp2p/identity-key.ts';
 import { type Disk, nodeDisk } from '../../../src/system/disk.ts';
@@ -43,8 +43,10 @@ test('only one process can lock a folder, and a stale lock is taken over and its
   await own.close();
   const dead = spawnSync(process.execPath, ['--version']).pid;
   const [, boot, host] = lock.trim().split(' ');
-  // The test runner's parent process outlives the test. Processes on other hosts cannot be checked.
+  // The test runner's parent process outlives the test. A process on another host keeps touching its lock.
   const other = process.ppid;
+  const heartbeat = setInterval(() => utimes(path, new Date(), new Date()).catch(() => {}), 50);
+  onTestFinished(() => clearInterval(heartbeat));
   for (const [pid, where] of [
     [other, host],
     [process.pid, 'elsewhere'],
@@ -133,4 +135,16 @@ test('a full disk is reported, and the existing files are kept', { tags: 'root' 
     await failureOf(StateFolder.open(nodeDisk, other), 'STATE_UNUSABLE');
     expect(await readdir(other)).toEqual([]);
   });
+});
+
+test('a lock is kept fresh, and one that another host no longer touches is taken over', { tags: 'slow' }, async () => {
+  const path = join(folder, 'lock');
+  const own = await open();
+  // The holder keeps touching the file, whatever it says.
+  await writeFile(path, '1 - elsewhere\n');
+  await failureOf(open(), 'STATE_UNUSABLE');
+  await own.close();
+  await writeFile(path, '1 - elsewhere\n');
+  await (await open()).close();
+  expect(await readdir(folder)).toEqual([]);
 });

@@ -55,7 +55,9 @@ function eventsOf(
   });
   return [
     at(listensAt(shard), 'listening', { shard, addresses: [], ...run }),
-    ...(fromStep > 0 ? [at(listensAt(shard), 'restored', { samples: restoredStep, published: restoredStep })] : []),
+    ...(fromStep > 0
+      ? [at(listensAt(shard), 'restored', { samples: restoredStep, rounds: restoredStep, tookSeconds: 0 })]
+      : []),
     at(startsAt, 'started', { members: 3, samples: fromStep, ...counts(fromStep) }),
     ...steps,
   ];
