@@ -27,13 +27,24 @@ function plant(name: string, result: string): string {
 test('200 seeds draw every fault before every command', () => {
   const drawn = Array.from({ length: 200 }, (_, seed) => drawLaunch(seed + 1));
   const pairs = drawn.flatMap(({ faults, commands }) => faults.map(({ kind }) => `${kind} ${commands[0]}`));
-  expect(new Set(pairs).size).toBe(FAULT_KINDS.length * COMMANDS.length);
+  expect(new Set(pairs).size).toBe((FAULT_KINDS.length + 1) * COMMANDS.length);
 });
 
 describeOnHosts("the launcher's campaign", () => {
   test.concurrent.for([1, 2, 3, 4])('keeps its invariants with seed %i', async (seed, { expect }) => {
     const { violations, trace } = await runFaultyLaunch(drawLaunch(seed));
     expect(violations, trace.join('\n')).toEqual([]);
+  });
+
+  test.concurrent.for([
+    ['replaces a dead host while the run goes on', ['resume']],
+    ['resumes without a dead host', ['stop', 'resume']],
+  ] as const)('%s', async ([, commands], { expect }) => {
+    const death = { kind: 'host dies', moment: 'training', delayMs: 500, hosts: ['b'], durationMs: 0 } as const;
+    const drawn = { workload: 'script', detaches: false, faults: [death], laterHosts: ['c', 'a'], commands } as const;
+    const { violations, trace, hasFigures } = await runFaultyLaunch(drawn);
+    expect({ violations, hasFigures }, trace.join('\n')).toEqual({ violations: [], hasFigures: true });
+    expect(trace.join('\n')).toMatch(commands.length === 1 ? /c replaces b/ : /\[1\] on c has no checkpoint/);
   });
 
   test.concurrent('finds a launcher that deletes the files which it has not fetched', async ({ expect }) => {

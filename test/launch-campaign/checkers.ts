@@ -37,8 +37,10 @@ export class Checkers {
     if (this.hasTrained) for (const file of checkpoints) this.#checkpoints.add(file);
   }
 
+  /** Whether a host that is alive has had a checkpoint. */
   get hasCheckpoints(): boolean {
-    return this.#checkpoints.size > 0;
+    const isLost = (file: string) => [...this.#lab.dead].some((host) => file.startsWith(`${this.#lab.diskOf(host)}/`));
+    return ![...this.#checkpoints].every(isLost);
   }
 
   checkNothingLost(): void {
@@ -53,14 +55,14 @@ export class Checkers {
   }
 
   checkSuccess(command: string): void {
-    const fetched = this.#fetched();
-    if (!this.#hasModels() || !this.#savedFiles().every((file) => holds(fetched, file)))
+    const fetchedOrLost = [...this.#fetched(), ...[...this.#lab.dead].flatMap((host) => this.#lab.filesOn(host))];
+    if (!this.#hasModels() || !this.#savedFiles().every((file) => holds(fetchedOrLost, file)))
       this.violations.push(`results missing: ${command} exited with 0`);
   }
 
   /** Checks the hosts that `stop` has reached. */
   checkStopped(hosts: readonly HostName[]): void {
-    for (const host of hosts) {
+    for (const host of hosts.filter((each) => !this.#lab.dead.has(each))) {
       const own = this.#lab
         .processesOn(host)
         .filter(({ command }) => /^\S*node /.test(command) && !/ -[ep] /.test(command));
@@ -117,15 +119,10 @@ export class Checkers {
   #hasModels(): boolean {
     const fetched = this.#fetched();
     if (this.#workload === 'script')
-      return HOSTS.every((_, shard) => this.#modelsOf(shard).some((file) => holds(fetched, file)));
-    return HOSTS.some((_, shard) =>
-      fetched.some(
-        (file) =>
-          file.endsWith(`/hosts/${shard}.journal`) &&
-          textOf(file).includes('"reason":"samples"') &&
-          fetched.includes(file.replace(/hosts\/(\d)\.journal$/, 'replicas/$1.mur')),
-      ),
-    );
+      return [0, 1].every((shard) => this.#modelsOf(shard).some((file) => holds(fetched, file)));
+    const journals = fetched.filter((file) => file.endsWith('.journal') && textOf(file).includes('"reason":"samples"'));
+    const folders = journals.map((file) => file.replace(/hosts\/\d\.journal$/, 'replicas/'));
+    return folders.some((folder) => fetched.some((file) => file.startsWith(folder) && file.endsWith('.mur')));
   }
 }
 

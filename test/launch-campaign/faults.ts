@@ -29,6 +29,7 @@ export async function injectFault(lab: Lab, host: HostName, { kind, durationMs }
     lab.signal(host, 'SIGKILL');
     await delay(10);
   }
+  if (kind === 'host dies') return void lab.dead.add(host);
   if (kind === 'power cut') loseUnflushed(lab, host);
   await delay(durationMs);
   lab.reconnect(host);

@@ -75,6 +75,7 @@ class FaultyLaunch {
       const launcher = this.#start('launch', ...(this.#drawn.detaches ? ['--detach'] : []), ...this.#launchArguments);
       await Promise.all(this.#drawn.faults.map((fault) => this.#inject(fault, launcher)));
       await this.#until(() => this.#latestRun() !== undefined || !launcher.isRunning());
+      await this.#changeHosts();
       for (const command of this.#drawn.commands) {
         await this.#checkStatus(launcher.isRunning());
         await this.#runCommand(command);
@@ -109,6 +110,13 @@ class FaultyLaunch {
     }
   }
 
+  async #changeHosts(): Promise<void> {
+    const { laterHosts, faults } = this.#drawn;
+    if (faults.some(({ kind }) => kind === 'host dies')) await Promise.all(this.#recoveries);
+    // The first launch has read the file by now.
+    if (laterHosts !== undefined) this.#lab.listHosts(laterHosts);
+  }
+
   async #runCommand(command: DrawnLaunch['commands'][number]): Promise<void> {
     const run = this.#latestRun();
     if (run === undefined) return;
@@ -131,8 +139,9 @@ class FaultyLaunch {
     if (ended.status !== 0 && checkers.hasCheckpoints) checkers.violations.push('the run cannot be finished');
     const run = this.#latestRun();
     if (ended.status === 0) this.#checkFigures(run!);
-    if (run !== undefined && (await this.#start('stop', run).ended).status !== 0)
-      checkers.violations.push('stop fails');
+    const stopped = run === undefined ? null : await this.#start('stop', run).ended;
+    const isExcused = [...this.#lab.dead].some((host) => stopped?.stderr.includes(`cannot reach ${host} `));
+    if (stopped !== null && stopped.status !== 0 && !isExcused) checkers.violations.push('stop fails');
     checkers.checkStopped(HOSTS);
     await checkers.checkIdle();
   }

@@ -20,9 +20,11 @@ export interface HostProcess {
   readonly command: string;
 }
 
-/** Two hosts, each with its own network and a small disk. A script that enters them stands in for ssh, which is slower. */
+/** Three hosts, each with its own network and a small disk. A script that enters them stands in for ssh, which is slower. */
 export class Lab {
   readonly folder = mkdtempSync(join(tmpdir(), 'murmur-lab-'));
+  /** The hosts that never return. */
+  readonly dead = new Set<HostName>();
   readonly #hosts: Hosts;
   /** The process in whose mount namespace the disks are. */
   readonly #keeper: string;
@@ -46,11 +48,15 @@ export class Lab {
       relay() { exec sh -c 'cat; :' "${this.folder}/$3.link"; }
       relay "$@" | nsenter --net=${this.#keeper}/root/run/netns/$3 ${mounts} -- env -i ${variables} setsid -w sh -c "cd; $4" | relay "$@"`,
     );
-    writeFileSync(this.path('hosts'), HOSTS.join('\n'));
+    this.listHosts(['a', 'b']);
   }
 
   static async start(): Promise<Lab> {
-    return new Lab(await Hosts.start({ a: ['10.0.0.2'], b: ['10.0.0.3'] }));
+    return new Lab(await Hosts.start({ a: ['10.0.0.2'], b: ['10.0.0.3'], c: ['10.0.0.4'] }));
+  }
+
+  listHosts(hosts: readonly HostName[]): void {
+    writeFileSync(this.path('hosts'), hosts.join('\n'));
   }
 
   path(name: string): string {

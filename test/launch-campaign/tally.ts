@@ -1,5 +1,5 @@
 import type { RunSummary } from '../../runner/results/summary/summary.ts';
-import type { DrawnLaunch } from './draw-launch.ts';
+import type { DrawnLaunch, Fault } from './draw-launch.ts';
 import { TRAINER_SAMPLES } from './workloads.ts';
 
 /** A peer reports its counts once a second, so those of a killed process may lag by this much. */
@@ -26,8 +26,12 @@ interface Count {
 }
 
 /** Compares the summary of a complete run with what its scripts have counted themselves, and returns the differences. */
-export function falseFigures(summary: RunSummary, tally: string, { workload, faults }: DrawnLaunch): string[] {
-  const losses = faults.filter(({ kind }) => kind === 'power cut' || kind === 'full disk');
+export function falseFigures(
+  summary: RunSummary,
+  tally: string,
+  { workload, faults, laterHosts }: DrawnLaunch,
+): string[] {
+  const losses = faults.filter(({ kind }) => ['power cut', 'full disk', 'host dies'].includes(kind));
   if (summary.lacksEarlierLogs) return losses.length > 0 ? [] : ['false figure: the time is unknown'];
   if (workload === 'trainer')
     return losses.length > 0
@@ -39,9 +43,11 @@ export function falseFigures(summary: RunSummary, tally: string, { workload, fau
     .map((line) => JSON.parse(line));
   const pids = new Set(entries.map(({ pid }) => pid));
   const processes = [...pids].map((pid) => entries.filter((entry) => entry.pid === pid));
-  // A power cut takes the last tenth of a journal, and a full disk what was written meanwhile.
+  // A power cut takes the last tenth of a journal, a full disk what was written meanwhile, and a dead host all that was not mirrored.
   const runMs = entries.at(-1)!.atMs - entries[0]!.atMs;
-  const lostMs = losses.reduce((ms, { kind, durationMs }) => ms + (kind === 'full disk' ? durationMs : 0.1 * runMs), 0);
+  const lostBy = ({ kind, durationMs }: Fault) =>
+    kind === 'full disk' ? durationMs : kind === 'power cut' ? 0.1 * runMs : runMs;
+  const lostMs = losses.reduce((ms, fault) => ms + lostBy(fault), 0);
   const endsMs = entries.filter(({ kind }) => kind === 'last step');
   // The target is met once both shards have taken a last step. A restarted one may have to take it again.
   const earliestMs = Math.max(...[0, 1].map((shard) => endsMs.find((entry) => entry.shard === shard)!.atMs));
@@ -52,11 +58,17 @@ export function falseFigures(summary: RunSummary, tally: string, { workload, fau
   const leastBytes = countUntil(surelyLogged, earliestMs - REPORT_LAG_MS).bytes;
   const most = countUntil(processes, endsMs.at(-1)!.atMs + JITTER_MS);
   const jitter = (processes.length * JITTER_MS) / 1000;
+  const { timeToTargetSeconds, bytes } = summary;
+  const isExcused = (figure: number | null) => figure === null && losses.length > 0;
+  // The kernel cannot tell the peers of one host apart.
+  const hasBytes = laterHosts?.length !== 1 && !isExcused(bytes.sentToTarget);
   return [
-    ...outside('seconds', summary.timeToTargetSeconds, least.seconds - jitter, most.seconds + jitter),
+    ...(isExcused(timeToTargetSeconds)
+      ? []
+      : outside('seconds', timeToTargetSeconds, least.seconds - jitter, most.seconds + jitter)),
     // A script may be stopped after a step and before it has noted that step.
     ...outside('samples', summary.samplesToTarget, least.samples, most.samples + processes.length - endsMs.length),
-    ...outside('bytes', summary.bytes.sentToTarget, leastBytes, most.bytes + processes.length * JITTER_BYTES),
+    ...(hasBytes ? outside('bytes', bytes.sentToTarget, leastBytes, most.bytes + processes.length * JITTER_BYTES) : []),
   ];
 }
 
