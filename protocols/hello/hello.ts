@@ -26,7 +26,9 @@ export class Hello {
   readonly #components: HelloComponents;
   readonly #digests: Readonly<Record<ManifestSection, string>>;
   readonly #explain: ExplainMismatch | undefined;
-  readonly #job: string | null;
+  readonly #ownJob: string | null;
+  /** The peer through which this one has joined a job from outside. */
+  #sponsor: { readonly peer: PeerName; readonly job: string } | null = null;
 
   constructor(
     components: HelloComponents,
@@ -36,7 +38,15 @@ export class Hello {
     this.#components = components;
     this.#digests = digests;
     this.#explain = explain;
-    this.#job = job ?? null;
+    this.#ownJob = job === undefined ? null : jobDigest(job);
+  }
+
+  /** A peer from outside counts as part of the job that it has joined. Otherwise, it could link two jobs. */
+  get #job(): string | null {
+    const sponsor = this.#sponsor;
+    return (
+      this.#ownJob ?? (sponsor !== null && this.#components.network.connected.has(sponsor.peer) ? sponsor.job : null)
+    );
   }
 
   /** Registers the protocol handler. Call it before the network starts. */
@@ -60,12 +70,16 @@ export class Hello {
    */
   async greet(peer: PeerName): Promise<void> {
     const greeting = await fetchGreeting(this.#components, peer);
-    if (this.#job !== null && greeting.job !== null && greeting.job !== jobDigest(this.#job)) {
+    const { job } = greeting;
+    if (job !== null && job !== (this.#job ?? job)) {
       const hint = 'give each job its own --port, or omit that option';
       throw new MurmurError({ code: 'JOIN_FAILED', address: peer, problem: 'that peer belongs to another job', hint });
     }
     const sections = differingSections(greeting, this.#digests);
-    if (sections.length === 0) return;
+    if (sections.length === 0) {
+      if (job !== null && this.#job === null) this.#sponsor = { peer, job };
+      return;
+    }
     const hint = 'start all peers with the same manifest file';
     throw (await this.#explain?.(peer)) ?? new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections, hint });
   }

@@ -23,10 +23,14 @@ export interface Greeting {
   readonly job: string | null;
 }
 
-/** Encodes the handshake response: the version, and `[section, truncated SHA-256]` for every section of the manifest. */
+/**
+ * Encodes the handshake response: the version, and `[section, truncated SHA-256]` for every section of the manifest.
+ *
+ * @param job See `jobDigest`.
+ */
 export function encodeHello(digests: Readonly<Record<ManifestSection, string>>, job: string | null = null): Uint8Array {
   const all = truncated(digests);
-  if (job !== null) all.set(JOB_SECTION, jobDigest(job));
+  if (job !== null) all.set(JOB_SECTION, job);
   const sections = [...all].map(([section, digest]) => [section, Buffer.from(digest, 'hex')]);
   return packTuple([[OWN_VERSION, new Uint8Array(HELLO_DIGEST_BYTES)], ...sections]);
 }

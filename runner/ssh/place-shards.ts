@@ -34,7 +34,8 @@ export async function moveStates(
   const without = [...lacking];
   for (const move of moves) {
     const target = folders.find(({ host }) => host.name === hosts[move.shard])!;
-    notify(`copying the checkpoint of peer ${move.shard} from ${move.folder.host.name} to ${target.host.name}`);
+    const source = move.isUsable ? move.folder.host.name : move.folder.path;
+    notify(`copying the checkpoint of peer ${move.shard} from ${source} to ${target.host.name}`);
     await copyState(move, target, { parent: state, scratch }).catch((error) => {
       if (without.push(move.shard) === hosts.length) throw error;
       notify(`warning: cannot copy that checkpoint (${reasonOf(error)})`);

@@ -35,8 +35,10 @@ export async function prepareResume(
   const shared = state === null ? await Promise.all(lost.map((host) => findStates(witness, parentOf(host)))) : [];
   const states = [...own.flat(), ...shared.flat().map((each) => ({ ...each, isUsable: false }))];
   if (state === null && states.length === 0 && !found.includes('checkpoints')) throw noCheckpoints(lost);
-  // A command that still follows that run would restart its agents.
   await earlier.refresh();
+  // A command that follows a finished run may be deleting its checkpoints right now.
+  if (state === null && !earlier.wasStopped && earlier.finishedShards.length === peers.length) throw noCheckpoints([]);
+  // A command that still follows that run would restart its agents.
   if (earlier.hosts.some((host) => earlier.canRestart(host) || (lost.includes(host) && !host.isOver)))
     await earlier.stopAndWait();
   if (earlier.hosts.some(({ isOver, lost }) => !isOver && lost === null)) throw stillRunning();

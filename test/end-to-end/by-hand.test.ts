@@ -1,7 +1,11 @@
 /** @module-tag slow */
+
 import { readdir, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import type { PeerEvent } from '../../peer/events/events.ts';
+import { freePort } from '../../runner/local/free-port.ts';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import { until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
@@ -19,7 +23,15 @@ test('murmur report summarizes the logs of peers that were started by hand', asy
   await workplace.write('0.jsonl', ended[0].stdout);
   await workplace.write('1.jsonl', `a line of somebody else's\n${ended[1].stdout}`);
 
-  const reported = await workplace.run('report', '0.jsonl', '1.jsonl', '--run', 'manifest.json', '--json');
+  const reported = await workplace.run(
+    'report',
+    '0.jsonl',
+    '1.jsonl',
+    '--run',
+    'manifest.json',
+    '--json',
+    '--out=reports',
+  );
   expect(reported).toMatchObject({
     status: 0,
     stderr: expect.stringMatching(/^murmur: \S*1\.jsonl: skipped 1 line that is not a peer event\n$/),
@@ -28,16 +40,16 @@ test('murmur report summarizes the logs of peers that were started by hand', asy
   expect(summary).toMatchObject({ scenario: 'small', converged: true, vectorsEqual: true, fingerprintsEqual: true });
   expect(summary.peers.map(({ samples }) => samples)).toEqual([expect.any(Number), expect.any(Number)]);
   expect(summary.timeToTargetSeconds).toBeGreaterThan(0);
-  const [folder] = await readdir(workplace.path('runs'));
+  const [folder] = await readdir(workplace.path('reports'));
   expect(folder).toMatch(/^small-2/);
-  expect((await readdir(workplace.path(`runs/${folder}`))).sort()).toEqual([
+  expect((await readdir(workplace.path(`reports/${folder}`))).sort()).toEqual([
     'events.jsonl',
     expect.stringMatching(/^events\.out\.tfevents\./),
     'manifest.json',
     'report.html',
     'summary.json',
   ]);
-  expect(await readFile(workplace.path(`runs/${folder}/report.html`), 'utf8')).toContain('reached its target');
+  expect(await readFile(workplace.path(`reports/${folder}/report.html`), 'utf8')).toContain('reached its target');
 });
 
 test('without further flags, a peer keeps its model and its events, and prints its time to target', async () => {
@@ -48,4 +60,32 @@ test('without further flags, a peer keeps its model and its events, and prints i
   expect((await workplace.run('inspect', printed('model'))).status).toBe(0);
   const reported = await workplace.run('report', printed('events'), '--run', 'alone.json', '--out', 'alone');
   expect(reported.stdout).toMatch(new RegExp(`^time to target +${printed('time to target')}$`, 'm'));
+});
+
+test('a run that begins anew keeps the model that an earlier one has saved', async () => {
+  const train = async (samples: number) => {
+    await workplace.run('plan', 'small.mjs', '--peers=1', '--set=target.value=1', `--set=limits.samples=${samples}`);
+    return workplace.run('peer', '--run', 'manifest.json', '--listen', '127.0.0.1:0', '--models', 'kept');
+  };
+  await train(3000);
+  const trained = await readFile(workplace.path('kept/0.mur'));
+  const [, backup] = /that model is kept as (\S+\.mur)/.exec((await train(100)).stdout)!;
+  expect((await readFile(backup!)).equals(trained)).toBe(true);
+});
+
+test('two jobs that are given the same port do not train together', async () => {
+  await workplace.run('plan', 'small.mjs', '--peers', '2', '--out', 'two.json');
+  const port = `${await freePort()}`;
+  const task = (job: string, rank: string) => {
+    const slurm = { SLURM_JOB_ID: job, SLURM_PROCID: rank, SLURM_LOCALID: rank, SLURM_NTASKS: '2' };
+    const step = { SLURM_STEP_ID: '0', SLURM_STEP_NODELIST: '127.0.0.1' };
+    return workplace.startWith({ ...slurm, ...step }, ['peer', '--json', '--run', 'two.json', '--port', port]);
+  };
+  const [first, stranger] = [task('1', '0'), task('2', '1')];
+  const isRejection = (event: PeerEvent) => event.type === 'warning' && /another job/.test(event.message);
+  await until(() => first.events().some(isRejection) && stranger.events().some(isRejection));
+  // A peer from outside has no job, and is welcome.
+  workplace.start('peer', '--json', '--run', 'two.json', '--join', `127.0.0.1:${port}`);
+  await first.told('converged');
+  expect(stranger.events().map(({ type }) => type)).not.toContain('started');
 });

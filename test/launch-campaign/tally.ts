@@ -11,7 +11,7 @@ const JITTER_BYTES = 2_000;
 
 /** A line that a script has written outside its host. */
 interface Entry {
-  readonly kind: 'joined' | 'step' | 'last step' | 'alive';
+  readonly kind: 'joined' | 'step' | 'last step' | 'alive' | 'finishing';
   readonly shard: number;
   readonly pid: number;
   readonly atMs: number;
@@ -51,12 +51,15 @@ export function falseFigures(
   const endsMs = entries.filter(({ kind }) => kind === 'last step');
   // The target is met once both shards have taken a last step. A restarted one may have to take it again.
   const earliestMs = Math.max(...[0, 1].map((shard) => endsMs.find((entry) => entry.shard === shard)!.atMs));
-  const steps = processes.map((own) => own.filter(({ kind }) => kind !== 'alive'));
+  const steps = processes.map((own) => own.filter(({ kind }) => kind !== 'alive' && kind !== 'finishing'));
   const lagOf = (own: readonly Entry[]) => lostMs + (own.at(-1)!.kind === 'last step' ? 0 : REPORT_LAG_MS);
   const surelyLogged = steps.map((own) => own.filter(({ atMs }) => atMs <= own.at(-1)!.atMs - lagOf(own)));
   const least = countUntil(surelyLogged, earliestMs - JITTER_MS);
   const leastBytes = countUntil(surelyLogged, earliestMs - REPORT_LAG_MS).bytes;
-  const most = countUntil(processes, endsMs.at(-1)!.atMs + JITTER_MS);
+  const training = processes.map((own) => own.filter(({ kind }) => kind !== 'finishing'));
+  const latestMs = endsMs.at(-1)!.atMs + JITTER_MS;
+  // A peer that has taken its last step goes on sending.
+  const most = { ...countUntil(training, latestMs), bytes: countUntil(processes, latestMs).bytes };
   const jitter = (processes.length * JITTER_MS) / 1000;
   const { timeToTargetSeconds, bytes } = summary;
   const isExcused = (figure: number | null) => figure === null && losses.length > 0;

@@ -50,7 +50,8 @@ export function writeWorkload(
       fs.appendFileSync('${tally}', JSON.stringify(entry) + '\\n');
     };
     count('joined');
-    const timer = setInterval(() => count('alive'), 100).unref();
+    let phase = 'alive';
+    setInterval(() => count(phase), 100).unref();
     const save = (prefix) => {
       const file = { name: prefix + '-' + swarm.shard + '-' + process.pid, text: String(Math.random()) };
       fs.writeFileSync(file.name, file.text);
@@ -65,7 +66,7 @@ export function writeWorkload(
       if (step === 2) ['early', '../above'].forEach(save);
       await delay(100);
     }
-    clearInterval(timer);
+    phase = 'finishing';
     await swarm.finish();
     save('model');`;
   writeFileSync(join(project, 'loop.mjs'), script);
