@@ -130,7 +130,8 @@ describe('layers', () => {
   test('keep results and launches from asking which workload they have, apart from the agent', () => {
     const shared = sources.filter(({ path }) => /^(runner\/(results|ssh(?!\/agent))|bin\/launch)\//.test(path));
     expect(shared.length).toBeGreaterThan(50);
-    const question = /\/manifest\.ts'|\b(isScript|isTrainer|isOwnLoop)\b|[=!]== '(script|trainer)'|case '(script|trainer)'/;
+    const question =
+      /\/manifest\.ts'|\b(isScript|isTrainer|isOwnLoop)\b|[=!]== '(script|trainer)'|case '(script|trainer)'/;
     const asking = shared.filter(({ path }) => question.test(readFileSync(join(root, path), 'utf8')));
     expect(asking.map(({ path }) => path)).toEqual([]);
   });
