@@ -30,6 +30,11 @@ srun --kill-on-bad-exit=0 sh -c '
   exec "$@"
 ' sh "$@" || status=$?
 
-# Exits with 3 if the swarm missed its target, and otherwise with the status of the script.
-murmur report "$RESULTS"/*.jsonl ${TARGET:+--target "$TARGET"} --out "$RESULTS"
+# Exits with the status of a script that has failed, and otherwise with 3 if the swarm missed its target.
+report() { murmur report "$RESULTS"/*.jsonl ${TARGET:+--target "$TARGET"} --out "$RESULTS"; }
+if [ $status = 0 ]; then report; exit; fi
+if [ -e "$RESULTS/0.jsonl" ]; then
+  report || true
+  echo "the script ended with status $status; submit the job again to continue from its checkpoints" >&2
+fi
 exit $status

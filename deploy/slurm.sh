@@ -26,7 +26,7 @@ trap : TERM
 srun --kill-on-bad-exit=0 sh -c '
   exec murmur peer --json --run "$MANIFEST" ${KEY:+--key "$KEY"} ${PORT:+--port "$PORT"} \
     --state "$RESULTS/state/$SLURM_PROCID" --models "$RESULTS" >> "$RESULTS/$SLURM_PROCID.jsonl"
-' || echo "a peer ended with status $?" >&2
+' || echo "a peer ended with status $?; if the job was interrupted, submit it again to continue" >&2
 
 # Exits with 0 if the swarm reached its target, and with 3 otherwise.
 murmur report "$RESULTS"/*.jsonl --run "$MANIFEST" --out "$RESULTS"
