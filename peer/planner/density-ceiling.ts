@@ -11,11 +11,21 @@ export class DensityCeiling {
   /** The most bytes per step and receiver, as of the last `update`. */
   bytesPerStep = UNLIMITED;
   #densePlan: RoundPlan | null = null;
+  #unlimitedPassSteps = UNLIMITED;
 
   update(conditions: StreamConditions): void {
     // Tables are not pruned, so the density says nothing about a change that is mostly in them.
     const applies = this.density < 1 && conditions.receivers > 0 && !conditions.trainsTables;
     this.bytesPerStep = applies ? this.density * this.#denseBytesPerStep(conditions) : UNLIMITED;
+  }
+
+  /**
+   * Returns the steps of a pass, without what this ceiling has added to them. The phases of a replica depend on that length,
+   * and the ceiling on the phase, so a compressed phase would otherwise prolong itself.
+   */
+  withoutCeiling(passSteps: number): number {
+    if (this.bytesPerStep === UNLIMITED) this.#unlimitedPassSteps = passSteps;
+    return Math.min(passSteps, this.#unlimitedPassSteps);
   }
 
   #denseBytesPerStep(conditions: StreamConditions): number {

@@ -403,8 +403,9 @@ export class PartitionSync {
     const { localSteps, passRounds } = engine.rounds.plan;
     const wasPrivate = schedule.isPrivate;
     const now = progress();
-    schedule.update(now, { passSteps: localSteps * passRounds, skew: this.fairness.skew });
-    engine.planner.ceiling.density = schedule.trainedDensity(now);
+    const { ceiling } = engine.planner;
+    schedule.update(now, { passSteps: ceiling.withoutCeiling(localSteps * passRounds), skew: this.fairness.skew });
+    ceiling.density = schedule.trainedDensity(now);
     weights.phase = schedule;
     if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(schedule.fineTuningShare);
   }

@@ -43,6 +43,11 @@ export class LineFile {
     this.#writing ??= this.#write();
   }
 
+  /** Tries again to write the buffered lines, for a writer that has no next line yet. */
+  retry(): void {
+    if (this.#trouble !== null && !this.#hasEnded) this.#writing ??= this.#write();
+  }
+
   /** Closes the file. Returns the error that caused lines to be lost, or null if the file is complete. */
   async close(): Promise<NodeJS.ErrnoException | null> {
     await this.#writing;

@@ -183,7 +183,7 @@ test('a dense peer and two compressed ones end with one shared model and files o
     levels: [null, 255, 16],
     pruner: ['even', '2:4', 'even'],
   };
-  const outcome = await train({ steps: 240, peers: 3, compression });
+  const outcome = await train({ steps: 360, peers: 3, compression });
   expectOneModel(outcome, 3, []);
   const [dense, half, small] = outcome.reports;
   expect([4 * half!.replicaBytes < dense!.replicaBytes, 2 * small!.replicaBytes < half!.replicaBytes]).toEqual([

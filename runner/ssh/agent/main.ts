@@ -55,6 +55,8 @@ function poll(): void {
   if (existsSync(FILES.dismissed) && (peers?.areAllWaiting ?? true)) stop('dismissal');
   if (restarts > 0 || isUnattended) peers?.supervisor.stopWaiting();
   journal.poll();
+  // The launcher may be waiting for an entry that a full disk has held up.
+  journalFile.retry();
 }
 
 /** A file that cannot be read, as after a Kerberos ticket has expired, does not count. */

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LineFile, MAX_WAITING_BYTES } from '../../../runner/local/line-file.ts';
+import { until } from '../../end-to-end/built-murmur.ts';
 import { onSmallDisk } from '../../support/small-disk.ts';
 
 let folder: string;
@@ -56,6 +57,10 @@ test('a disk that is full keeps whole lines, and has the rest once there is room
     expect(kept.length % 1000).toBe(0);
     expect(kept.length).toBeLessThan(20_000);
     await rm(filler);
+    await until(async () => {
+      file.retry();
+      return (await readFile(file.path, 'utf8')).length === 20_000;
+    });
     file.append(line);
     expect(await file.close()).toBeNull();
     expect(await readFile(file.path, 'utf8')).toBe(`${line}\n`.repeat(21));
