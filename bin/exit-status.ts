@@ -70,9 +70,9 @@ export function printReport(run: ReportedRun, problem: string | null, json: bool
 
 const LABEL_WIDTH = 20;
 
-export function printLines(lines: readonly SummaryLine[], output: NodeJS.WriteStream = process.stdout): void {
+export function printLines(lines: readonly SummaryLine[]): void {
   // Never send colors to a pipe or file, even if the environment forces them.
-  const bold = output.isTTY ? pc.bold : String;
+  const bold = process.stdout.isTTY ? pc.bold : String;
   const rows = lines.map(([label, text]) => `${bold(`${printable(label)} `.padEnd(LABEL_WIDTH))}${printable(text)}`);
-  writeStyled(output, `\n${rows.join('\n')}\n`);
+  writeStyled(process.stdout, `\n${rows.join('\n')}\n`);
 }

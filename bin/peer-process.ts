@@ -122,8 +122,7 @@ async function train(peers: PreparedPeers, flags: PeerFlags, signal: AbortSignal
   const sinks = await peerSinks(manifest, flags, events);
   const components = { emit: (event: PeerEvent) => sinks.event(event), signal, progress: process.stderr };
   const { converged, reports } = await peers.run(components, models).finally(() => sinks.end());
-  if (!isSupervised() && reports.length > 0)
-    printLines(await peerResultLines(manifest, reports, events), flags.json ? process.stderr : process.stdout);
+  if (!flags.json && reports.length > 0) printLines(await peerResultLines(manifest, reports, events));
   if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
   const hasSucceeded = manifest.target.value === null ? !signal.aborted : converged;
   return hasSucceeded ? exitStatus.reached : exitStatus.notReached;

@@ -117,7 +117,7 @@ test('a measured step time is recorded, and reproduces the run when set explicit
   // A real peer prefers the native kernels, but the simulation itself stays reproducible.
   const real = await chooseBackend(null);
   expect(shown).toContain(`on ${real}; set simulation.step.ms=${step.ms} to reproduce this run`);
-  expect(shown).toMatch(/^backend +wasm, the simulator's default/m);
+  expect(summary.backend).toBe('wasm');
   const fixed = await run('small.mjs', 'fixed', ...simulated, '--set', `simulation.step.ms=${step.ms}`);
   expect(fixed.summary).toEqual(summary);
   expect(fixed.files).toEqual(files);

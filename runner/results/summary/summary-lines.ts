@@ -71,7 +71,7 @@ export function timeLines({ workload, summary }: SummarizedRun): SummaryLine[] {
 export function detailLines({ workload, summary }: SummarizedRun): SummaryLine[] {
   const lines: SummaryLine[] = [];
   if (summary.converged)
-    lines.push([`${workload.unit} to target`, `${formatCount(summary.samplesToTarget)} of all peers`]);
+    lines.push([`${workload.unit} to target`, formatCount(summary.samplesToTarget)]);
   const { ringEquivalent, wireSent } = summary.bytes;
   if (ringEquivalent !== null && ringEquivalent > 0 && wireSent > 0) {
     const ring = `${formatBytes(ringEquivalent)} with the ring all-reduce of DDP`;
