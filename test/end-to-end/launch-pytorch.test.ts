@@ -78,7 +78,8 @@ describeOnHosts('murmur launch of a PyTorch script', () => {
 
     const { status, stdout, stderr } = await workplace.run('attach', '--json');
     expect(status, stderr).toBe(0);
-    const peers = [1, 2, 1].map((starts) => ({
+    // The summary and the events cover both launches.
+    const peers = [2, 3, 2].map((starts) => ({
       starts,
       ending: 'finished',
       finalScores: { loss: expect.any(Number) },
@@ -87,7 +88,9 @@ describeOnHosts('murmur launch of a PyTorch script', () => {
     const run = workplace.path(`runs/${(await readdir(workplace.path('runs'))).sort().at(-1)}`);
     expect(await readFile(`${run}/output-2.log`, 'utf8')).toMatch(/begins at [1-9]\d+ \['\$a "b"'\] it's "\$5"/);
     const [reported, recorded] = await eventsIn(run, journals);
-    expect(reported).toEqual(recorded);
+    const earlier = await readFile(`${run}/hosts/earlier.jsonl`, 'utf8');
+    expect(reported).toEqual(expect.arrayContaining(recorded));
+    expect(reported.length - recorded.length).toBe(earlier.match(/"peer":"12D3/g)!.length);
     for (const host of cluster.names) expect(await cluster.leftOn(host)).toEqual([]);
   });
 });
