@@ -3,7 +3,6 @@ import type { PeerEvent } from '../peer/events/events.ts';
 import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import { peerFiles, peerResultLines, peerSinks } from '../runner/trainer/peer-output.ts';
 import type { PeerSettings, PreparedPeers } from '../runner/trainer/prepare-peers.ts';
-import { isSupervised } from '../src/system/supervision.ts';
 import { exitStatus, printLines } from './exit-status.ts';
 import {
   backendHelp,

@@ -70,8 +70,7 @@ export function timeLines({ workload, summary }: SummarizedRun): SummaryLine[] {
 /** Comparisons, peers that stopped early, and consistency checks. */
 export function detailLines({ workload, summary }: SummarizedRun): SummaryLine[] {
   const lines: SummaryLine[] = [];
-  if (summary.converged)
-    lines.push([`${workload.unit} to target`, formatCount(summary.samplesToTarget)]);
+  if (summary.converged) lines.push([`${workload.unit} to target`, formatCount(summary.samplesToTarget)]);
   const { ringEquivalent, wireSent } = summary.bytes;
   if (ringEquivalent !== null && ringEquivalent > 0 && wireSent > 0) {
     const ring = `${formatBytes(ringEquivalent)} with the ring all-reduce of DDP`;
