@@ -407,7 +407,10 @@ export class PartitionSync {
     schedule.update(now, { passSteps: ceiling.withoutCeiling(localSteps * passRounds), skew: this.fairness.skew });
     ceiling.density = schedule.trainedDensity(now);
     weights.phase = schedule;
-    if (wasPrivate && !schedule.isPrivate) weights.scaleResidual(schedule.fineTuningShare);
+    if (!wasPrivate || schedule.isPrivate) return;
+    weights.scaleResidual(schedule.fineTuningShare);
+    // Publish the share as a weight edit. Otherwise it would decay, and the last sync would divide it among the peers again.
+    if (schedule.fineTuningShare > 0) this.flusher.addJump({ low: 0, high: this.#init.layout.size });
   }
 
   /**

@@ -115,9 +115,11 @@ scenario(
   [{}, { compression: SPARSE }, { compression: SPARSE }],
   async ([dense, ...others]) => {
     await fineTune([dense, ...others], others[0]);
+    const mean = (riseOf(others[0]) + riseOf(others[1])) / 2;
     await dense.crash();
     await finishAll(others);
     expect(riseOf(others[1])).toBe(riseOf(others[0]));
     expect(riseOf(others[1])).toBeGreaterThan(0.03);
+    expect(Math.abs(riseOf(others[1]) - mean)).toBeLessThan(0.015);
   },
 );
