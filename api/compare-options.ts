@@ -1,7 +1,9 @@
 import type { ScenarioOptions } from './run-options.ts';
 
 /** The options of `compare`. They correspond to the flags of `murmur compare`. */
-export interface CompareOptions extends ScenarioOptions {
+export interface CompareOptions extends Omit<ScenarioOptions, 'peers'> {
+  /** The number of peers, or several numbers to test. */
+  readonly peers?: number | readonly number[] | undefined;
   /** The exchange strategies to compare, such as `['partial', 'dense']`. The default is `one-machine` and all that exchange updates. */
   readonly strategies?: readonly string[] | undefined;
   /** Python baselines to include, such as `['ddp', 'hivemind']`. They need the mode `real` or `hosts`. */
@@ -22,8 +24,10 @@ export interface CompareOptions extends ScenarioOptions {
   readonly steps?: readonly string[] | undefined;
   /** `simulated` (the default), `real` for local processes, or `hosts` for Linux network namespaces. */
   readonly mode?: 'simulated' | 'real' | 'hosts' | undefined;
-  /** Whether to tune each strategy's learning rate first. */
+  /** Whether to tune every system's learning rate first, or none. By default, only that of one machine is tuned. */
   readonly tune?: boolean | undefined;
+  /** The number of simulated runs to make at once. The default is one per core, if the memory allows. */
+  readonly jobs?: number | undefined;
   /** The folder in which the comparison creates its own folder. The default is `runs`. */
   readonly out?: string | undefined;
   /** Stops the comparison with an `AbortError`. Calling `compare` again resumes it. */

@@ -14,13 +14,14 @@ import { checkOptions, libraryComponents } from './support.ts';
 export async function compareSources(sources: readonly unknown[], options: CompareOptions): Promise<Findings[] | null> {
   checkOptions('compare', options);
   const { progress, signal = new AbortController().signal, ...flags } = options;
+  const peers = flags.peers === undefined ? undefined : [flags.peers].flat();
   const components = libraryComponents(progress, signal);
-  const script = sources.length === 1 ? await scriptOf(sources[0], options) : null;
+  const script = sources.length === 1 ? await scriptOf(sources[0], { ...options, peers: undefined }) : null;
   if (script === null && options.baseline)
     throw configError('baseline', 'applies only to a script', 'add one-machine to the strategies');
   const workload: ComparedWorkload = script
-    ? scriptWorkload(scriptComponents(progress, signal), script, { ...flags, peers: undefined })
-    : await trainerWorkload(components, sources as ScenarioSource[], flags);
+    ? scriptWorkload(scriptComponents(progress, signal), script, { ...flags, peers })
+    : await trainerWorkload(components, sources as ScenarioSource[], { ...flags, peers });
   const files = sources.map((source) => (typeof source === 'string' ? source : 'SCENARIO'));
   return (await runComparison(components, workload, ['compare', ...files, ...argumentsOf(flags)]))?.results ?? null;
 }
@@ -32,6 +33,7 @@ function argumentsOf({ set = [], baseline, maxMinutes, ...rest }: CompareOptions
     ...set.map((text) => ['set', text]),
   ];
   return flags.flatMap(([name, value]) => {
+    if (name === 'tune' && value === false) return '--no-tune';
     if (value === undefined || value === false) return [];
     return value === true ? `--${name}` : [`--${name}`, String(value)];
   });

@@ -6,7 +6,7 @@ import type { CompareOptions } from './compare-options.ts';
 import { AbortError } from './errors.ts';
 import type { ScenarioSource } from './run-options.ts';
 
-/** The results for one combination of scenario, link speed and step time. */
+/** The results for one combination of scenario, number of peers, link speed and step time. */
 export interface ComparisonResult extends TrainerResults, Findings {}
 
 /** The results of a scenario with a command, for one step time. */
@@ -14,7 +14,7 @@ export interface ScriptComparisonResult extends ScriptResults, Findings {}
 
 /**
  * Measures the time to target of each strategy, or of a script alone and in swarms, as `murmur compare` does, and writes `compare.json` and
- * `compare.html`. Returns one result per combination of scenario, link speed and step time. A script's links share one result.
+ * `compare.html`. Returns one result per combination of scenario, number of peers, link speed and step time. A script's peers and links share one result.
  *
  * @throws MurmurError if a scenario or option is invalid, or a run fails
  * @throws AbortError if `signal` is aborted

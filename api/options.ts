@@ -34,6 +34,8 @@ const shapes = {
   plan: { ...scenario, out: path, key: path },
   compare: {
     ...scenario,
+    peers: z.union([scenario.peers, z.array(scenario.peers).min(1)]),
+    jobs: integer(1, 1_024),
     strategies: strings.min(1).meta({ description: 'a non-empty list of strategy names' }),
     external: strings,
     seeds: integer(1, 1_000),

@@ -4,7 +4,7 @@ import { type TrainerCompareOptions, trainerWorkload } from '../runner/trainer/c
 import { besideScenario } from '../scenarios/script-scenario.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
-import { parsePeers } from './flags.ts';
+import { parseJobs } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { takesOverrides } from './scenario-flags.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
@@ -20,18 +20,18 @@ export const compareCommand = takesOverrides(
       ),
   ),
 )
-  .option('--tune', "tune each strategy's learning rate first, with the same number of runs for each")
+  .option('--tune', "tune every strategy's learning rate first (default: only that of one machine)")
+  .option('--no-tune', "keep the scenario's learning rate on one machine too")
+  .option('--jobs <n>', 'simulated runs to make at once (default: one per core, if the memory allows)', parseJobs)
   .action(async (named: string[], flags: CompareFlags & Pick<TrainerCompareOptions, 'set'>, command: Command) => {
     const script = await scriptIn(named, flags.set);
     if (script !== null) {
-      refuseOptions(command, ['tune', 'backend'], 'the built-in trainer');
+      refuseOptions(command, ['tune', 'jobs', 'backend'], 'the built-in trainer');
       process.exitCode = await compareScript(besideScenario(script, named[0]!), flags);
       return;
     }
     refuseOptions(command, ['target', 'step', 'latency', 'baseline', 'timeout'], 'a script');
-    // A list is an error here.
-    const peers = flags.peers && parsePeers(flags.peers.join());
-    process.exitCode = await compareScenarios(named, { ...flags, peers }, flags.json ?? false);
+    process.exitCode = await compareScenarios(named, flags, flags.json ?? false);
   });
 
 async function compareScenarios(
@@ -39,12 +39,13 @@ async function compareScenarios(
   options: TrainerCompareOptions,
   json: boolean,
 ): Promise<number> {
-  if (options.mode === 'simulated' && needsLargeHeap()) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
   try {
     const progress = json ? process.stderr : process.stdout;
     const components = { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: signals.signal };
-    return await compareAndPrint(components, await trainerWorkload(components, named, options), json);
+    const workload = await trainerWorkload(components, named, options);
+    if (options.mode === 'simulated' && needsLargeHeap(workload.peers)) return await runInLargeHeap();
+    return await compareAndPrint(components, workload, json);
   } finally {
     signals.release();
   }

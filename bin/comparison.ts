@@ -4,8 +4,8 @@ import { runComparison } from '../runner/compare/compare.ts';
 import type { ComparedWorkload, Run } from '../runner/compare/comparison.ts';
 import { tableOf } from '../runner/compare/findings.ts';
 import { DEFAULT_MINUTES } from '../runner/compare/more-seeds.ts';
-import type { Section } from '../runner/compare/page.ts';
 import { MAX_SEEDS } from '../runner/compare/remedies.ts';
+import { type Section, sweepsOf, sweepTable } from '../runner/compare/sweep.ts';
 import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../runner/script/compare/workload.ts';
 import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
@@ -26,9 +26,7 @@ export interface CompareFlags extends ScriptCompareOptions {
 export function takesComparison(command: Command): Command {
   return takesSimulation(
     command
-      .option('--peers <n>', 'number of peers; for a script also a list, such as 2,4,8', (text) =>
-        parseList(text).map(parsePeers),
-      )
+      .option('--peers <n>', 'numbers of peers to test, such as 2,4,8', (text) => parseList(text).map(parsePeers))
       .option('--links <rates>', 'link speeds to test, such as 10mbit,100mbit', parseList)
       .option('--steps <times>', 'simulated durations of a gradient step, such as 5ms,50ms', parseList)
       .addOption(new Option('--step <time>').argParser(parseStepTime).conflicts('steps').hideHelp())
@@ -96,18 +94,27 @@ export async function compareAndPrint<R extends Run>(
   json: boolean,
 ): Promise<number> {
   const { progress } = components;
-  const onFirstResult = (section: Section, pageFile: string) =>
-    progress.write(`${sectionText(section)}\npage  ${pageFile}\n\nThe baselines follow; press Ctrl+C to skip them.\n`);
+  const onFirstResult = (sections: readonly Section[], pageFile: string) =>
+    progress.write(`${resultsText(sections)}\npage  ${pageFile}\n\nThe baselines follow; press Ctrl+C to skip them.\n`);
   const outcome = await runComparison({ ...components, onFirstResult }, workload, process.argv.slice(2));
   if (outcome === null) {
     printNotice('interrupted; run the same command again to resume');
     return exitStatus.failed;
   }
-  progress.write(`${outcome.sections.map(sectionText).join('')}\npage  ${outcome.pageFile}\n`);
+  progress.write(`${resultsText(outcome.sections)}\npage  ${outcome.pageFile}\nkept  ${outcome.keptFolder}\n`);
   if (json) process.stdout.write(`${JSON.stringify(outcome.json)}\n`);
   return outcome.results.some(({ rows }) => rows.some(({ reached }) => reached > 0))
     ? exitStatus.reached
     : exitStatus.notReached;
+}
+
+function resultsText(sections: readonly Section[]): string {
+  // A single table already shows all of its swarms.
+  const sweeps = sections.length === 1 ? [] : sweepsOf(sections);
+  const tables = sweeps.map(
+    (sweep) => `\n${[`${sweep.name}, all settings`, ...columns(sweepTable(sweep), ['system'])].join('\n')}\n`,
+  );
+  return [...sections.map(sectionText), ...tables].join('');
 }
 
 function sectionText({ comparison, findings }: Section): string {

@@ -29,6 +29,7 @@ export const parseMinutes = whole('--max-minutes', 1, 10_080);
 export const parseTrials = whole('--trials', 1, MAX_TRIALS);
 export const parsePeers = whole('--peers', 1, MAX_PEERS);
 export const parseProcesses = whole('--processes', 1, MAX_PEERS);
+export const parseJobs = whole('--jobs', 1, 1_024);
 export const parsePort = whole('--port', 1, 65_535);
 export const parseMetricsPort = whole('--metrics', 1, 65_535);
 export const parseWatchPort = whole('--port', 0, 65_535);

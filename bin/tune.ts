@@ -34,7 +34,7 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   if (needsLargeHeap(scenario.peers)) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
   const { tuneExchange } = await import('../runner/trainer/compare/tune-exchange.ts');
-  const { isFaster } = await import('../runner/trainer/compare/tune-learning-rate.ts');
+  const { isFaster } = await import('../runner/trainer/compare/exchange-trials.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);
   try {

@@ -136,3 +136,8 @@ export async function shapesOfData(scenario: Scenario, workingFolder: string): P
   const known = data.reference?.isAssumed === false ? null : dataSourceOf(data.kind).shapes?.(data, isDownloaded(data));
   return known ?? openScenarioData(scenario, workingFolder);
 }
+
+/** Whether a data set is generated, or has had its test samples held out. */
+export function dependsOnSeed({ kind }: Pick<DataSpec, 'kind'>, { isHeldOut = false }: Dataset): boolean {
+  return isHeldOut || dataSourceOf(kind).files === null;
+}

@@ -3,7 +3,7 @@ import { withCurrentNames } from '../src/config/former-names.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { requireKnownParts } from '../trainer/learner/check-manifest.ts';
 import type { TaskName } from '../trainer/tasks/task.ts';
-import { check } from './check.ts';
+import { check, isSection } from './check.ts';
 import { withExchangeDefaults } from './exchange-defaults.ts';
 import { type ModelSource, scenarioSchema } from './schema.ts';
 import { hasCommand, resolveScriptScenario, type ScriptScenarioDefinition } from './script-scenario.ts';
@@ -70,7 +70,9 @@ export function resolveScenario(definition: unknown): Scenario {
   const scenario = check(
     scenarioSchema,
     withSampleLimit(
-      withExchangeDefaults(withTrainingDefaults(withDefaultModel(withSites(expandShorthands(definition))))),
+      withExchangeDefaults(
+        withTrainingDefaults(withDefaultModel(withSites(withCompression(expandShorthands(definition))))),
+      ),
     ),
     {
       name: 'the scenario',
@@ -101,6 +103,14 @@ export function expandShorthands<T>(definition: T): T {
   if (exchange === 'auto') written = { ...written, exchange: { control: 'auto' } };
   if (typeof task === 'string') written = { ...written, task: { name: task } };
   return withCurrentNames(written);
+}
+
+/** A definition that says how to compress enables compression, unless it sets `enabled` itself. */
+function withCompression(definition: unknown): unknown {
+  if (!isSection(definition) || !isSection(definition['compression'])) return definition;
+  const { compression } = definition;
+  const isAsked = ['goal', 'density', 'levels', 'pruner', 'quantizer'].some((field) => compression[field] != null);
+  return { ...definition, compression: { ...compression, enabled: compression['enabled'] ?? isAsked } };
 }
 
 /** A list of data paths stands for as many peers with private data. */

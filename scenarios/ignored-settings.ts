@@ -1,14 +1,95 @@
+/** Finds the settings of a scenario that have no effect on its run. */
 import { isDeepStrictEqual } from 'node:util';
+import { ignoredExchangeSettings } from '../peer/strategies/exchange-settings.ts';
+import { quantizerOf } from '../src/compression/quantizers/quantizers.ts';
 import { formatList } from '../src/support/format.ts';
+import { dataSourceOf } from '../trainer/data/data-sources.ts';
+import { countsBySize } from '../trainer/learner/peer-shard.ts';
+import { optimizerOf } from '../trainer/optimizers/optimizers.ts';
 import type { Scenario } from './define-scenario.ts';
-import { simulationSchema } from './simulation.ts';
+import { scenarioSchema } from './schema.ts';
 
-/** Returns a warning if a scenario describes a simulation that real peers cannot follow, or else null. */
-export function ignoredSimulationWarning({ simulation }: Pick<Scenario, 'simulation'>): string | null {
-  const defaults = simulationSchema.parse({});
-  const ignored = (Object.keys(simulation) as (keyof typeof simulation)[])
-    .filter((field) => !isDeepStrictEqual(simulation[field], defaults[field]))
-    .map((field) => `simulation.${field}`);
-  if (ignored.length === 0) return null;
-  return `the peers are real processes, which ignore ${formatList(ignored)}; only --mode simulated applies that`;
+export interface IgnoredSettings {
+  /** Paths such as `exchange.density`. */
+  readonly fields: readonly string[];
+  /** Completes the sentence "It has no effect". */
+  readonly reason: string;
+}
+
+type Section = 'data' | 'training' | 'compression' | 'simulation';
+
+export function ignoredSettings(scenario: Scenario): IgnoredSettings[] {
+  const { exchange, peers, mode, training, simulation } = scenario;
+  const all = [
+    {
+      fields: mode === 'real' ? changedFields(scenario, 'simulation', Object.keys(simulation)) : [],
+      reason: 'on real processes, only with --mode simulated',
+    },
+    {
+      fields: ignoredExchangeSettings(exchange, peers).map((field) => `exchange.${field}`),
+      reason: 'with this strategy and topology',
+    },
+    {
+      fields: optimizerOf(training).isNormalized ? [] : changedFields(scenario, 'training', ['beta2']),
+      reason: `with the optimizer ${training.optimizer}`,
+    },
+    ...ignoredByData(scenario),
+    ...ignoredByCompression(scenario),
+  ];
+  return all.filter(({ fields }) => fields.length > 0);
+}
+
+/** Returns one sentence for each reason. */
+export function ignoredSettingsWarnings(scenario: Scenario): string[] {
+  return ignoredSettings(scenario).map(ignoredText);
+}
+
+export function ignoredText({ fields, reason }: IgnoredSettings): string {
+  return `${formatList([...fields])} ${fields.length === 1 ? 'has' : 'have'} no effect ${reason}`;
+}
+
+function ignoredByData(scenario: Scenario): IgnoredSettings[] {
+  const { data, peers, exchange } = scenario;
+  const given = (...fields: string[]) => changedFields(scenario, 'data', fields);
+  if (peers === 1)
+    return [{ fields: given('labelsPerPeer', 'dirichlet', 'sizes', 'weighting'), reason: 'with one peer' }];
+  const mayCountBySize = countsBySize({ data: { ...data, weighting: 'samples' }, exchange });
+  const isPrivate = data.shards === 'own';
+  const takesClasses = dataSourceOf(data.kind).options?.includes('classes');
+  return [
+    { fields: mayCountBySize ? [] : given('weighting'), reason: 'unless trusted peers have shards of different sizes' },
+    { fields: isPrivate ? given('labelsPerPeer') : [], reason: 'with private data' },
+    {
+      fields: isPrivate ? [] : given('testPath', ...(takesClasses ? [] : ['classes'])),
+      reason: 'without private data',
+    },
+  ];
+}
+
+function ignoredByCompression(scenario: Scenario): IgnoredSettings[] {
+  const { enabled, goal, density, levels, quantizer } = scenario.compression;
+  const given = (...fields: string[]) => changedFields(scenario, 'compression', fields);
+  if (!enabled && goal === undefined)
+    return [{ fields: given(...Object.keys(scenario.compression)), reason: 'unless compression.enabled is true' }];
+  const prunes = goal !== undefined || [density].flat().some((each) => each < 1);
+  const quantizes =
+    goal !== undefined ||
+    [levels].flat().some((each) => each !== null) ||
+    [quantizer].flat().some((name) => quantizerOf(name).round !== undefined);
+  return [
+    { fields: enabled ? [] : ['compression.enabled'], reason: 'while compression.goal is set' },
+    { fields: scenario.training.l1 > 0 ? [] : given('regularizer'), reason: 'while training.l1 is 0' },
+    { fields: prunes ? [] : given('pruner'), reason: 'at a density of 1' },
+    { fields: quantizes ? [] : given('quantizer'), reason: 'while compression.levels is null' },
+    { fields: prunes || quantizes ? [] : given('distillation'), reason: 'on a dense model' },
+  ];
+}
+
+/** Returns the paths of those of a section's fields that do not have their defaults. */
+function changedFields(scenario: Scenario, section: Section, fields: readonly string[]): string[] {
+  const defaults: Record<string, unknown> = scenarioSchema.shape[section].parse({});
+  const values: Record<string, unknown> = scenario[section];
+  return fields
+    .filter((field) => !isDeepStrictEqual(values[field], defaults[field]))
+    .map((field) => `${section}.${field}`);
 }

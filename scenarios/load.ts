@@ -4,8 +4,8 @@ import * as nodeModule from 'node:module';
 import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isFailure, MurmurError } from '../src/support/errors.ts';
+import { nearest } from '../src/support/nearest-name.ts';
 import { zooNames } from '../trainer/models/zoo.ts';
-import { nearest } from './check.ts';
 import type { ScenarioDefinition } from './define-scenario.ts';
 import { scriptProblem } from './script-errors.ts';
 

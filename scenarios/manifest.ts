@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { resolveExchange } from '../peer/strategies/registry.ts';
+import { resolveExchange } from '../peer/strategies/exchange-settings.ts';
 import { perfect } from '../src/config/metrics.ts';
+import { configError } from '../src/support/errors.ts';
+import { formatQuantity } from '../src/support/format.ts';
 import { modelAtFault, requireMatchingShapes } from '../trainer/data/check-sample-shape.ts';
 import { taskForData } from '../trainer/data/task-for-data.ts';
 import { readContainer } from '../trainer/formats/mur/read-container.ts';
@@ -14,7 +16,7 @@ import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../trainer/mani
 import { DEFAULT_BETA2 } from '../trainer/optimizers/adamw.ts';
 import { DEFAULT_OPTIMIZER } from '../trainer/optimizers/optimizers.ts';
 import { check } from './check.ts';
-import { dataSpecOf, openAt, privateDataPaths } from './data.ts';
+import { dataSpecOf, dependsOnSeed, openAt, privateDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
@@ -59,7 +61,7 @@ export async function manifestOf(
     ...task,
     data: placed,
     training: trainingOf(scenario.training),
-    exchange: exchangeOf(scenario),
+    exchange: resolveExchange(scenario.exchange),
     compression: { ...compression, enabled: compression.enabled || compression.goal !== undefined },
     evaluation: {
       samples: evaluation.samples,
@@ -83,7 +85,7 @@ export function peersCounted({ limits, peers }: Scenario): number {
 }
 
 /** Omits optional fields that have their default, which keeps manifest digests stable. */
-function trainingOf({
+export function trainingOf({
   optimizer,
   weightDecay,
   beta2,
@@ -99,8 +101,12 @@ function trainingOf({
   };
 }
 
-function exchangeOf({ exchange: { untrusted, ...exchange } }: Scenario): Manifest['exchange'] {
-  return resolveExchange({ ...exchange, ...(untrusted && { untrusted }) });
+/** Throws CONFIG_INVALID if the peers cannot cover all classes with `data.labelsPerPeer` labels each. */
+export function requireEnoughLabels({ peers, data: { labelsPerPeer } }: Manifest, classes: number): void {
+  if (labelsPerPeer === null || peers === 1 || peers * labelsPerPeer >= classes) return;
+  const problem = `${peers} peers with ${formatQuantity(labelsPerPeer, 'label')} each cannot cover ${classes} classes`;
+  const hint = `raise it to ${Math.ceil(classes / peers)}, or use ${Math.ceil(classes / labelsPerPeer)} peers`;
+  throw configError('data.labelsPerPeer', problem, hint);
 }
 
 export interface DataRemarks {
@@ -108,6 +114,7 @@ export interface DataRemarks {
   readonly notes: readonly string[];
   /** See `easyTargetWarning`. */
   readonly targetWarning: string | null;
+  readonly seedWarning: string | null;
 }
 
 /**
@@ -121,19 +128,23 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
   const { labelsPerPeer, dirichlet, shards } = data;
   const fields = runDataOf(manifest, startFile && (await readContainer(START_FILE, Readable.from([startFile]))));
   let targetWarning: string | null = null;
+  let isSeeded = false;
   for (const path of (await privateDataPaths({ data, peers })) ?? [data.path]) {
     const dataset = await openAt({ ...fields, path, paths: undefined }, seed);
     const trainedTask = taskForData({ task }, dataset);
     requireMatchingShapes(model.topology, dataset, modelAtFault);
     requireReachableSizes(manifest, usageOfData(dataset));
+    if (shards !== 'own') requireEnoughLabels(manifest, new Set(dataset.train.labels).size);
     // An even split cannot fail if there are at least as many samples as peers.
     if (shards === 'own' || labelsPerPeer !== null || dirichlet !== undefined || dataset.train.count < peers) {
       peerShard(dataset, { seed, peers, data }, 0);
     }
     for (const note of dataset.notes ?? []) notes.add(note);
+    isSeeded ||= dependsOnSeed(data, dataset);
     for (const warning of dataset.warnings ?? []) notes.add(`warning: ${warning}`);
     // A shared test set comes last, and it alone decides when the target is reached.
     targetWarning = easyTargetWarning(target, trainedTask, dataset);
   }
-  return { notes: [...notes], targetWarning };
+  const seedWarning = isSeeded || data.seed === undefined ? null : 'data.seed has no effect on data with a test set';
+  return { notes: [...notes], targetWarning, seedWarning };
 }

@@ -60,8 +60,8 @@ function parseOverrideIn(schema: z.ZodType, text: string): Override {
     ([field, { additionalProperties }]) => additionalProperties && path.startsWith(`${field}.`),
   );
   if (record) {
-    const [field] = record;
-    return { path: [...field.split('.'), path.slice(field.length + 1)], value };
+    const [field, { additionalProperties: entry }] = record;
+    return { path: [...field.split('.'), path.slice(field.length + 1)], value: typed(entry as SchemaNode, value) };
   }
   const inside = [...fields.keys()].find((field) => field.startsWith(`${path}.`));
   if (inside === undefined) throw unknownField(path, 'unknown field', path, [...fields.keys()]);
@@ -92,7 +92,7 @@ function assign<T>(target: T, [key, ...rest]: readonly string[], value: unknown)
 }
 
 /** Every settable field by its dotted path. */
-function leaves(node: SchemaNode, prefix: string): Map<string, SchemaNode> {
+export function leaves(node: SchemaNode, prefix: string): Map<string, SchemaNode> {
   const found = new Map<string, SchemaNode>();
   for (const [key, child] of Object.entries(node.properties ?? {})) {
     if (child.properties) for (const [path, leaf] of leaves(child, `${prefix}${key}.`)) found.set(path, leaf);

@@ -88,11 +88,16 @@ export const scenarioSchema = z.strictObject({
       path: z.union([z.string(), data.shape.paths.unwrap()]).nullable().default(null).meta({
         doc: 'The file or folder to read, or a list with the private data of each peer. Without it, a built-in data set is downloaded to the cache.',
       }),
+      seed: data.shape.seed.meta({
+        doc: 'Generates `digits`, and selects the held-out samples of data without a test set. Defaults to `seed`.',
+      }),
       train: data.shape.train.default(null).meta({ doc: 'Number of training samples to use. All by default.' }),
       test: data.shape.test.default(null).meta({ doc: 'Number of test samples to use. All by default.' }),
       labelsPerPeer: data.shape.labelsPerPeer
         .default(null)
-        .meta({ doc: 'Restricts each shard to this many labels (non-IID). By default the split is uniform.' }),
+        .meta({
+          doc: 'Restricts each shard to this many labels (non-IID). Together, the shards have to cover all classes. By default the split is uniform.',
+        }),
       dirichlet: data.shape.dirichlet.meta({
         doc: 'Divides each class among the peers by a Dirichlet distribution with this concentration. 0.1 is very skewed.',
       }),
@@ -165,39 +170,42 @@ export const scenarioSchema = z.strictObject({
       strategy: nameOf<StrategyName>(exchange.shape.strategy).default('adaptive').meta({
         doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with `untrusted`, and if any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
       }),
-      control: exchange.shape.control.default(defaultExchange.control).meta({
-        doc: 'With `partial` and `trellis`, `auto` selects the `adaptive` strategy, and `fixed` keeps the plan as set.',
+      control: exchange.shape.control.optional().meta({
+        doc: 'With `partial` and `trellis`, `auto` selects the `adaptive` strategy, and `fixed` (the default) keeps the plan as set.',
       }),
       budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond.default(defaultExchange.budgetBytesPerSecond).meta({
         doc: "Caps each peer's average upload rate, with the `adaptive` strategy.",
       }),
       localSteps: exchange.shape.localSteps
-        .default(defaultExchange.localSteps)
-        .meta({ doc: 'Optimizer steps between two updates.' }),
+        .optional()
+        .meta({ doc: 'Optimizer steps between two updates. Defaults to 4, or to the value of a baseline.' }),
       partitions: exchange.shape.partitions.optional().meta({
         doc: 'Number of slices of the model. Each update covers one of them. The default is 4, except that `ako` derives it from the link.',
       }),
-      density: exchange.shape.density.default(defaultExchange.density).meta({
-        doc: "Fraction of a partition's entries that an update sends. `trellis` sends the same number of bytes.",
+      density: exchange.shape.density.optional().meta({
+        doc: "Fraction of a partition's entries that an update sends. `trellis` sends the same number of bytes. Defaults to 0.01, or to the value of a baseline.",
       }),
       warmup: exchange.shape.warmup
-        .default(defaultExchange.warmup)
-        .meta({ doc: 'Densities of the first passes over all partitions.' }),
-      lookahead: exchange.shape.lookahead.default(defaultExchange.lookahead).meta({
-        doc: 'How much of its unsent progress a peer adds to the shared weights while training: `auto`, `recent`, or a factor on the residual.',
+        .optional()
+        .meta({ doc: 'Densities of the first passes over all partitions. Defaults to `[0.25, 0.06, 0.015]`.' }),
+      lookahead: exchange.shape.lookahead.optional().meta({
+        doc: 'How much of its unsent progress a peer adds to the shared weights while training: `auto` (the default), `recent`, or a factor on the residual.',
       }),
-      contribution: exchange.shape.contribution.default(defaultExchange.contribution).meta({
-        doc: '`mean` divides each step by the number of peers, `sqrt` by about its square root, and `sum` not at all.',
+      contribution: exchange.shape.contribution.optional().meta({
+        doc: '`mean` (the default) divides each step by the number of peers, `sqrt` by about its square root, and `sum` not at all.',
       }),
       staleness: exchange.shape.staleness
-        .default(defaultExchange.staleness)
-        .meta({ doc: 'A peer pauses when a receiver is this many of its updates behind.' }),
-      topology: exchange.shape.topology.default(defaultExchange.topology).meta({
-        doc: '`direct` connects all peers, and `gossip` relays through a few neighbors. `auto` uses gossip above 16 peers.',
+        .optional()
+        .meta({ doc: 'A peer pauses when a receiver is this many of its updates behind. Defaults to 32.' }),
+      topology: exchange.shape.topology.optional().meta({
+        doc: '`direct` connects all peers, and `gossip` relays through a few neighbors. `auto` (the default) uses gossip above 16 peers.',
       }),
       feeds: exchange.shape.feeds
-        .default(defaultExchange.feeds)
-        .meta({ doc: 'Number of neighbors that a peer receives updates from in gossip.' }),
+        .optional()
+        .meta({ doc: 'Number of neighbors that a peer receives updates from in gossip. Defaults to 6.' }),
+      parameters: exchange.shape.parameters.meta({
+        doc: 'Parameters that only some strategies have, by name, as in `{ outerLearningRate: 0.5 }` for `diloco`.',
+      }),
       latticeBits: exchange.shape.latticeBits
         .default(defaultExchange.latticeBits)
         .meta({ doc: 'Fractional bits of the fixed-point shared weights.' }),
@@ -208,9 +216,9 @@ export const scenarioSchema = z.strictObject({
     .prefault({}),
   compression: z
     .strictObject({
-      enabled: compression.shape.enabled
-        .default(false)
-        .meta({ doc: "Prunes and quantizes each peer's replica during training." }),
+      enabled: compression.shape.enabled.default(false).meta({
+        doc: "Prunes and quantizes each peer's replica during training. Unless it is set, `goal`, `density`, `levels`, `pruner` and `quantizer` turn it on.",
+      }),
       goal: compression.shape.goal.meta({
         doc: 'A file size such as `50 kB`, or an allowed loss such as `0.2 points`. It enables compression and chooses the other settings. A list is assigned to the peers round-robin.',
       }),

@@ -1,6 +1,9 @@
 import * as z from 'zod';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
 
+/** The file in a run's folder that holds the simulation's settings. */
+export const SIMULATION_FILE = 'simulation.json';
+
 /** More faults than this suggest an endless loop in the script. */
 const MAX_FAULTS = 10_000;
 /** One day. A longer duration suggests a wrong unit. */

@@ -38,6 +38,7 @@ const entries = [
   'test/soak/soak-loop.ts',
   'runner/trainer/simulator/remote-trainers.ts',
   'runner/trainer/simulator/start-thread.ts',
+  'runner/trainer/compare/start-thread.ts',
   ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),
 ];
 

@@ -12,6 +12,11 @@ const fraction = z.number().gt(0).lte(1);
 const levels = z.number().int().min(2).max(MAX_LEVELS).nullable();
 const steps = z.number().int().min(0).max(MAX_DISTILLATION_STEPS);
 const count = z.number().int().positive().max(1e12);
+const seed = z
+  .number()
+  .int()
+  .min(0)
+  .max(2 ** 32 - 1);
 /** The name of a registry entry. The registry itself validates the name. */
 const registeredName = z.string().min(1).max(64);
 /** A compression goal, in the syntax that `fileGoal` parses. */
@@ -48,11 +53,7 @@ export const manifestSchema = z.strictObject({
   /** Version of the manifest format. */
   murmuration: z.literal(MANIFEST_VERSION),
   name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,63}$/, 'use lower-case letters, digits and dashes'),
-  seed: z
-    .number()
-    .int()
-    .min(0)
-    .max(2 ** 32 - 1),
+  seed,
   /** Number of peers that the run is planned for. Training starts once they have all connected. */
   peers: z.number().int().min(1).max(MAX_PEERS),
   model: z.strictObject({
@@ -88,6 +89,8 @@ export const manifestSchema = z.strictObject({
     path: z.string().nullable(),
     /** The private data of each peer. It replaces `path`, and may differ between peers too. */
     paths: z.array(z.string().min(1)).min(1).max(MAX_PEERS).optional(),
+    /** Replaces the run's seed in generating the data and in selecting its held-out samples. */
+    seed: seed.optional(),
     /** Number of samples to use, or null for all. */
     train: count.nullable(),
     test: count.nullable(),

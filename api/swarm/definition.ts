@@ -2,12 +2,11 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { CreateLearner, LearnerSetup } from '../../peer/learner/learner.ts';
-import { resolveExchange } from '../../peer/strategies/registry.ts';
+import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { check } from '../../scenarios/check.ts';
 import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
 import type { Goal } from '../../src/config/metrics.ts';
 import {
-  defaultExchange,
   type ExchangeConfig,
   exchangeSchema,
   limitsSchema,
@@ -60,7 +59,7 @@ const settingsSchema = z.strictObject({
   batchSize: z.int().min(1),
   limits: limitsSchema,
   target: targetSchema,
-  exchange: exchangeSchema.omit({ untrusted: true }).partial({ partitions: true }),
+  exchange: exchangeSchema.omit({ untrusted: true }).partial().required({ strategy: true }),
   seed: z
     .int()
     .min(0)
@@ -74,7 +73,7 @@ export function resolveSwarm({ tensors, shapes = {}, createLearner, ...given }: 
     ...given,
     limits: { seconds: 3600, ...given.limits },
     target: { metric: 'loss', value: 0, replicaBytes: null, ...given.target },
-    exchange: { ...defaultExchange, partitions: undefined, ...withExchangeDefaults(given).exchange },
+    exchange: withExchangeDefaults(given).exchange,
   };
   const naming = { name: 'the swarm definition', hint: (field: string) => `set ${field} in the swarm definition` };
   const { batchSize, ...settings } = check(settingsSchema, withDefaults, naming);

@@ -29,7 +29,8 @@ export function refuseOptions(
 ): void {
   const name = names.find((each) => command.getOptionValueSource(each) === 'cli');
   if (name === undefined) return;
-  const field = command.options.find((option) => option.attributeName() === name)!.long!;
+  const isNegated = command.getOptionValue(name) === false;
+  const field = command.options.find((option) => option.attributeName() === name && option.negate === isNegated)!.long!;
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field,

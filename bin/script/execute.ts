@@ -2,7 +2,7 @@ import { INTERRUPTED } from '../../runner/results/workload.ts';
 import { reportScript, runScript } from '../../runner/script/run-script.ts';
 import type { ScriptComponents } from '../../runner/script/script-run.ts';
 import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
-import { printReport } from '../exit-status.ts';
+import { exitStatus, printReport } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';
 
@@ -20,15 +20,22 @@ export async function withScriptComponents<T>(
   }
 }
 
-/** Runs copies of a script on this machine, prints their summary, and returns the exit status. */
+/**
+ * Runs copies of a script on this machine, prints their summary, and returns the exit status.
+ *
+ * @param check Called with the folder of a run that has succeeded. It may replace the exit status.
+ */
 export function executeLocally(
   definition: ScriptScenarioDefinition,
   { out, json = false }: { out: string; json?: boolean },
+  check?: (folder: string, status: number) => Promise<number>,
 ): Promise<number> {
   const scenario = resolveScriptScenario(definition);
   const { target } = scenario;
   return withScriptComponents(json, async (components) => {
-    const reported = await reportScript(await runScript(components, scenario, out), target);
-    return printReport(reported, components.signal.aborted ? INTERRUPTED : reported.problem, json);
+    const run = await runScript(components, scenario, out);
+    const reported = await reportScript(run, target);
+    const status = printReport(reported, components.signal.aborted ? INTERRUPTED : reported.problem, json);
+    return status === exitStatus.failed || check === undefined ? status : check(run.folder.path, status);
   });
 }

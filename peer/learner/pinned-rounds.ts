@@ -66,7 +66,7 @@ export class PinnedRounds implements Rounds {
           measuresLink: this.#cursor !== null,
           partitions: 1,
           maxRate: MAX_SPARSE_RATE,
-          budget: config.exchange.budgetBytesPerSecond,
+          budget: null,
           streaming: 'never',
           mayWait: false,
         },

@@ -1,5 +1,5 @@
+import { PlanCache } from './plan-cache.ts';
 import { ROUND_OVERHEAD_BYTES, type RoundPlan } from './round-plan.ts';
-import { planStream } from './stream-plan.ts';
 import type { StreamConditions } from './time-to-result.ts';
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
@@ -10,6 +10,7 @@ export class DensityCeiling {
   density = 1;
   /** The most bytes per step and receiver, as of the last `update`. */
   bytesPerStep = UNLIMITED;
+  readonly #plans = new PlanCache();
   #densePlan: RoundPlan | null = null;
   #unlimitedPassSteps = UNLIMITED;
 
@@ -32,7 +33,7 @@ export class DensityCeiling {
     const link = { latencyMs: conditions.link.latencyMs, bytesPerMs: UNLIMITED, maxRoundBytes: UNLIMITED };
     // Non-IID shards get longer passes, but their control variates take the bytes that this saves.
     const dense = { ...conditions, link, measuredBytesPerMs: UNLIMITED, budget: null, isSkewed: false };
-    this.#densePlan = planStream(dense, this.#densePlan);
+    this.#densePlan = this.#plans.plan(dense, this.#densePlan);
     const { rate, steps } = this.#densePlan;
     return ((rate * conditions.parameters) / 8 + ROUND_OVERHEAD_BYTES) / steps;
   }

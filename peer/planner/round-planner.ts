@@ -13,6 +13,7 @@ import { DensityCeiling } from './density-ceiling.ts';
 import { type ExchangeEstimate, estimateOf } from './estimate.ts';
 import { GossipWindow } from './gossip-window.ts';
 import { LinkEstimate, type MeasuredLink } from './link-estimate.ts';
+import { PlanCache } from './plan-cache.ts';
 import {
   BUDGET_SHARE,
   isLinkBound,
@@ -23,7 +24,6 @@ import {
 } from './round-plan.ts';
 import { StepCapacity } from './step-capacity.ts';
 import { StreamCostMeter } from './stream-cost-meter.ts';
-import { planStream } from './stream-plan.ts';
 import { loopWorkOf, type Streaming } from './time-to-result.ts';
 import { WaitingLimit } from './waiting-limit.ts';
 
@@ -110,6 +110,7 @@ export class RoundPlanner {
   readonly #stepMs = new MovingAverage(SMOOTHING);
   readonly #fixedMs = new MovingAverage(SMOOTHING);
   readonly #loopWork = new MovingAverage(SMOOTHING);
+  readonly #plans = new PlanCache();
   readonly #stepCapacity = new StepCapacity();
   readonly #waitingLimit = new WaitingLimit();
   /** Congestion control for gossip. Null if the peers connect directly, or if the plan is pinned. */
@@ -317,13 +318,8 @@ export class RoundPlanner {
     };
     this.ceiling.update(streamed);
     const maxBytesPerStep = unreserved(this.ceiling.bytesPerStep, this.reservedBytesPerStep / Math.max(1, receivers));
-    const plan = planStream({ ...streamed, maxBytesPerStep }, this.estimate?.plan);
-    this.estimate = receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
-    // Check the budget as if the shards were IID. IID shards can look non-IID for a few passes, which would cause a
-    // false warning that the budget is too low.
-    const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };
-    this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
-    this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
+    const plan = this.#plans.plan({ ...streamed, maxBytesPerStep }, this.estimate?.plan ?? null);
+    if (plan !== this.estimate?.plan) this.#assess(plan, conditions);
     const partitions = plan.passRounds > 1 ? plan.passRounds : this.#init.partitions;
     if (receivers > 0) this.#report(plan, { partitions, density: densityAtRate(plan.rate * plan.passRounds) });
     if (this.estimate !== null) {
@@ -338,6 +334,15 @@ export class RoundPlanner {
       });
     }
     return plan;
+  }
+
+  #assess(plan: RoundPlan, conditions: PlanningConditions): void {
+    this.estimate = conditions.receivers > 0 && this.#stepMs.value !== null ? this.#estimateOf(conditions, plan) : null;
+    // Check the budget as if the shards were IID. IID shards can look non-IID for a few passes, which would cause a
+    // false warning that the budget is too low.
+    const budgeted = { ...conditions, isSkewed: false, link: NO_LINK, budget: this.#components.budget() };
+    this.isBudgetTooLow = this.estimate !== null && estimateOf(budgeted, plan).isTooSlow;
+    this.isLinkBound = this.estimate !== null && isLinkBound(plan, conditions);
   }
 
   /**

@@ -1,4 +1,5 @@
 import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
+import { fadeAndAdd } from '../../src/kernels/elementwise.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { MovingAverage } from '../../src/support/moving-average.ts';
@@ -82,12 +83,12 @@ export class ShardConflict {
     const { uniform, perTensor } = this.#samples;
     const changed = (runs: readonly number[]) => runs.filter((run) => hasAny(own, run) || hasAny(earlier, run)).length;
     const all = perTensor.length > 0 && changed(perTensor) > changed(uniform) ? perTensor : uniform;
-    this.energyRatio = energyOf(own, all) / energyOf(others, all);
+    const { energyRatio, persistence, agreement } = measureRuns(this.#open, earlier, all);
+    this.energyRatio = energyRatio;
     // What only this peer trains is persistent, and never opposed.
     const common = all.filter((run) => isCommon(this.#starts[run]!) && hasAny(others, run));
-    const persistence = alignment(own, earlier, all);
-    const commonPersistence = common.length === all.length ? persistence : alignment(own, earlier, common);
-    const agreement = alignment(others, earlier, all);
+    const commonPersistence =
+      common.length === all.length ? persistence : measureRuns(this.#open, earlier, common).persistence;
     const excess = isLargeSwarm && agreement > NOISE ? 0 : Math.max(0, commonPersistence - MOMENTUM.persistence) || 0;
     const measured = Math.min(persistence, MOMENTUM.factor * excess - agreement);
     // A window without updates of the others measures nothing.
@@ -95,7 +96,7 @@ export class ShardConflict {
     const level = Math.min(1, ((this.#measured.value ?? 0) - NOISE) / (FULL - NOISE));
     // The rule's response to a conflict weakens its signs, so the level holds for as long as any remain.
     this.level = level > 0 ? Math.max(this.level, level) : 0;
-    fadeAndAdd(earlier, this.#last);
+    fadeAndAdd(earlier, this.#last, RETENTION);
     this.#open = { own: this.#last.fill(0), others: others.fill(0) };
     this.#last = own;
   }
@@ -129,26 +130,37 @@ function hasAny(values: Float32Array, run: number): boolean {
   return false;
 }
 
-function fadeAndAdd(earlier: Float32Array, last: Float32Array): void {
-  for (let i = 0; i < earlier.length; i++) earlier[i] = RETENTION * earlier[i]! + last[i]!;
-}
-
-function energyOf(values: Float32Array, runs: readonly number[]): number {
-  let sum = 0;
-  for (const run of runs) for (let i = run << RUN_BITS; i < (run + 1) << RUN_BITS; i++) sum += values[i]! * values[i]!;
-  return sum;
-}
-
-/** Like a cosine over some runs, but entries that only one vector has do not count. */
-function alignment(a: Float32Array, b: Float32Array, runs: readonly number[]): number {
-  let signed = 0;
-  let total = 0;
+/**
+ * Compares this peer's updates and those of the others with the `earlier` ones, in some runs. `persistence` and `agreement`
+ * are like cosines, but entries that only one vector has do not count.
+ */
+function measureRuns(
+  { own, others }: Record<'own' | 'others', Float32Array>,
+  earlier: Float32Array,
+  runs: readonly number[],
+): Record<'energyRatio' | 'persistence' | 'agreement', number> {
+  let ownEnergy = 0;
+  let ownSigned = 0;
+  let ownTotal = 0;
+  let othersEnergy = 0;
+  let othersSigned = 0;
+  let othersTotal = 0;
   for (const run of runs) {
     for (let i = run << RUN_BITS; i < (run + 1) << RUN_BITS; i++) {
-      const product = a[i]! * b[i]!;
-      signed += product;
-      total += Math.abs(product);
+      const ours = own[i]!;
+      const theirs = others[i]!;
+      const before = earlier[i]!;
+      ownEnergy += ours * ours;
+      ownSigned += ours * before;
+      ownTotal += Math.abs(ours * before);
+      othersEnergy += theirs * theirs;
+      othersSigned += theirs * before;
+      othersTotal += Math.abs(theirs * before);
     }
   }
-  return signed / total;
+  return {
+    energyRatio: ownEnergy / othersEnergy,
+    persistence: ownSigned / ownTotal,
+    agreement: othersSigned / othersTotal,
+  };
 }

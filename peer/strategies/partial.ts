@@ -2,7 +2,7 @@ import { adaptiveSignsCodec } from '../../src/codecs/adaptive-signs.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import { isGossip, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { CodedDelta } from '../replica/update-frames.ts';
-import type { PlannedPart, Strategy } from './strategy.ts';
+import { PLAN_FIELDS, type PlannedPart, type Strategy } from './strategy.ts';
 
 /** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
 const MAX_ADAPTIVE_ENTRIES = 10_000;
@@ -11,6 +11,7 @@ const MAX_ADAPTIVE_ENTRIES = 10_000;
 export const partial: Strategy = {
   isShared: true,
   isAdjustable: true,
+  settable: PLAN_FIELDS,
   fixed: {},
   settings: (config) => {
     const { localSteps, partitions } = config.exchange;

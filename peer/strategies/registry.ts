@@ -1,4 +1,4 @@
-import { defaultExchange, type ExchangeConfig } from '../../src/config/swarm-config.ts';
+import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';
@@ -9,7 +9,11 @@ import type { Strategy } from './strategy.ts';
 import { trellis } from './trellis.ts';
 
 /** The default strategy. `control: 'auto'` selects the exchange of peer/sync. The other fields only keep manifest digests stable. */
-const adaptive: Strategy = { ...partial, fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 8 } };
+const adaptive: Strategy = {
+  ...partial,
+  settable: [],
+  fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 8 },
+};
 
 const entries = [
   ['adaptive', adaptive],
@@ -37,14 +41,4 @@ export type StrategyName = (typeof entries)[number][0];
 /** Returns the strategy that `exchange.strategy` names. Throws CONFIG_INVALID if the name is unknown. */
 export function strategyOf({ strategy }: Pick<ExchangeConfig, 'strategy'>): Strategy {
   return lookUpRegistered(strategies, strategy, 'exchange.strategy');
-}
-
-/** The exchange settings as a user gives them. */
-type GivenExchange = Omit<ExchangeConfig, 'partitions'> & { readonly partitions?: number | undefined };
-
-/** Fills in the number of partitions, and applies the settings that the strategy overrides. Throws CONFIG_INVALID. */
-export function resolveExchange(given: GivenExchange): ExchangeConfig {
-  const { fixed, followsLink } = strategyOf(given);
-  const exchange = { ...given, partitions: given.partitions ?? defaultExchange.partitions, ...fixed };
-  return followsLink && given.partitions === undefined ? { ...exchange, control: 'auto' } : exchange;
 }

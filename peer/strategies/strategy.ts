@@ -21,6 +21,37 @@ export interface PlannedPart {
   readonly mask: Uint8Array | null;
 }
 
+/** The settings of a pinned plan. The default exchange chooses them itself. */
+export const PLAN_FIELDS = [
+  'localSteps',
+  'partitions',
+  'density',
+  'warmup',
+  'lookahead',
+  'contribution',
+  'staleness',
+] as const satisfies readonly (keyof ExchangeConfig)[];
+export type PlanField = (typeof PLAN_FIELDS)[number];
+
+export interface StrategyParameter {
+  readonly default: number;
+  readonly min: number;
+  readonly max: number;
+  readonly isInteger?: boolean;
+}
+
+/** Returns the values of a strategy's parameters in a run. */
+export function parameterValues<Name extends string>(
+  { parameters: given }: Pick<ExchangeConfig, 'parameters'>,
+  declared: Readonly<Record<Name, StrategyParameter>>,
+): Record<Name, number> {
+  const values = Object.entries<StrategyParameter>(declared).map(([name, each]) => [
+    name,
+    given?.[name] ?? each.default,
+  ]);
+  return Object.fromEntries(values);
+}
+
 /** Defines what the peers of a run exchange, and when. All strategies use the same learner, replica and network. */
 export interface Strategy {
   /** Whether updates are sent to other peers. */
@@ -37,8 +68,14 @@ export interface Strategy {
   encode(part: PlannedPart): CodedDelta;
   /** Whether `exchange.control: auto` replaces the strategy's pinned plan with the default exchange. */
   readonly isAdjustable: boolean;
+  /** The settings of a pinned plan that have an effect on this strategy. */
+  readonly settable: readonly PlanField[];
+  /** Replaces the general defaults of such settings. */
+  readonly defaults?: Partial<ExchangeConfig>;
   /** Exchange settings that the strategy overrides. */
   readonly fixed: Partial<ExchangeConfig>;
+  /** The values in `exchange.parameters` that the strategy takes. */
+  readonly parameters?: Readonly<Record<string, StrategyParameter>>;
   /** Whether the number of partitions follows the measured link, unless it is set. Such a run has `control: 'auto'`. */
   readonly followsLink?: boolean;
   /** Returns the pinned plan. */

@@ -172,20 +172,26 @@ function blockOf(position: number): number {
 
 /** Sums updates that lie in the strip starting at position `first`, and returns the number of sums written. */
 function merge(updates: readonly SparseUpdate[], first: number, origin: number, into: EntrySums): number {
-  for (const { positions, offset, values } of updates) {
-    const shift = offset - first;
-    for (let k = 0; k < values.length; k++) {
-      const at = shift + positions[k]!;
-      sums[at]! += values[k]!;
-      occupied[at >> 5]! |= 1 << at;
-    }
+  // Positions in a model are doubles, which would make these loops several times slower.
+  for (const { positions, offset, values } of updates) scatter(positions, values, (offset - first) | 0);
+  return gather(into.positions, into.values, (first - origin) | 0);
+}
+
+function scatter(positions: Uint32Array, values: Int32Array, shift: number): void {
+  for (let k = 0; k < values.length; k++) {
+    const at = (shift + positions[k]!) | 0;
+    sums[at]! += values[k]!;
+    occupied[at >> 5]! |= 1 << at;
   }
+}
+
+function gather(positions: Uint32Array, values: Float32Array, shift: number): number {
   let count = 0;
   for (let word = 0; word < occupied.length; word++) {
     for (let bits = occupied[word]!; bits !== 0; bits &= bits - 1) {
       const at = 32 * word + 31 - Math.clz32(bits & -bits);
-      into.positions[count] = first - origin + at;
-      into.values[count++] = sums[at]!;
+      positions[count] = (shift + at) | 0;
+      values[count++] = sums[at]!;
       sums[at] = 0;
     }
   }

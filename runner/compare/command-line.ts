@@ -3,10 +3,12 @@ import type { Doubt } from './comparison.ts';
 import { hasPlaceholder, LENGTH_PLACEHOLDER, lengthIndexIn } from './lengths.ts';
 
 /** Returns the command line of `murmur` with these arguments, in which some flags are added, replaced or removed. */
-export function commandWith(args: readonly string[], flags: Doubt['flags'], needsPlaceholder = false): string {
+export function commandWith(args: readonly string[], given: Doubt['flags'], needsPlaceholder = false): string {
+  // The results do not depend on this flag, so they do not name it.
+  const flags: Doubt['flags'] = { jobs: false, ...given };
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const isReplaced = (word = '') => word.startsWith('--') && word !== '--set' && word.slice(2) in flags;
-  const isValue = (before = '') => isReplaced(before) && flags[before.slice(2)] !== true;
+  const isValue = (before = '') => isReplaced(before) && flags[before.slice(2)] !== true && !before.startsWith('--no-');
   const kept = args
     .slice(0, end)
     .filter((word, index) => word !== '--fresh' && !isReplaced(word.split('=')[0]) && !isValue(args[index - 1]));

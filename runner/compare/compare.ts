@@ -1,11 +1,15 @@
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nodeDisk } from '../../src/system/disk.ts';
 import type { ProgressOutput } from '../local/progress-output.ts';
 import type { ComparedWorkload, Comparison, Run } from './comparison.ts';
+import { curvesCsv, runsCsv } from './csv.ts';
 import { type Findings, findingsOf } from './findings.ts';
-import { Interrupted, planText, runGrid } from './grid.ts';
-import type { Section } from './page.ts';
+import { planText, runGrid } from './grid.ts';
 import { Progress } from './progress.ts';
+import { cacheKeyOf, KEY_CHARACTERS } from './run-cache.ts';
+import type { Section } from './sweep.ts';
+import { Interrupted } from './tasks.ts';
 
 export interface ComparisonOutcome<Json> {
   readonly sections: readonly Section[];
@@ -14,17 +18,19 @@ export interface ComparisonOutcome<Json> {
   /** The content of `compare.json`, which is a list only if there are several settings. */
   readonly json: object;
   readonly pageFile: string;
+  /** The folder with copies of the results, which later comparisons do not replace. */
+  readonly keptFolder: string;
 }
 
 export interface ComparisonComponents {
   readonly progress: ProgressOutput;
   readonly interrupt: AbortSignal;
-  /** Called with the result of a swarm against one machine, if baselines follow. Its files are already written. */
-  readonly onFirstResult?: (section: Section, pageFile: string) => void;
+  /** Called with the new results of a swarm against one machine, if baselines follow. Their files are already written. */
+  readonly onFirstResult?: (sections: readonly Section[], pageFile: string) => void;
 }
 
 /**
- * Runs a comparison, and writes `compare.json` and `compare.html`. Returns null if it is interrupted.
+ * Runs a comparison, and writes `compare.json`, `compare.html`, `runs.csv` and `curves.csv`. Returns null if it is interrupted.
  *
  * @param args The arguments with which `murmur` runs it.
  */
@@ -36,9 +42,9 @@ export async function runComparison<R extends Run, Json extends object>(
   if (interrupt.aborted) return null;
   const plan = planText(workload.plan);
   if (plan !== null) progress.write(`${plan}\n`);
-  const comparisons = await runGrid(workload, new Progress(progress), async (first) => {
+  const comparisons = await runGrid(workload, new Progress(progress, workload.jobs), async (first) => {
     const { sections, pageFile } = await writeResults(first, workload.folder, args);
-    onFirstResult?.(sections.at(-1)!, pageFile);
+    onFirstResult?.(workload.jobs === undefined ? sections.slice(-1) : sections, pageFile);
   }).catch((error) => (interrupt.aborted || error instanceof Interrupted ? null : Promise.reject(error)));
   return comparisons === null || interrupt.aborted ? null : writeResults(comparisons, workload.folder, args);
 }
@@ -51,10 +57,18 @@ async function writeResults<Json extends object>(
   const sections = comparisons.map((comparison) => ({ comparison, findings: findingsOf(comparison, args) }));
   const results = sections.map(({ comparison, findings }) => ({ ...comparison.json, ...findings }));
   const json = results.length === 1 ? results[0]! : results;
-  await nodeDisk.replace(join(folder, 'compare.json'), Buffer.from(`${JSON.stringify(json, null, 2)}\n`));
   // Imported lazily, because the charting library is slow to load.
   const { comparisonPage } = await import('./page.ts');
-  const pageFile = join(folder, 'compare.html');
-  await nodeDisk.replace(pageFile, Buffer.from(comparisonPage(sections)));
-  return { sections, results, json, pageFile };
+  const files = {
+    'compare.json': `${JSON.stringify(json, null, 2)}\n`,
+    'compare.html': comparisonPage(sections),
+    'runs.csv': runsCsv(comparisons),
+    'curves.csv': curvesCsv(comparisons),
+  };
+  // The name depends on the results, so that processes that share a comparison keep one copy.
+  const keptFolder = join(folder, 'results', cacheKeyOf(json).slice(0, KEY_CHARACTERS));
+  await mkdir(keptFolder, { recursive: true });
+  for (const place of [keptFolder, folder])
+    for (const [name, text] of Object.entries(files)) await nodeDisk.replace(join(place, name), Buffer.from(text));
+  return { sections, results, json, pageFile: join(folder, 'compare.html'), keptFolder };
 }

@@ -26,11 +26,15 @@ export interface ReplicaResult extends Crossing {
   readonly finalNoise: number;
   /** The size of the final model's file, if one was saved. */
   readonly fileBytes: number | null;
+  /** Set if that file exceeds the target's size, although the model meets the target's score. It then has no final score. */
+  readonly isTooLarge?: boolean;
   readonly byTime: readonly Point[];
   readonly byBytes: readonly Point[];
 }
 
 export interface Run {
+  /** The folder from which `murmur run` repeats it. */
+  readonly folder: string;
   /** The first is the kind of replica that shard 0 has. */
   readonly replicas: readonly ReplicaResult[];
   /** The costs of the whole run, with `join` and `finish`. */
@@ -46,6 +50,12 @@ export interface Run {
   readonly tookMs: number;
   /** Set if a time limit has ended the run, so that a longer one would not train more. */
   readonly isCutShort?: boolean;
+  /** Set for a run of a single round of several steps, which cannot be shortened. */
+  readonly isOneRound?: boolean;
+  /** The length that it has trained, if whole rounds have made that clearly longer than the requested one. */
+  readonly trainedLength?: number;
+  /** The peak learning rate, if it is known. */
+  readonly learningRate?: number;
   /** For a scenario that has run as written, the length after which its dense weights met the target. */
   readonly neededLength?: number | null;
 }
@@ -72,18 +82,30 @@ export interface Runner<R extends Run = Run> {
   run(trial: Trial, label: string): Promise<R | null>;
 }
 
+/** The place of a system in a sweep. */
+export interface SweepPoint {
+  /** What the system has in common with others in the sweep, such as its strategy. */
+  readonly series: string;
+  readonly peers: number;
+  /** Null unless `--links` has set it, and for one machine. */
+  readonly linkMbits: number | null;
+  /** Null unless it is simulated and known. */
+  readonly stepMs: number | null;
+}
+
 /** One machine, a swarm or a strategy. */
 export interface System<R extends Run = Run> {
   readonly name: string;
   /** Whether it is the one machine that the others have to beat. */
   readonly isBaseline: boolean;
+  readonly point: SweepPoint;
   /** Whether it runs only after the others have their verdict. */
   readonly isDeferred?: boolean;
   /** A swarm trains all kinds of replica at once, but one machine needs a runner for each. */
   readonly runners: readonly Runner<R>[];
 }
 
-export interface MeasuredSystem<R extends Run = Run> extends Pick<System, 'name' | 'isBaseline'> {
+export interface MeasuredSystem<R extends Run = Run> extends Pick<System, 'name' | 'isBaseline' | 'point'> {
   /** The runs of each seed. Those of one runner are ordered by length. */
   readonly seeds: readonly (readonly (R & Trial)[])[];
   /** The runs of the workload as written, from which the searches have started. */
@@ -104,6 +126,8 @@ export interface Doubt {
   readonly system?: string;
   /** Whether it can only make that system look faster than it is. */
   readonly onlyFlatters?: boolean;
+  /** Whether the time of one machine means so little that no speed-up may be shown. */
+  readonly voidsSpeedUp?: boolean;
 }
 
 /** What only a workload's adapter knows about its runs. */
@@ -118,6 +142,8 @@ export interface Review<Json = object> {
 
 /** Systems that train one workload under the same conditions. */
 export interface Setting<R extends Run = Run, Json = object> {
+  /** The name of the scenario or the script. */
+  readonly name: string;
   readonly title: string;
   readonly target: LoggedTarget;
   readonly firstSeed: number;
@@ -152,12 +178,23 @@ export interface ComparedWorkload<R extends Run = Run, Json = object> {
   readonly plan: TrialPlan;
   /** The number of systems in all settings together. */
   readonly systems: number;
-  /** Prepares each setting in turn, and releases it afterward. */
-  settings(progress: Progress): AsyncIterable<Setting<R, Json>>;
+  /**
+   * How many runs the workload makes at once. If it is set, all searches start together, and the workload queues their runs.
+   * Otherwise, one search follows another.
+   */
+  readonly jobs?: number;
+  /**
+   * Prepares each setting in turn. Unless there are `jobs`, it may release one when the next is requested.
+   *
+   * @param failed Aborts when a search has failed, so that the others should stop.
+   */
+  settings(progress: Progress, failed: AbortSignal): AsyncIterable<Setting<R, Json>>;
+  /** Called after the last run. */
+  close?(): Promise<void>;
 }
 
 /** The runs of one setting. */
-export interface Comparison<Json = object> extends Omit<Setting, 'systems' | 'review' | 'firstSeed'>, Review<Json> {
+export interface Comparison<Json = object> extends Omit<Setting, 'systems' | 'review'>, Review<Json> {
   readonly plan: TrialPlan;
   /** Whether the runs have used up `maxMinutes`. */
   readonly isOutOfTime: boolean;

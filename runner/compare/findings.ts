@@ -1,12 +1,15 @@
 import { formatBytes, formatCount, formatList, formatSeconds } from '../../src/support/format.ts';
+import { BUILD } from '../../src/version.ts';
 import { formatLogged } from '../results/summary/logged-values.ts';
 import { rangeText } from '../results/summary/simulation-lines.ts';
 import { isRoutine } from '../results/summary/warning-lines.ts';
+import { commandWith } from './command-line.ts';
 import type { Comparison } from './comparison.ts';
 import { contrast, type SpeedUp, type SpeedUpRange, speedUpOf, speedUpRangeOf } from './contrast.ts';
 import { countsCompleteRuns } from './lengths.ts';
 import { baselineOf, costOf, type Row, rowsOf } from './rows.ts';
 import { scheduleWarning } from './schedules.ts';
+import { superlinearNotes } from './superlinear.ts';
 import { type Estimate, MIN_RUNS_TO_TRIM, trimmedMean } from './trimmed-mean.ts';
 import { outcomeOf, speedUpRangeText, type Verdict, verdictOf } from './verdict.ts';
 
@@ -28,6 +31,8 @@ export interface RowResult {
   readonly outcome: 'pays' | 'does-not-pay' | 'cannot-tell' | null;
   /** The shortest length that has met the target, for each seed that has one. */
   readonly lengths: readonly number[];
+  /** The peak learning rate. Null for a script. */
+  readonly learningRate: number | null;
   readonly bytes: number | null;
   readonly samples: number | null;
   readonly finalScore: number | null;
@@ -45,6 +50,16 @@ export interface Findings extends Verdict {
   readonly warnings: readonly string[];
   /** Sentences on the method. */
   readonly notes: readonly string[];
+  readonly provenance: Provenance;
+}
+
+/** How a result was made. */
+export interface Provenance {
+  /** The command that gives it again. */
+  readonly command: string;
+  /** The release of Murmuration, and the digest of its source. */
+  readonly version: string;
+  readonly seeds: readonly number[];
 }
 
 export function findingsOf(comparison: Comparison, args: readonly string[]): Findings {
@@ -60,12 +75,19 @@ export function findingsOf(comparison: Comparison, args: readonly string[]): Fin
   ];
   const verdict = verdictOf(comparison, args);
   const schedule = verdict.outcome === 'pays' ? scheduleWarning(rows[0]!, rows) : null;
+  const isVoid = comparison.doubts.some(({ voidsSpeedUp }) => voidsSpeedUp);
+  const count = Math.max(...rows.map(({ results }) => results.length));
   return {
     ...verdict,
-    rows: rows.map((row) => resultOf(comparison, row, baselineOf(row, rows))),
+    rows: rows.map((row) => resultOf(comparison, row, isVoid ? undefined : baselineOf(row, rows))),
     lengthUnit: comparison.lengthUnit,
     warnings: [...new Set(comparison.warnings), ...(schedule === null ? [] : [schedule]), ...runWarnings(rows)],
-    notes: [...notes, ...comparison.notes],
+    notes: [...(isVoid ? [] : superlinearNotes(comparison, rows)), ...notes, ...comparison.notes],
+    provenance: {
+      command: commandWith(args, {}),
+      version: BUILD,
+      seeds: Array.from({ length: count }, (_, index) => comparison.firstSeed + index),
+    },
   };
 }
 
@@ -95,7 +117,8 @@ function resultOf(comparison: Comparison, row: Row, baseline: Row | undefined): 
     speedUp: baseline ? speedUpOf(row, baseline) : null,
     speedUpRange: rival ? speedUpRangeOf(comparison, row, rival) : null,
     outcome: rival ? outcomeOf(contrast(comparison, row, rival)) : null,
-    lengths: reached.flatMap(({ run }) => run.length ?? []),
+    lengths: reached.flatMap(({ run }) => run.trainedLength ?? run.length ?? []),
+    learningRate: results[0]?.run.learningRate ?? null,
     bytes: costOf(results, ({ bytes }) => bytes)?.mean ?? null,
     samples: costOf(results, ({ samples }) => samples)?.mean ?? null,
     finalScore: trimmedMean(results.flatMap(({ finalScore }) => finalScore ?? []))?.mean ?? null,
@@ -103,13 +126,17 @@ function resultOf(comparison: Comparison, row: Row, baseline: Row | undefined): 
   };
 }
 
-/** Returns the table with its header. Empty columns are dropped, and a speed-up that is in doubt is shown as a range. */
-export function tableOf({ target, unit, lengthUnit }: Comparison, { rows, outcome }: Findings): string[][] {
-  const speedUpText = ({ speedUp, speedUpRange, outcome: own }: RowResult) => {
-    if ((own ?? outcome) === 'cannot-tell') return speedUpRange && speedUpRangeText(speedUpRange);
-    return speedUp && `${speedUp.isLowerBound ? '> ' : ''}${speedUp.factor.toFixed(2)}`;
-  };
+/** A speed-up that is in doubt is shown as a range. */
+export function speedUpText({ speedUp, speedUpRange, outcome }: RowResult, findings: Findings): string | null {
+  if ((outcome ?? findings.outcome) === 'cannot-tell') return speedUpRange && speedUpRangeText(speedUpRange);
+  return speedUp && `${speedUp.isLowerBound ? '> ' : ''}${speedUp.factor.toFixed(2)}`;
+}
+
+/** Returns the table with its header. Empty columns are dropped. */
+export function tableOf({ target, unit, lengthUnit }: Comparison, findings: Findings): string[][] {
+  const { rows } = findings;
   const isCompressed = rows.some(({ replica }) => replica !== null);
+  const hasRates = new Set(rows.map(({ learningRate }) => learningRate)).size > 1;
   const columns: [title: string, cellOf: (row: RowResult) => string | null][] = [
     ['system', ({ name }) => name],
     ['time to target', ({ seconds }) => (seconds ? formatSeconds(seconds.mean) : 'not reached')],
@@ -118,11 +145,12 @@ export function tableOf({ target, unit, lengthUnit }: Comparison, { rows, outcom
       ({ seconds }) =>
         seconds?.low == null ? null : `${formatSeconds(seconds.low)} to ${formatSeconds(seconds.high)}`,
     ],
-    ['speed-up', speedUpText],
+    ['speed-up', (row) => speedUpText(row, findings)],
     [
       lengthUnit ? `length (${lengthUnit})` : 'length',
       ({ lengths }) => (lengths.length > 0 ? rangeText(lengths) : null),
     ],
+    ['learning rate', ({ learningRate }) => (hasRates ? `${learningRate}` : null)],
     ['reached', ({ reached, seeds }) => `${reached} of ${seeds}`],
     [`final ${target.metric}`, ({ finalScore }) => formatLogged(finalScore)],
     ['model file', ({ fileBytes }) => (isCompressed && fileBytes ? formatBytes(fileBytes) : null)],

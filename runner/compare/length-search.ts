@@ -57,7 +57,7 @@ export function nextLength(
 }
 
 /** Returns the index of the first candidate that is at least as long, or else of the last one. */
-function placeOf(candidates: readonly number[], length: number): number {
+export function placeOf(candidates: readonly number[], length: number): number {
   const place = candidates.findIndex((each) => each >= length);
   return place < 0 ? candidates.length - 1 : place;
 }

@@ -1,4 +1,4 @@
-import { formatBytes, formatCount, formatSeconds } from '../../src/support/format.ts';
+import { formatBytes, formatCount, formatList, formatSeconds } from '../../src/support/format.ts';
 import { printable } from '../../src/support/printable.ts';
 import { type Bar, barsFigure } from '../results/report/bars.ts';
 import { peerColors } from '../results/report/colors.ts';
@@ -13,23 +13,38 @@ import type { Comparison } from './comparison.ts';
 import { type Findings, tableOf } from './findings.ts';
 import { countsCompleteRuns } from './lengths.ts';
 import { costOf, type Row, rowsOf, type SeedResult } from './rows.ts';
+import type { Section, Sweep } from './sweep.ts';
+import { sweepsOf, sweepTable } from './sweep.ts';
+import { sweepFigures } from './sweep-figures.ts';
+import type { Estimate } from './trimmed-mean.ts';
 
 const SENT = bytes('bytes sent by all peers');
 /** The first scores would squeeze all others, so the axis shows this multiple of their median distance from the target. */
 const SHOWN_DISTANCES = 6;
 
-export interface Section {
-  readonly comparison: Comparison;
-  readonly findings: Findings;
-}
-
 /** Renders all settings as one self-contained page. */
 export function comparisonPage(sections: readonly Section[]): string {
-  return page(`Comparison: ${sections[0]!.comparison.title}`, sections.map(sectionOf).join('\n'));
+  const { command, version } = sections[0]!.findings.provenance;
+  const sweeps = sweepsOf(sections);
+  const body = [
+    ...sweeps.map(sweepSection),
+    ...sections.map(sectionOf),
+    `<p>Murmuration ${escapeHtml(version)} made this page with <code>${escapeHtml(command)}</code></p>`,
+  ];
+  return page(`Comparison: ${sweeps[0]?.name ?? sections[0]!.comparison.title}`, body.join('\n'));
+}
+
+function sweepSection(sweep: Sweep): string {
+  const [head, ...rows] = sweepTable(sweep);
+  const title = `${sweep.name}: time to target by ${formatList(sweep.axes.map(({ name }) => name))}`;
+  const note = '<p><br>With several seeds, vertical lines are 95% intervals.</p>';
+  return [`<h1>${escapeHtml(title)}</h1>`, ...sweepFigures(sweep).map(figureSection), note, table(head!, rows)].join(
+    '\n',
+  );
 }
 
 function sectionOf({ comparison, findings }: Section): string {
-  const { verdict, command, warnings, notes } = findings;
+  const { verdict, command, warnings, notes, provenance } = findings;
   const [head, ...rows] = tableOf(comparison, findings);
   const { results, details } = figuresOf(comparison, findings);
   return [
@@ -38,10 +53,14 @@ function sectionOf({ comparison, findings }: Section): string {
     ...(command === null ? [] : [`<p><code>${escapeHtml(command)}</code></p>`]),
     warningList(warnings),
     table(head!, rows),
-    `<p><br>${escapeHtml(notes.join(' '))}</p>`,
+    `<p><br>${escapeHtml([...notes, seedsText(provenance.seeds)].join(' '))}</p>`,
     ...results.map(figureSection),
     foldedFigures('Bytes and efficiency', details),
   ].join('\n');
+}
+
+function seedsText(seeds: readonly number[]): string {
+  return seeds.length === 1 ? `The seed was ${seeds[0]}.` : `The seeds were ${seeds[0]} to ${seeds.at(-1)}.`;
 }
 
 function figuresOf(comparison: Comparison, findings: Findings): Record<'results' | 'details', Figure[]> {
@@ -52,11 +71,12 @@ function figuresOf(comparison: Comparison, findings: Findings): Record<'results'
   const bars = (
     title: string,
     x: Quantity,
-    select: (result: SeedResult) => number | null,
+    estimate: (row: Row) => Estimate | null,
     format: (value: number) => string,
   ) => {
-    const barOf = ({ name, results, seconds }: Row, index: number): Bar => {
-      const value = costOf(results, select);
+    const barOf = (row: Row, index: number): Bar => {
+      const { name, seconds } = row;
+      const value = estimate(row);
       return {
         name: printable(name),
         color: colors[index]!,
@@ -66,6 +86,7 @@ function figuresOf(comparison: Comparison, findings: Findings): Record<'results'
     };
     return barsFigure(title, x, rows.map(barOf));
   };
+  const cost = (select: (result: SeedResult) => number | null) => (row: Row) => costOf(row.results, select);
   const curves = (key: 'byTime' | 'byBytes', by: string, x: Quantity): Figure[] => {
     if (!countsCompleteRuns(comparison)) {
       const median = ({ results }: Row) =>
@@ -100,14 +121,24 @@ function figuresOf(comparison: Comparison, findings: Findings): Record<'results'
     ],
     details: [
       ...curves('byBytes', 'bytes sent', SENT),
-      bars('Bytes sent to target', SENT, (result) => result.bytes, formatBytes),
+      bars(
+        'Bytes sent to target',
+        SENT,
+        cost((result) => result.bytes),
+        formatBytes,
+      ),
       bars(
         `Statistical efficiency: ${unit} to target`,
         { samples, steps }[unit],
-        (result) => result.samples,
+        cost((result) => result.samples),
         formatCount,
       ),
-      bars(`Hardware efficiency: ${unit} per second`, rate(unit), ({ run }) => run.samplesPerSecond, formatCount),
+      bars(
+        `Hardware efficiency: ${unit} per second`,
+        rate(unit),
+        cost(({ run }) => run.samplesPerSecond),
+        formatCount,
+      ),
     ],
   };
 }

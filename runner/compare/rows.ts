@@ -10,6 +10,8 @@ export interface SeedResult<R extends Run = Run> extends ReplicaResult {
   readonly run: R & Trial;
   /** With lengths, the final score of each run against its time. */
   readonly byLength: readonly Point[];
+  /** With lengths, the time of the last run that has missed the target before `run`, or 0 if a shorter one may meet it. */
+  readonly missedSeconds?: number;
 }
 
 /** One kind of replica of one system. */
@@ -37,7 +39,7 @@ export function rowsOf<R extends Run>({
       const secondMiss = plan.skipsHopeless ? all.filter(({ seconds }) => seconds === null)[1] : undefined;
       const results = secondMiss === undefined ? all : all.slice(0, all.indexOf(secondMiss) + 1);
       const name = areDense ? system.name : `${system.name} (${replica ?? 'dense'})`;
-      const seconds = costOf(results, (result) => result.seconds);
+      const seconds = timeOf(results);
       return { name, system, replica, results, seconds, isHopeless: secondMiss !== undefined };
     }),
   );
@@ -52,6 +54,13 @@ export function baselineOf({ replica }: Row, rows: readonly Row[]): Row | undefi
 export function costOf<T>(results: readonly T[], select: (result: T) => number | null): Estimate | null {
   const estimate = trimmedMean(results.map((result) => select(result) ?? Number.POSITIVE_INFINITY));
   return estimate?.low == null ? estimate : { ...estimate, low: Math.max(0, estimate.low) };
+}
+
+/** Estimates the time to target. The interval includes the gap between the lengths that have missed and met the target. */
+function timeOf(results: readonly SeedResult[]): Estimate | null {
+  const estimate = costOf(results, ({ seconds }) => seconds);
+  const lower = costOf(results, ({ seconds, missedSeconds }) => (seconds === null ? null : (missedSeconds ?? seconds)));
+  return estimate?.low == null ? estimate : { ...estimate, low: Math.min(estimate.low, lower!.low!) };
 }
 
 /** Returns the result of shard 0's kind of replica in the runs of one seed. */
@@ -83,10 +92,12 @@ function shortestComplete<R extends Run>(results: readonly SeedResult<R>[], targ
     }));
   const firstMeeting = (deviations: number) => results[shortfalls(deviations).findIndex(({ y }) => y <= 0)];
   const [reached, certain] = [firstMeeting(0), firstMeeting(NOISE_DEVIATIONS)];
+  const floor = reached?.run.isOneRound ? reached.run.total.seconds : 0;
   return {
     ...(reached ?? results.at(-1)!),
     ...(reached?.run.total ?? { seconds: null, bytes: null, samples: null }),
-    earliest: interpolatedSeconds(shortfalls(-NOISE_DEVIATIONS)),
+    ...(reached && { missedSeconds: Math.max(floor, results[results.indexOf(reached) - 1]?.run.total.seconds ?? 0) }),
+    earliest: Math.max(floor, interpolatedSeconds(shortfalls(-NOISE_DEVIATIONS))),
     latest: certain?.run.total.seconds ?? Number.POSITIVE_INFINITY,
     isNoisy: firstMeeting(-NOISE_DEVIATIONS) !== certain,
     byLength: results.flatMap(({ run, finalScore }) =>

@@ -10,6 +10,9 @@ import { jsonIn } from '../results/logs/read-log.ts';
 /** It marks a run's folder as finished. */
 const RECORD_FILE = 'compared.json';
 
+/** How much of a key the name of a file or folder has. */
+export const KEY_CHARACTERS = 12;
+
 /** Hashes everything that determines a run, with the build of this package. */
 export function cacheKeyOf(...parts: readonly unknown[]): string {
   return createHash('sha256')
@@ -38,7 +41,7 @@ export class RunCache<T extends object> {
       const record = keySchema.safeParse(json).success ? this.#schema.safeParse(json).data : undefined;
       if (record === undefined) continue;
       if (!this.#isFresh) return { folder, record };
-      await rm(join(folder, RECORD_FILE));
+      await rm(join(folder, RECORD_FILE), { force: true });
     }
     return null;
   }

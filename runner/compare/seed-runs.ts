@@ -26,7 +26,7 @@ export interface SearchInit {
   /** The results of the earlier seeds. */
   readonly rows: readonly Row[];
   /** The time of one machine with a kind of replica and this seed, or null if there is none. */
-  readonly secondsToBeat: (replica: string | null) => number | null;
+  readonly secondsToBeat: (replica: string | null) => Promise<number | null>;
   readonly isOutOfTime: () => boolean;
 }
 
@@ -40,7 +40,7 @@ export async function runLengths<R extends Run>(
   const runs: (R & Trial)[] = [];
   for (const length of lengths) {
     runs.push(await train(length));
-    if (runs.at(-1)!.replicas.every((result) => meets(result, target))) break;
+    if (runs.at(-1)!.replicas.every((result) => result.isTooLarge || meets(result, target))) break;
   }
   return runs;
 }
@@ -51,7 +51,7 @@ export async function searchLengths<R extends Run>(train: Train<R>, init: Search
   const runs: (R & Trial)[] = [];
   for (;;) {
     const kinds = (init.firstRun ?? runs[0])?.replicas.map(({ replica }) => replica) ?? [init.rows[0]?.replica ?? null];
-    const wanted = kinds.map((replica) => nextLengthOf(replica, runs, candidates, init));
+    const wanted = await Promise.all(kinds.map((replica) => nextLengthOf(replica, runs, candidates, init)));
     const length = wanted.find((each) => each !== null && !runs.some((run) => run.length === each));
     if (length == null) return runs;
     runs.push(await train(length));
@@ -59,12 +59,12 @@ export async function searchLengths<R extends Run>(train: Train<R>, init: Search
   }
 }
 
-function nextLengthOf(
+async function nextLengthOf(
   replica: string | null,
   runs: readonly (Run & Trial)[],
   candidates: readonly number[],
   init: SearchInit,
-): number | null {
+): Promise<number | null> {
   const { target, range, rows } = init;
   const row = rows.find((each) => each.replica === replica);
   if (row?.isHopeless) return null;
@@ -75,13 +75,16 @@ function nextLengthOf(
   const next = nextLength(candidates, attempts, startOf(row, init), isShort ? STRIDES.fromNothing / 2 : undefined);
   if (next === null || longest === undefined || attempts.some(({ meetsTarget }) => meetsTarget)) return next;
 
-  if (longest.isCutShort || (range.own === null && init.isOutOfTime())) return null;
-  const mayWin = longest.total.seconds < (init.secondsToBeat(replica) ?? 0);
+  if (longest.isCutShort || resultIn(longest)?.isTooLarge || (range.own === null && init.isOutOfTime())) return null;
+  const limit = range.own && (candidates.find((length) => length >= MAX_LENGTH_FACTOR * range.own!) ?? next);
+  const givesUp =
+    limit === null
+      ? hasStalled(runs, (run) => shortfallOf(resultIn(run)?.finalScore ?? null, target))
+      : longest.length! >= limit;
+  if (!givesUp && next <= (limit ?? next)) return next;
+  const mayWin = longest.total.seconds < ((await init.secondsToBeat(replica)) ?? 0);
   if (mayWin) return next;
-  if (range.own === null)
-    return hasStalled(runs, (run) => shortfallOf(resultIn(run)?.finalScore ?? null, target)) ? null : next;
-  const limit = candidates.find((length) => length >= MAX_LENGTH_FACTOR * range.own!) ?? next;
-  return longest.length! < limit ? Math.min(next, limit) : null;
+  return givesUp ? null : limit;
 }
 
 function startOf(row: Row | undefined, { firstRun, range }: SearchInit): SearchStart {

@@ -37,7 +37,11 @@ export function verdictOf(comparison: Comparison, args: readonly string[]): Verd
   const reasons = doubts.map(({ reason }) => reason).join('. Also, ');
   return {
     outcome: 'cannot-tell',
-    verdict: [`Cannot tell: ${reasons}.`, ...rangeSentence(comparison), `To settle it, ${remedy}`].join(' '),
+    verdict: [
+      `Cannot tell: ${reasons}.`,
+      ...(doubts.some(({ voidsSpeedUp }) => voidsSpeedUp) ? [] : rangeSentence(comparison)),
+      `To settle it, ${remedy}`,
+    ].join(' '),
     reasons: doubts.map(({ code }) => code),
     command,
   };

@@ -2,7 +2,7 @@
 const MAX_WARNINGS = 64;
 
 /** Each of these names another problem in every message. Other codes repeat one problem. */
-const LISTING_CODES: readonly string[] = ['DATA_VALUES'];
+const LISTING_CODES: readonly string[] = ['DATA_VALUES', 'SETTINGS_IGNORED'];
 
 /** A warning that a run has given at least once. */
 export interface RunWarning {

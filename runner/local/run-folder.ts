@@ -10,7 +10,7 @@ const SPARE_FILE = '.spare';
 const MAX_NAME_LENGTH = 64;
 
 /**
- * A run's results folder: `manifest.json`, `events.jsonl`, `summary.json`, `report.html`, TensorBoard curves, and the
+ * A run's results folder: `manifest.json`, `inputs.json`, `events.jsonl`, `summary.json`, `report.html`, TensorBoard curves, and the
  * model files in `replicas/`. A simulated run adds `simulation.json`, each peer's shared sum in `replicas/`, and
  * optionally `trace.txt`.
  */
@@ -34,7 +34,7 @@ export class RunFolder {
     const path = await createFreshFolder(parent, name);
     await writeFile(join(path, SPARE_FILE), new Uint8Array(SPARE_BYTES)).catch(async (error) => {
       await rm(path, { recursive: true });
-      throw unwritable(parent, error);
+      throw unwritableFolder(parent, error);
     });
     return new RunFolder(path);
   }
@@ -132,10 +132,10 @@ export function safeName(name: string): string {
 export function createFreshFolder(parent: string, name: string): Promise<string> {
   return mkdir(parent, { recursive: true })
     .then(() => freshFolder(parent, name))
-    .catch((error) => Promise.reject(unwritable(parent, error)));
+    .catch((error) => Promise.reject(unwritableFolder(parent, error)));
 }
 
-function unwritable(parent: string, { code }: NodeJS.ErrnoException): MurmurError {
+export function unwritableFolder(parent: string, { code }: NodeJS.ErrnoException): MurmurError {
   const problem = `cannot create a folder in ${parent} (${code})`;
   const hint = 'choose a writable folder with free disk space';
   return new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint });

@@ -8,6 +8,7 @@ import { execCopies } from './exec-copies.ts';
 import type { OwnLoopSummary } from './results/own-loop-summary.ts';
 import { scriptWorkload } from './results/script-workload.ts';
 import { datedNameOf, inRunFolder, type ScriptComponents, type ScriptRun } from './script-run.ts';
+import { storeScript } from './stored-script.ts';
 
 /** A run of a script with its summary and its report. */
 export interface ReportedScript extends ReportedRun<OwnLoopSummary> {
@@ -27,6 +28,7 @@ export function runScript(
     // The simulator is imported lazily, because it loads the whole engine.
     const run =
       scenario.mode === 'real' ? execCopies : (await import('./simulation/simulate-script.ts')).simulateScript;
+    await storeScript(folder, scenario);
     // A comparison has one signal for all runs, on which their listeners would pile up.
     const stop = linkedAbort(components.signal);
     return run({ ...components, signal: stop.signal }, scenario, folder).finally(() => stop.abort());

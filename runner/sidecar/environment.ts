@@ -1,5 +1,5 @@
 import { homedir } from 'node:os';
-import { nearest } from '../../scenarios/check.ts';
+import { nearest } from '../../src/support/nearest-name.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

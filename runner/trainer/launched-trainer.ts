@@ -1,6 +1,5 @@
 import { basename, posix, relative, resolve, sep } from 'node:path';
 import { START_FILE } from '../../scenarios/manifest.ts';
-import { withStoredNames } from '../../src/config/former-names.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
 import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
@@ -9,6 +8,7 @@ import { dataFingerprint } from '../local/data-fingerprint.ts';
 import { FILES, pathFromHome } from '../ssh/agent/protocol.ts';
 import type { LaunchedWorkload } from '../ssh/launched-workload.ts';
 import type { WorkingCopy } from '../ssh/uploads.ts';
+import { manifestJson } from './manifest-file.ts';
 
 export interface TrainerLaunchOptions {
   /** The data on each host. A relative path starts at the home folder. */
@@ -36,7 +36,7 @@ export function launchedTrainer(
     ...(testPath && { testPath: onHost(testPath, copy) }),
   };
   const remote = { ...manifest, data: { ...manifest.data, ...places } };
-  const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(withStoredNames(remote)))]]);
+  const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(manifestJson(remote)))]]);
   if (weights !== null) files.set(START_FILE, weights);
   const isCommon = manifest.data.shards !== 'own' && !paths && (data === undefined || resolve(data) === path);
   const fingerprintOf = (each: string) => (onHost(each, copy) === each ? dataFingerprint(each) : null);
@@ -46,7 +46,7 @@ export function launchedTrainer(
   };
   return {
     name: manifest.name,
-    settingsFiles: { 'manifest.json': withStoredNames(manifest) },
+    settingsFiles: { 'manifest.json': manifestJson(manifest) },
     target: null,
     program: { kind: 'trainer', murmur: murmur ?? null },
     sources: {},

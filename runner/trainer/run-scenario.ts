@@ -1,11 +1,9 @@
 import { privateDataFolders } from '../../scenarios/data.ts';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
-import { ignoredSimulationWarning } from '../../scenarios/ignored-settings.ts';
-import { manifestOf, peersCounted, requireData, START_FILE } from '../../scenarios/manifest.ts';
+import { peersCounted, requireData } from '../../scenarios/manifest.ts';
 import { machinesOf, START_MS } from '../../scenarios/simulation.ts';
 import { startFileOf } from '../../scenarios/start.ts';
-import { withStoredNames } from '../../src/config/former-names.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
@@ -25,10 +23,13 @@ import { LiveView } from '../results/sinks/live-view.ts';
 import { runSinks } from '../results/sinks/sinks.ts';
 import type { Workload } from '../results/workload.ts';
 import { type PeerPlace, runSwarm, type SwarmEnding } from './local-swarm.ts';
+import type { PreparedRun } from './prepared-run.ts';
+import { prepareScenario } from './prepared-run.ts';
 import type { Summary } from './results/trainer-summary.ts';
 import { trainerWorkload } from './results/trainer-workload.ts';
 import type { SimulatedSwarmComponents } from './simulator/simulate-swarm.ts';
 import type { TrainerThreadPool } from './simulator/thread-pool.ts';
+import { storeRun } from './stored-run.ts';
 
 export interface ScenarioComponents {
   readonly clock: Clock;
@@ -67,44 +68,58 @@ export interface ScenarioOutcome {
   readonly missing: MurmurError | null;
 }
 
-/** The settings and metrics of a main run or a control run. */
-interface RunState {
-  readonly scenario: Scenario;
-  readonly manifest: Manifest;
-  /** The initial weights, shared by the main run and its control run. */
-  readonly startFile: Uint8Array | null;
-  readonly metrics: RunMetrics;
-  readonly startedAtMs: number;
-  /** The virtual clock of a simulated run, or null for a real run. */
-  readonly time: VirtualClock | null;
+export interface RunInit {
+  /** The parent of the run's folder. */
+  readonly out: string;
+  /** The name of that folder. Defaults to the run's name with the time. */
+  readonly name?: string;
+  /** When the preparation began, from which the startup time counts. Defaults to now. */
+  readonly startedAtMs?: number;
+  /** Returns the control run that follows a finished run, or null for none. */
+  readonly controlAfter?: (summary: Summary) => Promise<PreparedRun | null>;
 }
 
-/**
- * Runs a scenario and its optional control run. Writes `manifest.json`, `events.jsonl`, `summary.json` and
- * `report.html` into a new folder, even if the run fails or is interrupted. Leaves no process running.
- */
+/** Prepares a scenario, and runs it with its optional control run. See `runPrepared`. */
 export async function runScenario(
   components: ScenarioComponents,
   scenario: Scenario,
-  paths: ScenarioPaths,
+  { out, working }: ScenarioPaths,
 ): Promise<ScenarioOutcome> {
-  const nowMs = components.clock.nowMs();
-  const state = await prepareRun(components, scenario, paths);
-  const { manifest, metrics } = state;
+  const startedAtMs = components.clock.nowMs();
+  const run = await prepareScenario(scenario, working, await startFileOf(scenario, working, components.warn));
+  const controlAfter = async (summary: Summary) => {
+    const alone = controlScenario(scenario, run.manifest, summary);
+    return alone && { ...(await prepareScenario(alone, working, run.startFile)), ignored: [] };
+  };
+  return runPrepared(components, run, { out, startedAtMs, controlAfter });
+}
+
+/**
+ * Writes a run's settings, `events.jsonl`, `summary.json` and `report.html` into a new folder, even if the run fails or
+ * is interrupted. Leaves no process running.
+ */
+export async function runPrepared(
+  components: ScenarioComponents,
+  run: PreparedRun,
+  { out, name, startedAtMs = components.clock.nowMs(), controlAfter }: RunInit,
+): Promise<ScenarioOutcome> {
+  const { manifest, startFile, ignored } = run;
   requireHostMemory(manifest, manifest.peers);
   // Download the data once, so that the peers do not each download it.
   const { progress, interrupt } = components;
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, interrupt));
-  const data = interrupt.aborted ? null : await requireData(manifest, state.startFile);
+  const data = interrupt.aborted ? null : await requireData(manifest, startFile);
   for (const note of data?.notes ?? []) progress.write(`data: ${printable(note)}\n`);
-  const warnings = {
-    SETTINGS_IGNORED: scenario.mode === 'real' ? ignoredSimulationWarning(scenario) : null,
-    TARGET_EASY: data?.targetWarning ?? null,
-    EXCHANGE_UNSTABLE: exchangeWarning(manifest),
-  };
-  const folder = await RunFolder.create(paths.out, folderName(manifest, nowMs));
-  const { ending, summary } = await runInto(folder, components, state, warnings);
-  const control = ending.kind === 'finished' ? await runControl(components, state, summary, folder, paths) : null;
+  const warnings: Warning[] = [
+    ...ignored.map((message): Warning => ['SETTINGS_IGNORED', message]),
+    ['SETTINGS_IGNORED', data?.seedWarning ?? null],
+    ['TARGET_EASY', data?.targetWarning ?? null],
+    ['EXCHANGE_UNSTABLE', exchangeWarning(manifest)],
+  ];
+  const folder = await RunFolder.create(out, name ?? folderName(manifest, startedAtMs));
+  const { ending, summary, metrics } = await runInto(folder, components, run, startedAtMs, warnings);
+  const alone = ending.kind === 'finished' ? await controlAfter?.(summary) : null;
+  const control = alone ? await runControl(components, alone, folder) : null;
   const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
   const workload = trainerWorkload(manifest, { control: controlSummary, modelFolder: folder.file('replicas') });
   const reportFile = await writeReport(folder, {
@@ -125,40 +140,22 @@ export async function runScenario(
   };
 }
 
-/**
- * Prepares a run. Its startup time counts from here, before any data is read.
- *
- * @param start the initial weights of an earlier run, to reuse them
- */
-async function prepareRun(
-  { clock, warn }: ScenarioComponents,
-  scenario: Scenario,
-  paths: ScenarioPaths,
-  start?: Uint8Array | null,
-): Promise<RunState> {
-  const time = scenario.mode === 'simulated' ? new VirtualClock(START_MS, clock) : null;
-  const startedAtMs = (time ?? clock).nowMs();
-  const startFile = start === undefined ? await startFileOf(scenario, paths.working, warn) : start;
-  const manifest = await manifestOf(scenario, paths.working, startFile);
-  const machines = time === null ? manifest.peers : machinesOf(scenario.simulation, manifest.peers);
-  return { scenario, manifest, startFile, time, startedAtMs, metrics: new RunMetrics(manifest, machines) };
-}
+/** The message is null if the warning does not apply. */
+type Warning = readonly [code: string, message: string | null];
 
-interface Ended {
-  readonly ending: SwarmEnding;
-  readonly summary: Summary;
-  readonly missing: MurmurError | null;
-}
+type Ended = Pick<ScenarioOutcome, 'ending' | 'summary' | 'metrics' | 'missing'>;
 
-/** @param warnings The message of each code, or null if it does not apply. */
 async function runInto(
   folder: RunFolder,
   components: ScenarioComponents,
-  state: RunState,
-  warnings: Readonly<Record<string, string | null>> = {},
+  run: PreparedRun,
+  startedAtMs: number,
+  warnings: readonly Warning[] = [],
 ): Promise<Ended> {
   const { progress, clock } = components;
-  const { scenario, manifest, startFile, metrics, startedAtMs, time } = state;
+  const { manifest, simulation, processes } = run;
+  const time = simulation && new VirtualClock(START_MS, clock);
+  const metrics = new RunMetrics(manifest, simulation ? machinesOf(simulation, manifest.peers) : manifest.peers);
   const workload = trainerWorkload(manifest);
   const view = new LiveView(progress, clock, { workload, metrics, time: time ?? clock });
   folder.onWriteError = ({ message }) => view.print(message);
@@ -169,62 +166,57 @@ async function runInto(
   };
   let ending: SwarmEnding;
   try {
-    if (startFile !== null) await folder.write(START_FILE, startFile);
-    const manifestFile = await folder.writeJson('manifest.json', withStoredNames(manifest));
-    emit({ atMs: startedAtMs, peer: 'runner', type: 'run-started', manifest: manifestDigest(manifest) });
-    for (const [code, message] of Object.entries(warnings))
-      if (message !== null) emit({ atMs: startedAtMs, peer: 'runner', type: 'run-warning', code, message });
+    const manifestFile = await storeRun(folder, run);
+    const source = { atMs: time?.nowMs() ?? startedAtMs, peer: 'runner' } as const;
+    emit({ ...source, type: 'run-started', manifest: manifestDigest(manifest) });
+    for (const [code, message] of warnings)
+      if (message !== null) emit({ ...source, type: 'run-warning', code, message });
+    const ownFolders = await privateDataFolders(manifest);
     ending = await (time === null
-      ? runSwarm(
-          { ...components, emit },
-          {
-            manifest,
-            manifestFile,
-            processes: scenario.processes,
-            ownFolders: await privateDataFolders(manifest),
-          },
-        )
-      : simulate({ ...components, emit, folder, time, print: (line) => view.print(line) }, state));
+      ? runSwarm({ ...components, emit }, { manifest, manifestFile, processes, ownFolders })
+      : simulate({ ...components, emit, folder, time, print: (line) => view.print(line) }, run, ownFolders));
   } finally {
     await sinks.end();
   }
   const summary = workload.summarize(metrics);
   await writeSummary(folder, { workload, metrics, summary, remarks: [] });
-  return { ending, summary, missing: folder.missing };
+  return { ending, summary, metrics, missing: folder.missing };
 }
 
-async function simulate(components: SimulatedSwarmComponents, { manifest, scenario }: RunState): Promise<SwarmEnding> {
+async function simulate(
+  components: SimulatedSwarmComponents,
+  { manifest, simulation }: PreparedRun,
+  paths: string[] | null,
+): Promise<SwarmEnding> {
   // Imported lazily, because only a simulation runs peers in this process.
   const { simulateSwarm } = await import('./simulator/simulate-swarm.ts');
-  const paths = await privateDataFolders(manifest);
   const placed = paths === null ? manifest : { ...manifest, data: { ...manifest.data, paths } };
-  return simulateSwarm(components, resolveManifestPaths(components.folder.path, placed), scenario.simulation);
+  return simulateSwarm(components, resolveManifestPaths(components.folder.path, placed), simulation!);
 }
 
-/**
- * Trains each peer without exchange, for as many samples as the swarm needed. The results go to the subfolder
- * `control`.
- */
-async function runControl(
-  components: ScenarioComponents,
-  { scenario, manifest, startFile }: RunState,
+/** Returns a scenario in which each peer trains without exchange, for as many samples as the swarm needed. */
+function controlScenario(
+  scenario: Scenario,
+  manifest: Manifest,
   { samplesToTarget, target }: Summary,
-  parent: RunFolder,
-  paths: ScenarioPaths,
-): Promise<Ended | null> {
+): Scenario | null {
   const samples = target.value === null ? manifest.limits.samples : samplesToTarget;
   if (scenario.control === null || samples === null) return null;
-  const alone: Scenario = {
+  return {
     ...scenario,
     exchange: { ...scenario.exchange, strategy: scenario.control, untrusted: false },
     limits: { ...scenario.limits, samples: Math.ceil(samples / peersCounted(scenario)) },
     target: { ...target, value: null },
     control: null,
   };
+}
+
+/** The results go to the subfolder `control`. */
+async function runControl(components: ScenarioComponents, run: PreparedRun, parent: RunFolder): Promise<Ended | null> {
   components.progress.write('\nControl run for comparison: each peer now trains alone on its own shard.\n');
-  const state = await prepareRun(components, alone, paths, startFile);
   try {
-    return await runInto(await RunFolder.create(parent.path, 'control'), { ...components, onEvent: undefined }, state);
+    const folder = await RunFolder.create(parent.path, 'control');
+    return await runInto(folder, { ...components, onEvent: undefined }, run, components.clock.nowMs());
   } catch (error) {
     // A failed control run must not discard the results of the main run.
     if (!isFailure(error)) throw error;

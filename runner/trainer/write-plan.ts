@@ -1,15 +1,16 @@
 import { dirname, join } from 'node:path';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
-import { ignoredSimulationWarning } from '../../scenarios/ignored-settings.ts';
-import { manifestOf, requireData } from '../../scenarios/manifest.ts';
+import { ignoredSettingsWarnings } from '../../scenarios/ignored-settings.ts';
+import { manifestOf, requireData, requireEnoughLabels } from '../../scenarios/manifest.ts';
 import { startFileOf } from '../../scenarios/start.ts';
-import { withStoredNames } from '../../src/config/former-names.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
 import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { makeKey } from '../keys/make-key.ts';
 import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../local/output-files.ts';
+import { manifestJson } from './manifest-file.ts';
 
 /** Returns a scenario's manifest, its initial weights, and notes on its data. See `writePlan`. */
 export async function planRun(
@@ -18,14 +19,15 @@ export async function planRun(
 ): Promise<{ manifest: Manifest; weights: Uint8Array | null; notes: readonly string[] }> {
   const weights = await startFileOf(scenario, process.cwd(), warn);
   const manifest = await manifestOf(scenario, process.cwd(), weights);
-  const ignored = ignoredSimulationWarning(scenario);
-  for (const warning of [ignored, exchangeWarning(manifest)]) if (warning !== null) warn(`warning: ${warning}`);
+  const ignored = ignoredSettingsWarnings({ ...scenario, mode: 'real' });
+  for (const warning of [...ignored, exchangeWarning(manifest)]) if (warning !== null) warn(`warning: ${warning}`);
   // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
   if (!isDownloaded(manifest.data)) {
     const { notes, targetWarning } = await requireData(manifest, weights);
     return { manifest, weights, notes: targetWarning === null ? notes : [...notes, `warning: ${targetWarning}`] };
   }
   requireReachableSizes(manifest, undefined);
+  requireEnoughLabels(manifest, modelSpecOf(manifest.model.topology).outputShape.at(-1)!);
   return { manifest, weights, notes: [] };
 }
 
@@ -41,7 +43,7 @@ export async function writePlan(
 ) {
   const { manifest, weights, notes } = await planRun(scenario, warn);
   const start = weights && { ...manifest.start!, path: await writeInitialWeights(dirname(out), weights) };
-  const content = Buffer.from(`${JSON.stringify(withStoredNames({ ...manifest, start }), null, 2)}\n`);
+  const content = Buffer.from(`${JSON.stringify(manifestJson({ ...manifest, start }), null, 2)}\n`);
   const backupFile = await backUpIfChanged(out, content);
   await writeFileAt(out, content);
   return {

@@ -1,8 +1,8 @@
 import { MurmurError } from '../support/errors.ts';
 
 /**
- * Renamed fields and values of scenarios and manifests. Both names are accepted everywhere. Manifest version 2 is stored and
- * hashed under the former names, so that the digests in existing checkpoints and logs stay valid.
+ * Renamed fields and values of scenarios and manifests. Both names are accepted everywhere. A manifest is hashed and sent to
+ * other peers under the former names, so that the digests in existing checkpoints and logs stay valid.
  */
 const renamedFields = [
   { section: 'training', former: 'batch', current: 'batchSize' },
@@ -37,7 +37,7 @@ export function withCurrentNames<T>(settings: T): T {
   return renameValues(renameFields(settings, 'former', 'current'), 'former', 'current');
 }
 
-/** Converts a manifest to the former names, under which it is stored and hashed. */
+/** Converts a manifest to the former names, under which it is hashed and sent. */
 export function withStoredNames<T>(manifest: T): T {
   return renameFields(renameValues(manifest, 'current', 'former'), 'current', 'former');
 }

@@ -47,6 +47,8 @@ export const exchangeSchema = z.strictObject({
   latticeBits: z.number().int().min(8).max(28),
   /** If true, updates are signed and norm-bounded, and peers that harm the model are expelled. Defaults to false. */
   untrusted: z.boolean().optional(),
+  /** The values of those parameters that only this strategy has. Each is omitted if it has its default. */
+  parameters: z.record(z.string().min(1).max(64), z.number()).optional(),
 });
 
 export const evaluationSchema = z.strictObject({

@@ -18,7 +18,7 @@ enum { FEATURES = bit_AVX2 | bit_BMI | bit_BMI2, VECTOR_STATES = 6 };
 #pragma clang attribute pop
 #include "memory.c"
 
-#define MAX_OPERANDS 12
+#define MAX_OPERANDS 14
 
 static void* arrayOf(napi_env env, napi_value value) {
   void* data = 0;
@@ -39,6 +39,7 @@ static double numberOf(napi_env env, napi_value value) {
 
 #define EXPORTS(PROCEDURE, FUNCTION) \
   PROCEDURE(matmul, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7), I(8), I(9), I(10)) \
+  PROCEDURE(layerMatmul, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), I(8), I(9), I(10), I(11), I(12), I(13)) \
   PROCEDURE(int16Matmul, A(0), A(1), A(2), A(3), A(4), A(5), I(6), I(7), I(8), I(9)) \
   PROCEDURE(addRows, A(0), A(1), A(2), I(3), I(4)) \
   PROCEDURE(rowEnergies, A(0), A(1), I(2), I(3)) \
@@ -55,6 +56,13 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(toCorrection, A(0), A(1), I(2)) \
   PROCEDURE(l1Norm, A(0), A(1), I(2)) \
   PROCEDURE(l1Distance, A(0), A(1), A(2), I(3), F(4)) \
+  PROCEDURE(sumOfSquares, A(0), A(1), I(2)) \
+  PROCEDURE(sumOfIntegerSquares, A(0), A(1), I(2)) \
+  PROCEDURE(divide, A(0), I(1), F(2)) \
+  PROCEDURE(fadeAndAdd, A(0), A(1), I(2), F(3), F(4)) \
+  PROCEDURE(addWhereNonzero, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(momentumStep, A(0), A(1), A(2), I(3), F(4), F(5)) \
+  PROCEDURE(adamStep, A(0), A(1), A(2), A(3), A(4), I(5), F(6), F(7), F(8), F(9), F(10), F(11), F(12)) \
   PROCEDURE(addScaled, A(0), A(1), I(2), F(3)) \
   PROCEDURE(addUnits, A(0), A(1), I(2), F(3)) \
   PROCEDURE(writeFloats, A(0), A(1), I(2), F(3)) \

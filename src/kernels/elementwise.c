@@ -15,6 +15,7 @@ void KERNEL(toCorrection)(float* snapshot, const float* weights, int count) { EA
   for (; k < count; k++) sums[0] += __builtin_fabs(value(k)); \
   *total += (sums[0] + sums[2]) + (sums[1] + sums[3])
 #define VALUE(i) values[i]
+#define SQUARE(i) (double)values[i] * values[i]
 #define DIFFERENCE(i) values[i] - others[i] * unit
 
 void KERNEL(l1Norm)(double* total, const float* values, int count) { ADD_MAGNITUDES(total, VALUE); }
@@ -22,6 +23,10 @@ void KERNEL(l1Norm)(double* total, const float* values, int count) { ADD_MAGNITU
 void KERNEL(l1Distance)(double* total, const float* values, const int* others, int count, double unit) {
   ADD_MAGNITUDES(total, DIFFERENCE);
 }
+
+void KERNEL(sumOfSquares)(double* total, const float* values, int count) { ADD_MAGNITUDES(total, SQUARE); }
+
+void KERNEL(sumOfIntegerSquares)(double* total, const int* values, int count) { ADD_MAGNITUDES(total, SQUARE); }
 
 // These four use double precision, as JavaScript would.
 void KERNEL(addScaled)(float* into, const float* values, int count, double factor) { EACH(i) into[i] += values[i] * factor; }
@@ -34,6 +39,38 @@ void KERNEL(writeFixedPoint)(int* into, const float* entries, int count, double 
   EACH(i) {
     const double units = __builtin_elementwise_floor(entries[i] / unit + 0.5);
     into[i] = units > MAX_MAGNITUDE ? MAX_MAGNITUDE : units < -MAX_MAGNITUDE ? -MAX_MAGNITUDE : units == units ? units : 0;
+  }
+}
+
+// These five use double precision too. See trainer/optimizers/steps.ts for the last two.
+void KERNEL(divide)(float* values, int count, double divisor) { EACH(i) values[i] /= divisor; }
+
+void KERNEL(fadeAndAdd)(float* into, const float* values, int count, double retention, double factor) {
+  EACH(i) into[i] = into[i] * retention + values[i] * factor;
+}
+
+void KERNEL(addWhereNonzero)(float* into, const float* values, int count, double divisor) {
+  EACH(i) into[i] = into[i] != 0 ? into[i] + values[i] / divisor : into[i];
+}
+
+void KERNEL(momentumStep)(float* into, float* velocity, const float* gradient, int count, double momentum, double rate) {
+  EACH(i) {
+    const double v = momentum * velocity[i] + rate * gradient[i];
+    velocity[i] = v;
+    into[i] -= v;
+  }
+}
+
+void KERNEL(adamStep)(float* into, float* mean, float* square, const float* gradient, const float* weights, int count,
+                      double clip, double beta1, double beta2, double rate, double root, double epsilon, double decay) {
+  EACH(i) {
+    const double g = clip * gradient[i];
+    const double m = beta1 * mean[i] + (1 - beta1) * g;
+    const double v = beta2 * square[i] + (1 - beta2) * g * g;
+    const double step = rate * m / (__builtin_sqrt(v) * root + epsilon) + decay * weights[i];
+    mean[i] = m;
+    square[i] = v;
+    into[i] -= step;
   }
 }
 

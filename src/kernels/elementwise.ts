@@ -21,6 +21,47 @@ export function addScaled(into: Float32Array, values: Float32Array, factor: numb
   zip('addScaled', into, values, factor);
 }
 
+/** Computes `values /= divisor`. */
+export function divide(values: Float32Array, divisor: number): void {
+  forEachStrip(values.length, (low, high) => run('divide', [values.subarray(low, high)], [], high - low, divisor));
+}
+
+/** Computes `into = retention * into + factor * values`. */
+export function fadeAndAdd(into: Float32Array, values: Float32Array, retention: number, factor = 1): void {
+  zip('fadeAndAdd', into, values, retention, factor);
+}
+
+/** Computes `into += values / divisor`, except where `into` is zero. */
+export function addWhereNonzero(into: Float32Array, values: Float32Array, divisor: number): void {
+  zip('addWhereNonzero', into, values, divisor);
+}
+
+/** The strips have one length in all builds, so that the sum is rounded alike. */
+const SUMMED_ENTRIES = 2 ** 15;
+
+export function sumOfSquares(values: Float32Array | Int32Array): number {
+  const kernel = values instanceof Float32Array ? 'sumOfSquares' : 'sumOfIntegerSquares';
+  total[0] = 0;
+  for (let low = 0; low < values.length; low += SUMMED_ENTRIES) {
+    const strip = values.subarray(low, low + SUMMED_ENTRIES);
+    run(kernel, [totalWords], [strip], strip.length);
+  }
+  return total[0]!;
+}
+
+/** Runs an optimizer's kernel on vectors that are at least as long as the first. */
+export function runStep(
+  kernel: 'momentumStep' | 'adamStep',
+  updated: readonly Float32Array[],
+  inputs: readonly Float32Array[],
+  ...numbers: number[]
+): void {
+  forEachStrip(updated[0]!.length, (low, high) => {
+    const stripOf = (vector: Float32Array) => sliceOf(vector, low, high);
+    run(kernel, updated.map(stripOf), inputs.map(stripOf), high - low, ...numbers);
+  });
+}
+
 export function l1Norm(values: Float32Array): number {
   total[0] = 0;
   forEachStrip(values.length, (low, high) => run('l1Norm', [totalWords], [values.subarray(low, high)], high - low));

@@ -1,8 +1,9 @@
 /**
  * Element-wise vector operations that run on every training step. Each applies to the indices in `places`, or to all
- * entries if `places` is null. With the native kernels, the dense case is ten times as fast and rounds to float32 after
- * each operation.
+ * entries if `places` is null. The `native` backend's kernels round to float32 after each operation. The portable ones
+ * compute in double precision.
  */
+import { sumOfSquares } from './elementwise.ts';
 
 /** The exports of `kernels/vectors.cc`. Each takes vectors, then scalars, and finally the number of entries. */
 export type NativeVectors = Readonly<
@@ -18,7 +19,7 @@ export type UnprunedIndices = readonly Uint32Array[] | null;
 
 let native: NativeVectors | null = null;
 
-/** Selects the native implementations, or the JavaScript ones if `kernels` is null. */
+/** Selects the native implementations, or the portable ones if `kernels` is null. */
 export function useNativeVectors(kernels: NativeVectors | null): void {
   native = kernels;
 }
@@ -30,12 +31,13 @@ export function nativeVectors(): NativeVectors | null {
 
 /** Returns the sum of squares. */
 export function squares(of: Float32Array, places: Indices): number {
-  let sum = 0;
-  if (places !== null) for (let k = 0; k < places.length; k++) sum += of[places[k]!]! ** 2;
-  else if (native) {
-    const total = new Float64Array(1);
-    native.squares(of, total, of.length);
-    return total[0]!;
-  } else for (let i = 0; i < of.length; i++) sum += of[i]! ** 2;
-  return sum;
+  if (places !== null) {
+    let sum = 0;
+    for (let k = 0; k < places.length; k++) sum += of[places[k]!]! ** 2;
+    return sum;
+  }
+  if (native === null) return sumOfSquares(of);
+  const total = new Float64Array(1);
+  native.squares(of, total, of.length);
+  return total[0]!;
 }

@@ -45,6 +45,34 @@ void KERNEL(matmul)(
   }
 }
 
+// The sums are blocked as in trainer/compute/kernels/kernels.cc, which makes the results equal to the bit.
+#define BLOCK_DEPTH 256
+
+void KERNEL(layerMatmul)(
+  float* c, float* strip, const float* a, const float* b, const float* bias, int rows, int columns, int depth, int aRows,
+  int aColumns, int bRows, int bColumns, int hasBias, int relu) {
+  for (int j = 0; j < columns; j += TILE_COLUMNS) {
+    for (int k = 0; k < depth; k += BLOCK_DEPTH) {
+      const int length = smaller(BLOCK_DEPTH, depth - k), isLast = k + length == depth;
+      packStrip(strip, b + k * bRows + j * bColumns, length, columns - j, bRows, bColumns);
+      for (int i = 0; i < rows; i += TILE_ROWS) {
+        float tile[TILE_ROWS * TILE_COLUMNS];
+        const int height = smaller(TILE_ROWS, rows - i);
+        multiplyTile(tile, TILE_COLUMNS, height, TILE_COLUMNS, a + i * aRows + k * aColumns, aRows, aColumns, strip, length);
+        for (int row = 0; row < height; row++) UNROLLED(half, 2) {
+          const int column = j + half * LANES, count = columns - column;
+          float* into = c + (i + row) * columns + column;
+          Floats value = FLOATS(tile + row * TILE_COLUMNS + half * LANES);
+          if (k > 0) value += loadFirst(into, count);
+          if (isLast && hasBias) value += loadFirst(bias + column, count);
+          if (isLast && relu) value = (Floats)((Ints)value & ~(value < 0));
+          storeFirst(into, value, count);
+        }
+      }
+    }
+  }
+}
+
 void KERNEL(addRows)(float* into, const float* matrix, const float* routes, int rows, int columns) {
   for (int row = 0; row < rows; row++, matrix += columns, routes += 2) {
     float* sum = into + (int)routes[0] * columns;

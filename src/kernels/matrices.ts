@@ -146,7 +146,9 @@ function forEachStrip(
 
 /** Returns the shape of a factor, and the strides of its rows and columns. */
 function strided(factor: Factor): Matrix & { readonly strides: readonly number[] } {
-  if (!('transposed' in factor)) return { ...factor, strides: [factor.columns, 1] };
-  const { values, rows, columns } = factor.transposed;
-  return { values, rows: columns, columns: rows, strides: [1, columns] };
+  const isTransposed = 'transposed' in factor;
+  const { values, rows, columns } = isTransposed ? factor.transposed : factor;
+  return isTransposed
+    ? { values, rows: columns, columns: rows, strides: [1, columns] }
+    : { values, rows, columns, strides: [columns, 1] };
 }

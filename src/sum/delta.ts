@@ -1,4 +1,4 @@
-import { addUnits } from '../kernels/elementwise.ts';
+import { addUnits, sumOfSquares } from '../kernels/elementwise.ts';
 import { addScaledEntries } from '../kernels/scatter.ts';
 
 /**
@@ -20,9 +20,7 @@ export function addInUnits(into: Float32Array, { positions, offset, values }: De
 
 /** Returns the Euclidean norm of a delta in fixed-point units. The result is identical on every peer. */
 export function deltaNorm({ values }: Pick<Delta, 'values'>): number {
-  let squares = 0;
-  for (let i = 0; i < values.length; i++) squares += values[i]! * values[i]!;
-  return Math.sqrt(squares);
+  return Math.sqrt(sumOfSquares(values));
 }
 
 /** A half-open index range `[low, high)` of the flat parameter vector. */

@@ -1,13 +1,13 @@
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { readManifest } from '../../runner/trainer/manifest-file.ts';
 import { compressionOf } from '../api/scenario-runs.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 /** Written by the release's own commands, from a scenario that uses the former field names. */
 const sample = (name: string) => fileURLToPath(new URL(`../released/9e3e83f/${name}`, import.meta.url));
 const workplace = new Workplace();
-const json = async (path: string) => JSON.parse(await readFile(path, 'utf8'));
 
 /** The losses of both peers from a quarter of the run to the end of gradual pruning. */
 async function lossesWhilePruning(log: string) {
@@ -23,7 +23,8 @@ test('with the former default strategy, the scenario gives the same manifest and
   const { stdout } = await workplace.run('run', sample('tiny.mjs'), ...flags);
   const [folder] = await readdir(workplace.path('again'));
   const written = (name: string) => workplace.path(`again/${folder}/${name}`);
-  expect(await json(written('manifest.json'))).toEqual(await json(sample('manifest.json')));
+  const manifests = await Promise.all([written, sample].map((place) => readManifest(place('manifest.json'))));
+  expect(manifests[0]).toEqual(manifests[1]);
   const losses = await lossesWhilePruning(written('events.jsonl'));
   expect(losses.length).toBeGreaterThan(10);
   expect(losses).toEqual(await lossesWhilePruning(sample('events.jsonl')));

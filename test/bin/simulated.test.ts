@@ -52,7 +52,15 @@ test('a simulated run writes identical files for the same seed, and different on
   const first = await run('troubled.mjs', 'first');
   const { summary, files, text } = first;
   const replicas = ['peer-0', 'peer-1', 'peer-2', 'peer-3'].map((peer) => `replicas/${peer}.int32`);
-  const own = ['events.jsonl', 'manifest.json', 'report.html', 'simulation.json', 'summary.json', 'trace.txt'];
+  const own = [
+    'events.jsonl',
+    'inputs.json',
+    'manifest.json',
+    'report.html',
+    'simulation.json',
+    'summary.json',
+    'trace.txt',
+  ];
   own.push('events.out.tfevents.1577836800.murmuration');
   const shipped = replicas.map((file) => file.replace('.int32', '.mur'));
   const expected = [...own, ...replicas, ...shipped];
@@ -93,7 +101,7 @@ test('a simulated run writes identical files for the same seed, and different on
 test('a simulated run has one time to target: in its summary, in its JSON and in a report from its logs', async () => {
   await workplace.write('troubled.mjs', troubled);
   const { summary, text } = await run('troubled.mjs', 'timed');
-  const files = ['events.jsonl', 'manifest.json'].map((name) => workplace.write(name, text(name)));
+  const files = ['events.jsonl', 'inputs.json', 'manifest.json'].map((name) => workplace.write(name, text(name)));
   const [events, manifest] = await Promise.all(files);
   const reported = await workplace.run('report', events!, '--run', manifest!, '--json', '--out', 'again');
   const { timeToTargetSeconds, samplesToTarget, bytes } = summary;

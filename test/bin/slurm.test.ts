@@ -124,3 +124,17 @@ test('both templates continue after a requeue, a time limit and scancel, also on
   const models = readdirSync(workplace.path('scenario')).filter((name) => name.endsWith('.mur'));
   expect(models).toEqual(['0.mur', '1.mur']);
 });
+
+test(
+  'the tasks of a job array share the runs of a comparison',
+  async () => {
+    const compare = 'murmur compare small.mjs --strategies partial,dgc --seeds 3 --lengths 6000 --jobs 1 --json';
+    const states = await onCluster(`sbatch --array=1-3 --output=task-%a.log --wrap '${compare}'`);
+    expect(states).toEqual(['COMPLETED', 'COMPLETED', 'COMPLETED']);
+    const logs = [1, 2, 3].map((task) => readFileSync(workplace.path(`task-${task}.log`), 'utf8'));
+    expect(logs.join('\n').match(/ s \(\d+ of \d+/g)).toHaveLength(6);
+    const last = await workplace.run(...compare.split(' ').slice(1));
+    expect(last.stderr.match(/reused from an earlier run/g)).toHaveLength(6);
+  },
+  TIMEOUT_MS,
+);

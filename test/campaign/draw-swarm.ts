@@ -113,7 +113,14 @@ function drawExchange(random: Random): Manifest['exchange'] {
 
 function defaultExchangeWith(fields: Partial<Manifest['exchange']>): Manifest['exchange'] {
   const strategy = 'adaptive';
-  return { ...defaultExchange, ...fields, strategy, localSteps: 1, ...strategyOf({ strategy }).fixed };
+  return {
+    ...defaultExchange,
+    ...fields,
+    strategy,
+    localSteps: 1,
+    ...strategyOf({ strategy }).defaults,
+    ...strategyOf({ strategy }).fixed,
+  };
 }
 
 function pick<T>(random: Random, from: readonly T[]): T {

@@ -82,7 +82,7 @@ describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
   });
 
   test('its fixed settings make a valid manifest with the declared rounds', () => {
-    const manifest = pinnedManifest({ exchange: { strategy: name, ...strategy.fixed } });
+    const manifest = pinnedManifest({ exchange: { strategy: name, ...strategy.defaults, ...strategy.fixed } });
     const { localSteps, partitions, density } = strategy.settings(swarmConfigOf(manifest))(1e6);
     expect(localSteps).toBe(manifest.exchange.localSteps);
     expect(partitions).toBeLessThanOrEqual(manifest.exchange.partitions);

@@ -50,7 +50,13 @@ test('a comparison trains again when its data has changed', async () => {
 
 test("lengths replace a scenario's limit, and every system but one machine pays for coding", async () => {
   await writeScenario(0.4);
-  const flags = ['--strategies=adaptive,dgc,one-machine', '--seeds=1', '--lengths=64,8000', '--steps=0.1ms'];
+  const flags = [
+    '--strategies=adaptive,dgc,one-machine',
+    '--seeds=1',
+    '--lengths=64,8000',
+    '--steps=0.1ms',
+    '--no-tune',
+  ];
   const [charged, free] = [await resultOf('compare', ...flags), await resultOf('compare', ...flags, '--coding=free')];
   expect(charged.rows).toMatchObject(['one-machine', 'adaptive', 'dgc'].map((name) => ({ name, lengths: [8000] })));
   const paid = [0, 1, 2].map((row) => Math.sign(charged.rows[row].seconds.mean - free.rows[row].seconds.mean));

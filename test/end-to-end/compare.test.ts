@@ -26,6 +26,7 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
         '10mbit',
         '--set=target.value=0.8',
         '--lengths=18000',
+        '--jobs=1',
         '--json',
       ],
     );

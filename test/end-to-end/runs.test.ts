@@ -3,8 +3,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { datasetPath } from '../../benchmarks/local-datasets.ts';
+import { MANIFEST_FILE_VERSION } from '../../runner/trainer/manifest-file.ts';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
-import { MANIFEST_VERSION } from '../../trainer/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import type { Ended } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
@@ -112,12 +112,12 @@ describe('three real peers', () => {
     expect(wireRatio).toBeGreaterThan(10);
 
     const curves = expect.stringMatching(/^events\.out\.tfevents\./);
-    const files = ['events.jsonl', curves, 'manifest.json', 'replicas', 'report.html', 'summary.json'];
+    const files = ['events.jsonl', curves, 'inputs.json', 'manifest.json', 'replicas', 'report.html', 'summary.json'];
     expect((await readdir(folder)).sort()).toEqual(files);
     const read = (name: string) => readFile(join(folder, name), 'utf8');
     expect(JSON.parse(await read('summary.json'))).toEqual(summary);
     expect(JSON.parse(await read('manifest.json'))).toMatchObject({
-      murmuration: MANIFEST_VERSION,
+      murmuration: MANIFEST_FILE_VERSION,
       name: 'small',
       peers: 3,
     });

@@ -36,16 +36,7 @@ describe('a scenario', () => {
       },
       exchange: {
         strategy: 'adaptive',
-        control: 'fixed',
         budgetBytesPerSecond: null,
-        localSteps: 4,
-        density: 0.01,
-        warmup: [0.25, 0.06, 0.015],
-        lookahead: 'auto',
-        contribution: 'mean',
-        staleness: 32,
-        topology: 'auto',
-        feeds: 6,
         latticeBits: 24,
         untrusted: false,
       },
@@ -75,7 +66,10 @@ describe('a scenario', () => {
   });
 
   test('may write its exchange in a word', () => {
-    expect(resolveScenario({ ...least, exchange: 'auto' }).exchange).toMatchObject({ control: 'auto', localSteps: 4 });
+    expect(resolveScenario({ ...least, exchange: 'auto' }).exchange).toMatchObject({
+      control: 'auto',
+      strategy: 'partial',
+    });
     expect(() => resolveScenario({ ...least, exchange: 'all' })).toThrow(/exchange/);
   });
 

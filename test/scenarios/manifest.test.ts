@@ -4,7 +4,8 @@ import { basename, dirname } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { tf } from '../../api/index.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../scenarios/manifest.ts';
+import { ignoredSettingsWarnings } from '../../scenarios/ignored-settings.ts';
+import { manifestOf, requireData } from '../../scenarios/manifest.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { manifestSchema } from '../../trainer/manifest.ts';
 import { failureOf } from '../support/failures.ts';
@@ -109,4 +110,28 @@ describe('the manifest of a scenario', () => {
       failure: { code: 'CONFIG_INVALID', field: 'data.path' },
     });
   });
+});
+
+test('peers that cannot cover all classes with labelsPerPeer are refused, but one peer is not', async () => {
+  const check = async (peers: number) => {
+    const scenario = resolveScenario({
+      name: 'few',
+      peers,
+      data: { train: 100, test: 10, labelsPerPeer: 2 },
+      limits: { samples: 1 },
+    });
+    return requireData(await manifestOf(scenario, '.'));
+  };
+  await expect(check(4)).rejects.toThrow(
+    '4 peers with 2 labels each cannot cover 10 classes; raise it to 3, or use 5 peers',
+  );
+  for (const peers of [1, 5]) await expect(check(peers)).resolves.toMatchObject({ notes: [] });
+});
+
+test('a setting that says how to compress enables compression, unless that is switched off', () => {
+  const resolve = (compression: object) => resolveScenario({ name: 'small', compression, limits: { samples: 1 } });
+  expect(resolve({ density: 0.2 }).compression.enabled).toBe(true);
+  expect(ignoredSettingsWarnings(resolve({ enabled: false, density: 0.2 }))).toEqual([
+    'compression.density has no effect unless compression.enabled is true',
+  ]);
 });

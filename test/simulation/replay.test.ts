@@ -39,9 +39,9 @@ test.each([...strategies.keys()])(
   '%s trains, and all peers finish with equal shared weights',
   { tags: 'slow' },
   async (strategy) => {
-    const { fixed, isShared } = strategyOf({ strategy });
+    const { defaults, fixed, isShared } = strategyOf({ strategy });
     const { reports, replicas, events } = await swarm({
-      exchange: { ...fourPeers.exchange, ...fixed, strategy: strategy as StrategyName },
+      exchange: { ...fourPeers.exchange, ...defaults, ...fixed, strategy: strategy as StrategyName },
     });
     for (const report of reports) {
       expect(report.fingerprintHolds).toBe(true);

@@ -27,7 +27,8 @@ export const fourPeers = {
 /** Returns a manifest with its pinned plan, and the same with the default exchange, each under a name for test titles. */
 export function withBothExchanges(pinned: Manifest): [string, Manifest][] {
   const strategy = 'adaptive';
-  const exchange = { ...pinned.exchange, strategy, ...strategyOf({ strategy }).fixed };
+  const { defaults, fixed } = strategyOf({ strategy });
+  const exchange = { ...pinned.exchange, strategy, ...defaults, ...fixed };
   return [
     ['a pinned plan', pinned],
     ['the default exchange', { ...pinned, exchange }],

@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { findBackend } from '@tensorflow/tfjs-core';
 import { type NativeVectors, useNativeVectors } from '../../src/kernels/float-vectors.ts';
+import { isNative, run } from '../../src/kernels/workspace.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { loadAddon } from './native-loop.ts';
 import { WASM, type WasmBackend } from './wasm-backend.ts';
@@ -83,8 +84,36 @@ function portable(): KernelSet {
   const { __stack_pointer: stack, ...functions } = exports;
   // The module shares the backend's memory, so its stack is allocated there. The top must be 16-byte aligned.
   (stack as { value: number }).value = (wasm._malloc(STACK_BYTES) + STACK_BYTES) & ~15;
-  return functions as unknown as KernelSet;
+  const set = functions as unknown as KernelSet;
+  return {
+    ...set,
+    multiply: (...given) => (isNative() ? multiplyNatively(wasm.asm.memory.buffer, given) : set.multiply(...given)),
+  };
 }
+
+/** Gives the same bits as the `multiply` of WebAssembly, but uses the processor's widest vectors. */
+function multiplyNatively(memory: ArrayBuffer, given: readonly number[]): void {
+  const [a, aRow, aColumn, b, bRow, bColumn, c, rows, columns, inner, bias, relu, scratch] = given as Arguments;
+  const at = (address: number) => new Float32Array(memory, address);
+  const numbers = [rows, columns, inner, aRow, aColumn, bRow, bColumn, Number(bias !== 0), relu];
+  run('layerMatmul', [at(c), at(scratch)], [at(a), at(b), at(bias)], ...numbers);
+}
+
+type Arguments = [
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+];
 
 /** The exports of `kernels/addon.cc`. */
 type NativeKernels = Record<KernelName, (memory: ArrayBuffer, ...given: number[]) => void> &

@@ -73,6 +73,8 @@ export interface DataFields extends SampleCounts, DataOptions {
 export interface DataSpec extends DataFields {
   readonly kind: string;
   readonly path: string | null;
+  /** Generates the data, or selects its held-out samples. Defaults to the run's seed. */
+  readonly seed?: number | undefined;
   /** The private data of one or more sites, which are pooled. It replaces `path`. */
   readonly paths?: readonly string[] | undefined;
   /** The preprocessing of the model that the run starts from. */

@@ -7,6 +7,7 @@ import { dataSourceOf, dataSources } from './data-sources.ts';
 import type { Dataset } from './dataset.ts';
 import { type FileSource, findFiles } from './discovery/find-files.ts';
 import { augmented } from './images/augment.ts';
+import { withMistypedLabels } from './mistyped-labels.ts';
 import { type OpenData, openPrivateData } from './private-data.ts';
 import { type Reference, withSavedClasses } from './reference.ts';
 import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts';
@@ -15,7 +16,8 @@ import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts'
  * Loads the data set that a manifest specifies. If there is no path, files are read from `cacheFolder`, which
  * `fetchDataset` fills.
  *
- * @param runSeed Generates the data, or selects its held-out samples unless `data.reference` has done so.
+ * @param runSeed The default of `data.seed`, which generates the data, or selects its held-out samples unless
+ * `data.reference` has done so.
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
 export async function loadDataset(
@@ -25,7 +27,7 @@ export async function loadDataset(
 ): Promise<Dataset> {
   const source = dataSourceOf(data.kind);
   const saved = data.reference;
-  const seed = source.files === null ? runSeed : (saved?.preparation.holdout?.seed ?? runSeed);
+  const seed = (source.files === null ? null : saved?.preparation.holdout?.seed) ?? data.seed ?? runSeed;
   const open: OpenData = (fields, { path, field, ...others }) => {
     const place = path ?? join(cacheFolder, data.kind);
     const search = { sources: [source].filter(hasFiles), others: fileSources(), field };
@@ -35,7 +37,11 @@ export async function loadDataset(
   if (reference !== null) requireSameInput(source, reference);
   const all = { path: data.path, field: 'data.path', holdsOut: data.holdsOut ?? true, reference };
   const opened = data.shards === 'own' ? await openPrivateData(data, source, open, reference) : await open(data, all);
-  const dataset = withHoldoutRecord(saved === undefined ? opened : withSavedClasses(opened, saved), seed, saved);
+  const dataset = withHoldoutRecord(
+    saved === undefined ? withMistypedLabels(opened) : withSavedClasses(opened, saved),
+    seed,
+    saved,
+  );
   return data.augment ? augmented(dataset) : dataset;
 }
 

@@ -12,7 +12,7 @@ export class DeviceModelSteps extends LocalSteps {
     this.#model = model;
   }
 
-  override async run({ localSteps, rate, minFactor, l1, clipNorm }: LocalStepsInit): Promise<number> {
+  override async run({ localSteps, rate, share, l1, clipNorm }: LocalStepsInit): Promise<number> {
     const { minibatches, local, limit, compressor } = this.#parts;
     await this.#model.setCompression(compressor.stepCompression());
     let total = 0;
@@ -21,8 +21,8 @@ export class DeviceModelSteps extends LocalSteps {
       const clip = clipFactorFor(squares, clipNorm);
       this.clip.add(clip);
       const corrected = await this.#model.correct(clip, local.tracksGradients);
-      if (minFactor < 1) limit.record(loss, clip * (corrected ?? squares));
-      await this.#model.step({ clip, rate: rate * (minFactor < 1 ? limit.factor(minFactor) : 1) });
+      if (share !== undefined) limit.record(loss, clip * (corrected ?? squares));
+      await this.#model.step({ clip, rate: rate * (share === undefined ? 1 : limit.factor(share)) });
       total += loss;
     }
     return total / localSteps;

@@ -20,8 +20,8 @@ export interface LocalStepsInit {
   readonly localSteps: number;
   /** Learning rate, including the contribution factor. */
   readonly rate: number;
-  /** The lowest factor that the `limit` may apply to the rate. */
-  readonly minFactor: number;
+  /** See `PolyakLimit.factor`. Undefined if the rate is not limited. */
+  readonly share: number | undefined;
   /** Coefficient of the sparsity penalty on weight matrices. */
   readonly l1: number;
   /** Maximum gradient norm. Null disables clipping. */
@@ -49,7 +49,7 @@ export class LocalSteps {
   }
 
   /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
-  async run({ localSteps, rate, minFactor, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
+  async run({ localSteps, rate, share, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
     const { model, minibatches, compressor, optimizer, local, limit } = this.#components;
     const gradient = this.#gradient;
     const learning = compressor.trainable();
@@ -64,8 +64,8 @@ export class LocalSteps {
       const clip = clipFactor(gradient, learning, clipNorm);
       this.clip.add(clip);
       local.correctGradient(gradient, clip);
-      if (minFactor < 1) limit.record(stepLoss, clip * squaredNorm(gradient, learning));
-      const factor = minFactor < 1 ? limit.factor(minFactor) : 1;
+      if (share !== undefined) limit.record(stepLoss, clip * squaredNorm(gradient, learning));
+      const factor = share === undefined ? 1 : limit.factor(share);
       // Pruned weights are skipped, because their gradients never shrink and would dominate the residual.
       optimizer.step({ gradient, clip, weights, rate: factor * rate }, local.values, learning);
     }

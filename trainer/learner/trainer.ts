@@ -153,7 +153,7 @@ class Trainer implements Learner {
   async train({
     steps,
     learningRateScale,
-    minLearningRateScale: minFactor = 1,
+    minLearningRateScale: share,
     swarmSamples,
     compressionProgress = 0,
     phase,
@@ -164,7 +164,7 @@ class Trainer implements Learner {
     const rate = this.#schedule.rate(swarmSamples) * learningRateScale;
     const l1 = this.#schedule.l1(this.#progress);
     const { clipNorm } = this.#manifest.training;
-    return this.#steps.run({ localSteps: steps, rate, minFactor, l1, clipNorm }, this.#scratch);
+    return this.#steps.run({ localSteps: steps, rate, share, l1, clipNorm }, this.#scratch);
   }
 
   /** Scores the model as it would be saved. Until compression begins, a run with a target scores the dense weights. */

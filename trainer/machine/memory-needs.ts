@@ -45,6 +45,11 @@ interface Needs {
   readonly share: number;
 }
 
+/** Returns the most memory that one peer's copies of the model take on its host. */
+export function hostBytesOf({ model }: Manifest): number {
+  return HOST_BYTES * trainableLayout(modelSpecOf(model.topology).layout).size;
+}
+
 /** Throws CONFIG_INVALID if this many peers cannot train the model on this machine. */
 export function requireHostMemory({ model, exchange }: Manifest, peers: number, available = hostMemory()): void {
   const { size } = trainableLayout(modelSpecOf(model.topology).layout);

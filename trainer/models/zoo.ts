@@ -4,6 +4,7 @@ import type { Dataset } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf, type Topology } from './model-spec.ts';
 import { type Network, network } from './network.ts';
+import { refuseOverriddenMethods } from './overridden-methods.ts';
 import { residualNetwork, wideResidualNetwork } from './resnet.ts';
 import { transformer } from './transformer.ts';
 
@@ -135,7 +136,9 @@ export function topologyOf(
   data?: DataShapes,
 ): { name: string; topology: Topology } {
   if (typeof model === 'string') return { name: model, topology: zooTopology(model, data) };
-  return { name: stableName(model.name), topology: modelSpecOf(model.toJSON(null, false)).topology };
+  const { topology } = modelSpecOf(model.toJSON(null, false));
+  if ('getClassName' in model) refuseOverriddenMethods(model);
+  return { name: stableName(model.name), topology };
 }
 
 function zooTopology(name: string, data?: DataShapes): Topology {

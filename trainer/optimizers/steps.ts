@@ -1,4 +1,5 @@
 /** The optimizers' element-wise steps. Each applies to the indices in `places`, or to all entries if that is null. */
+import { runStep } from '../../src/kernels/elementwise.ts';
 import { type Indices, nativeVectors } from '../../src/kernels/float-vectors.ts';
 
 /** SGD with momentum: `velocity = momentum * velocity + rate * gradient`, then `into -= velocity`. */
@@ -17,13 +18,7 @@ export function momentumStep(
       into[i]! -= v;
     }
   } else if (native) native.momentumStep(into, velocity, gradient, momentum, rate, into.length);
-  else {
-    for (let i = 0; i < into.length; i++) {
-      const v = momentum * velocity[i]! + rate * gradient[i]!;
-      velocity[i] = v;
-      into[i]! -= v;
-    }
-  }
+  else runStep('momentumStep', [into, velocity], [gradient], momentum, rate);
 }
 
 /** The vectors that AdamW uses. Muon uses the same ones, except for `square`. */
@@ -52,14 +47,14 @@ export function adamStep(into: Float32Array, vectors: AdamVectors, numbers: Adam
   const native = nativeVectors();
   const { mean, square, gradient, weights } = vectors;
   const { clip, beta1, beta2, rate, root, epsilon, decay } = numbers;
-  if (native && places === null) {
+  if (places === null) {
     const scalars = [clip, beta1, beta2, rate, root, epsilon, decay];
-    native.adamStep(into, mean, square, gradient, weights, ...scalars, into.length);
+    if (native) native.adamStep(into, mean, square, gradient, weights, ...scalars, into.length);
+    else runStep('adamStep', [into, mean, square], [gradient, weights], ...scalars);
     return;
   }
-  const count = places === null ? into.length : places.length;
-  for (let k = 0; k < count; k++) {
-    const i = places === null ? k : places[k]!;
+  for (let k = 0; k < places.length; k++) {
+    const i = places[k]!;
     const g = clip * gradient[i]!;
     const m = beta1 * mean[i]! + (1 - beta1) * g;
     const v = beta2 * square[i]! + (1 - beta2) * g * g;

@@ -1,28 +1,26 @@
 import type { Strategy } from '../strategy.ts';
 import { none } from './dense.ts';
+import { DIVSHARE_PARAMETERS } from './mixing/fragment-averages.ts';
 import { mixingBy } from './mixing/mixing.ts';
 
 /** These strategies publish no updates, but mix their models through a coordinator. */
-const ownModel: Strategy = { ...none, isIsolated: false };
+const ownModel: Strategy = { ...none, isIsolated: false, defaults: { localSteps: 1 }, fixed: { topology: 'direct' } };
 
 /** Asynchronous decentralized SGD (AD-PSGD): after each round, a peer averages its model with one other peer. */
-export const adPsgd: Strategy = {
-  ...ownModel,
-  fixed: { localSteps: 1, topology: 'direct' },
-  createCoordinator: mixingBy('pairs'),
-};
+export const adPsgd: Strategy = { ...ownModel, createCoordinator: mixingBy('pairs') };
 
 /** DivShare: peers send fragments of their models to random peers, and average the fragments that they receive. */
 export const divShare: Strategy = {
   ...ownModel,
-  fixed: { localSteps: 16, topology: 'direct' },
+  defaults: { localSteps: 16 },
+  parameters: DIVSHARE_PARAMETERS,
   createCoordinator: mixingBy('fragments'),
 };
 
 /** ConSGD: an asynchronous parameter server that gives all updates the same weight. */
 export const conSgd: Strategy = {
   ...ownModel,
-  fixed: { localSteps: 1, topology: 'direct' },
+  settable: ['localSteps', 'contribution'],
   createCoordinator: mixingBy('server'),
   addsUp: true,
 };

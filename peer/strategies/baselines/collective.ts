@@ -5,6 +5,7 @@ import type { Contribution } from '../../../protocols/reduce/messages.ts';
 import { ReduceChannels } from '../../../protocols/reduce/reduce-channels.ts';
 import { FrameReader, type UpdateReader } from '../../../protocols/updates/update-reader.ts';
 import type { UpdateSource } from '../../../protocols/updates/update-source.ts';
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import { subtractFrom } from '../../../src/kernels/elementwise.ts';
 import { fixedPointUnit, isWithin } from '../../../src/sum/fixed-point.ts';
 import type { Identity } from '../../../src/sum/identity.ts';
@@ -26,12 +27,15 @@ const TIMEOUT_MS = 30_000;
 export type OuterStep = (sum: Int32Array) => void;
 
 /** Returns a coordinator that sums the updates of all peers after each round, with the algorithm `sum`. */
-export function reducingBy(sum: AllReduceAlgorithm, createOuterStep?: (size: number) => OuterStep): CreateCoordinator {
+export function reducingBy(
+  sum: AllReduceAlgorithm,
+  createOuterStep?: (config: SwarmConfig) => OuterStep,
+): CreateCoordinator {
   return ({ config, createFeeds, admits, onInvalid, ...components }) => {
     const { layout, peers, exchange } = config;
     // This reader decodes only this peer's own frames, so caching would not help.
     const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
-    const outerStep = createOuterStep?.(layout.size) ?? null;
+    const outerStep = createOuterStep?.(config) ?? null;
     const feeds = new Collective(
       { ...components, reader, direct: createFeeds() },
       { sum, planned: peers, size: layout.size, outerStep, admits, onInvalid },

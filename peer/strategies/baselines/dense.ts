@@ -10,6 +10,7 @@ import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
 export const dense: Strategy = {
   isShared: true,
   isAdjustable: false,
+  settable: ['contribution'],
   fixed: { control: 'fixed', localSteps: 1, partitions: 1, density: 1, warmup: [], staleness: 1 },
   settings: () => () => ({ localSteps: 1, partitions: 1, density: 1 }),
   lookahead: 1,
@@ -32,6 +33,7 @@ export const ako: Strategy = {
   isShared: true,
   isAdjustable: false,
   followsLink: true,
+  settable: ['partitions', 'contribution', 'staleness'],
   fixed: { control: 'fixed', localSteps: 1, density: 1, warmup: [], lookahead: 1 },
   settings:
     ({ exchange, layout: { size } }) =>
@@ -50,6 +52,7 @@ export const none: Strategy = {
   createCoordinator: withoutUpdates,
   createSwarmClock: (members, config) => new AssumedSwarmClock(members, config),
   isAdjustable: false,
+  settable: ['localSteps'],
   fixed: {},
   settings:
     ({ exchange }) =>

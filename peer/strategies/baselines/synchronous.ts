@@ -1,5 +1,7 @@
 import { denseInt32Codec } from '../../../src/codecs/dense.ts';
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import type { Strategy } from '../strategy.ts';
+import { parameterValues } from '../strategy.ts';
 import { type OuterStep, reducingBy } from './collective.ts';
 import { allEntries, dense } from './dense.ts';
 
@@ -16,10 +18,14 @@ export const allReduce: Strategy = {
 /** Synchronous training with a parameter server. One of the peers acts as the server and also trains. */
 export const parameterServer: Strategy = { ...allReduce, createCoordinator: reducingBy('server') };
 
+const { localSteps: _, ...fixedForLocalSteps } = allReduce.fixed;
+
 /** Local SGD: each peer trains alone for several steps, and then all peers average their models. */
 export const localSgd: Strategy = {
   ...allReduce,
-  fixed: { ...allReduce.fixed, localSteps: 16 },
+  settable: ['localSteps', 'contribution'],
+  defaults: { localSteps: 16 },
+  fixed: fixedForLocalSteps,
   settings:
     ({ exchange }) =>
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
@@ -27,23 +33,27 @@ export const localSgd: Strategy = {
   lookahead: 'recent',
 };
 
-const OUTER_LEARNING_RATE = 0.7;
-const OUTER_MOMENTUM = 0.9;
+const DILOCO_PARAMETERS = {
+  outerLearningRate: { default: 0.7, min: 0, max: 10 },
+  outerMomentum: { default: 0.9, min: 0, max: 1 },
+};
 
 /** DiLoCo: local SGD with an outer optimizer, which applies Nesterov momentum to the averaged update. */
 export const diLoCo: Strategy = {
   ...localSgd,
-  fixed: { ...localSgd.fixed, localSteps: 50 },
+  defaults: { localSteps: 50 },
+  parameters: DILOCO_PARAMETERS,
   createCoordinator: reducingBy('ring', nesterovOuterStep),
 };
 
-function nesterovOuterStep(size: number): OuterStep {
-  const velocity = new Float64Array(size);
+function nesterovOuterStep({ layout, exchange }: SwarmConfig): OuterStep {
+  const { outerLearningRate, outerMomentum } = parameterValues(exchange, DILOCO_PARAMETERS);
+  const velocity = new Float64Array(layout.size);
   return (sum) => {
     for (let i = 0; i < sum.length; i++) {
       const step = sum[i]!;
-      velocity[i] = OUTER_MOMENTUM * velocity[i]! + step;
-      sum[i] = Math.round(OUTER_LEARNING_RATE * (step + OUTER_MOMENTUM * velocity[i]!));
+      velocity[i] = outerMomentum * velocity[i]! + step;
+      sum[i] = Math.round(outerLearningRate * (step + outerMomentum * velocity[i]!));
     }
   };
 }

@@ -18,7 +18,7 @@ import type { Engine } from '../../engine/engine.ts';
 import { type ConflictBoard, exceedsChance } from '../conflict-board.ts';
 import { MAX_SIDE } from '../rule/blocks.ts';
 import { AnnouncementRoutes } from './announcement-routes.ts';
-import { correctionOf, type Measured, measure, sampleOf, strengthOf } from './factors.ts';
+import { correctionOf, type Measured, measure, sampleOfCorrection, strengthOf } from './factors.ts';
 import { ShardDifference } from './shard-difference.ts';
 
 /** The number of steps between two announcements of a peer's mean gradient. */
@@ -204,13 +204,12 @@ export class ControlVariates {
     if (!(most > 0 && most < MAX_MAGNITUDE)) return;
     const bytes = this.#routes.announce({ ...factors, strength: measured.strength });
     engine.planner.reservedBytesPerStep = (this.#routes.receivers.length * bytes) / INTERVAL_STEPS;
-    const difference = correctionOf({ ...this.#own!, strength: 1 }, this.#others, this.#sides);
-    measured.add(sampleOf(difference, this.#sides));
+    measured.add(sampleOfCorrection({ ...this.#own!, strength: 1 }, this.#others, this.#sides));
   }
 
   #correct(): readonly number[] {
-    const nothing = { ranks: ranksUpTo(0, this.#sides), values: new Float32Array(0), strength: 0, norm: 0 };
-    const { ranks, values } = correctionOf(this.#own ?? nothing, this.#others, this.#sides);
+    const nothing = { ranks: ranksUpTo(0, this.#sides), values: new Float32Array(0), strength: 0 };
+    const { ranks, values } = correctionOf(this.#own ?? measure(nothing, this.#sides), this.#others, this.#sides);
     this.correction = values;
     this.#correctedStep = this.#step;
     this.#hasChanged = false;

@@ -4,6 +4,7 @@ import {
   type LowRankFactors,
   type Sides,
 } from '../../../protocols/variates/messages.ts';
+import { fractionOf } from '../../../src/support/fraction.ts';
 
 /** `sampleOf` evaluates about this many entries, over all tensors together. */
 const SAMPLED_ENTRIES = 4096;
@@ -15,14 +16,21 @@ const SPREAD = { rows: 0.754877666, columns: 0.569840291 };
  */
 const MAX_RATIO = 4;
 
-/**
- * An announcement with two more fields. `norm` is the norm of its sampled entries. `siteWeight` is the size of its
- * author's data set relative to this peer's, and defaults to 1.
- */
-export type Measured = Announcement & { readonly norm: number; readonly siteWeight?: number };
+/** An announcement with more fields. */
+export interface Measured extends Announcement {
+  /** See `sampleOf`. */
+  readonly sample: Float64Array;
+  /** The norm of that sample. */
+  readonly norm: number;
+  /** The size of its author's data set relative to this peer's. Defaults to 1. */
+  readonly siteWeight?: number;
+}
 
 export function measure(announcement: Announcement, sides: readonly Sides[]): Measured {
-  return { ...announcement, norm: Math.sqrt(sampleOf(announcement, sides).reduce((sum, each) => sum + each ** 2, 0)) };
+  const sample = sampleOf(announcement, sides);
+  let squares = 0;
+  for (let k = 0; k < sample.length; k++) squares += sample[k]! ** 2;
+  return { ...announcement, sample, norm: Math.sqrt(squares) };
 }
 
 /**
@@ -40,48 +48,76 @@ export function strengthOf(a: Measured, b: Measured): number {
  * strength, and both skip a tensor that either of them has omitted.
  */
 export function correctionOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): LowRankFactors {
-  const ours = byTensor(own, sides);
-  const total = others.reduce((sum, { siteWeight = 1 }) => sum + siteWeight, 1);
-  const theirs = others.map((each) => ({
-    parts: byTensor(each, sides),
-    weight: (strengthOf(own, each) * (each.siteWeight ?? 1)) / total,
-  }));
-  const terms = ours.map((part, tensor) => {
-    const added = theirs
-      .map(({ parts, weight }) => ({ part: parts[tensor]!, weight }))
-      .filter((each) => each.weight > 0 && each.part.some(Boolean));
-    const weight = -added.reduce((sum, each) => sum + each.weight, 0);
-    return added.length > 0 && part.some(Boolean) ? [...added, { part, weight }] : [];
-  });
-  const ranks = sides.map(({ rows, columns }, tensor) =>
-    terms[tensor]!.reduce((sum, { part }) => sum + part.length / (rows + columns), 0),
-  );
+  const terms = termsOf(own, others, sides);
+  const ranks = terms.map((each, tensor) => each.reduce((sum, { author }) => sum + author.ranks[tensor]!, 0));
   const values = new Float32Array(factorsLength(ranks, sides));
   let at = 0;
   for (const [tensor, { rows, columns }] of sides.entries()) {
     for (const { part, weight } of terms[tensor]!) {
       values.set(part, at);
-      for (const end = at + part.length; at < end; at += rows + columns)
-        for (let k = at; k < at + rows; k++) values[k]! *= weight;
+      for (const end = at + part.length; at < end; at += rows + columns) scale(values, at | 0, (at + rows) | 0, weight);
     }
   }
   return { ranks, values };
+}
+
+/** Returns the `sampleOf` a correction, which is cheaper to combine from the announcements' own samples. */
+export function sampleOfCorrection(own: Measured, others: readonly Measured[], sides: readonly Sides[]): Float64Array {
+  const sample = new Float64Array(own.sample.length);
+  const count = sample.length / sides.length;
+  for (const [tensor, terms] of termsOf(own, others, sides).entries())
+    for (const { author, weight } of terms)
+      for (let k = count * tensor; k < count * (tensor + 1); k++) sample[k]! += weight * author.sample[k]!;
+  return sample;
+}
+
+interface Term {
+  readonly author: Measured;
+  /** The author's factors of one tensor. */
+  readonly part: Float32Array;
+  readonly weight: number;
+}
+
+/** Returns the terms of each tensor's correction. */
+function termsOf(own: Measured, others: readonly Measured[], sides: readonly Sides[]): Term[][] {
+  const total = others.reduce((sum, { siteWeight = 1 }) => sum + siteWeight, 1);
+  const theirs = others.map((author) => ({
+    author,
+    parts: byTensor(author, sides),
+    weight: (strengthOf(own, author) * (author.siteWeight ?? 1)) / total,
+  }));
+  return byTensor(own, sides).map((part, tensor) => {
+    const added = theirs
+      .map(({ author, parts, weight }) => ({ author, part: parts[tensor]!, weight }))
+      .filter((each) => each.weight > 0 && each.part.some(Boolean));
+    const weight = -added.reduce((sum, each) => sum + each.weight, 0);
+    return added.length > 0 && part.some(Boolean) ? [...added, { author: own, part, weight }] : [];
+  });
+}
+
+function scale(values: Float32Array, low: number, high: number, factor: number): void {
+  for (let k = low; k < high; k++) values[k]! *= factor;
 }
 
 /** Evaluates the low-rank approximation of every tensor at a few fixed positions. */
 export function sampleOf(factors: LowRankFactors, sides: readonly Sides[]): Float64Array {
   const count = Math.ceil(SAMPLED_ENTRIES / sides.length);
   const sample = new Float64Array(count * sides.length);
-  for (const [tensor, part] of byTensor(factors, sides).entries()) {
-    const { rows, columns } = sides[tensor]!;
-    for (let k = 0; k < Math.min(count, rows * columns); k++) {
-      const left = Math.floor(rows * ((k * SPREAD.rows) % 1));
-      const right = rows + Math.floor(columns * ((k * SPREAD.columns) % 1));
-      for (let at = 0; at < part.length; at += rows + columns)
-        sample[count * tensor + k]! += part[at + left]! * part[at + right]!;
-    }
-  }
+  for (const [tensor, part] of byTensor(factors, sides).entries())
+    sampleMatrix(sample.subarray(count * tensor, count * (tensor + 1)), part, sides[tensor]!);
   return sample;
+}
+
+function sampleMatrix(sample: Float64Array, part: Float32Array, { rows, columns }: Sides): void {
+  // Sides that are doubles would make the inner loop several times slower.
+  const stride = (rows + columns) | 0;
+  for (let k = 0; k < Math.min(sample.length, rows * columns); k++) {
+    const left = (rows * fractionOf(k * SPREAD.rows)) | 0;
+    const right = (rows + Math.floor(columns * fractionOf(k * SPREAD.columns))) | 0;
+    let entry = 0;
+    for (let at = 0; at < part.length; at += stride) entry += part[at + left]! * part[at + right]!;
+    sample[k] = entry;
+  }
 }
 
 /** Splits factors into a view for each tensor. */

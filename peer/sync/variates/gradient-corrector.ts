@@ -1,5 +1,5 @@
 import { factorsLength, type LowRankFactors, type Sides, sidesOf } from '../../../protocols/variates/messages.ts';
-import { addScaled } from '../../../src/kernels/elementwise.ts';
+import { addScaled, addWhereNonzero, fadeAndAdd } from '../../../src/kernels/elementwise.ts';
 import { empty, type Matrix, matmul, transpose } from '../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../src/kernels/workspace.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
@@ -38,13 +38,9 @@ export class GradientCorrector {
    * Entries that are zero stay zero, because they may be masked.
    */
   correct(gradient: Float32Array, scale: number): void {
-    if (this.#mean !== null) {
-      addScaled(this.#mean, this.#mean, -MEAN_RATE);
-      addScaled(this.#mean, gradient, MEAN_RATE * scale);
-    } else if (this.isTracking) this.#mean = gradient.map((value) => scale * value);
-    const correction = this.#correction;
-    if (correction === null) return;
-    for (let k = 0; k < gradient.length; k++) if (gradient[k] !== 0) gradient[k]! += correction[k]! / scale;
+    if (this.#mean !== null) fadeAndAdd(this.#mean, gradient, 1 - MEAN_RATE, MEAN_RATE * scale);
+    else if (this.isTracking) this.#mean = gradient.map((value) => scale * value);
+    if (this.#correction !== null) addWhereNonzero(gradient, this.#correction, scale);
   }
 
   get correction(): Float32Array | null {

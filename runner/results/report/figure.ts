@@ -23,6 +23,9 @@ export interface Figure {
   readonly xDomain: readonly [number, number];
   /** Whether the x-axis is logarithmic, which helps if one curve ends much earlier than another. */
   readonly isLogarithmic?: boolean;
+  /** The values to label on the x-axis. By default, they are round numbers. */
+  readonly xTicks?: readonly number[];
+  readonly isYLogarithmic?: boolean;
   /** Null for a bar chart, whose `yDomain` lists the row names. */
   readonly y: Quantity | null;
   readonly yDomain: readonly [number, number] | readonly string[];
@@ -73,12 +76,11 @@ export function renderFigure(figure: Figure, size: Size): string | null {
   const y = rows
     ? { type: 'band' as const, domain: figure.yDomain as readonly string[], label: null, padding: 0.25 }
     : {
-        type: 'linear' as const,
+        ...(figure.isYLogarithmic ? { type: 'log', tickFormat: ',~g' } : { type: 'linear', nice: true }),
         domain: (figure.yDomain as readonly [number, number]).map((value) => value / yUnit),
         label: axisLabel(figure.y!, yTop),
         labelArrow: 'none' as const,
         grid: true,
-        nice: true,
         tickSpacing: TICK_SPACING.y,
       };
   const scale = rows ? null : Plot.scale({ y: { ...y, range: [height - MARGIN.bottom, MARGIN.top] } as never });
@@ -110,7 +112,11 @@ export function renderFigure(figure: Figure, size: Size): string | null {
       labelArrow: 'none',
       labelAnchor: 'center',
       grid: rows,
-      nice: !figure.labeled,
+      nice: !figure.labeled && figure.xTicks === undefined,
+      ...(figure.xTicks && {
+        ticks: figure.xTicks.map((value) => value / xUnit),
+        tickFormat: (value: number) => `${value}`,
+      }),
       tickSpacing: TICK_SPACING.x,
     },
     y: y as never,

@@ -10,6 +10,7 @@ export const style = `
 body { margin: 0 auto; max-width: 66rem; padding: 2.5rem 1.25rem 4rem; background: var(--ground); color: var(--ink);
   font: 15px/1.5 system-ui, -apple-system, 'Segoe UI', 'DejaVu Sans', sans-serif; }
 h1 { font-size: 1.7rem; line-height: 1.2; margin: 0 0 0.25rem; }
+h1 ~ h1 { margin-top: 56px; }
 h2 { font-size: 1.05rem; margin: 2.25rem 0 0.6rem; }
 p { margin: 0 0 1rem; color: var(--soft); }
 .good { color: var(--good); } .bad { color: var(--bad); }

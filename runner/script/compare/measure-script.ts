@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import type { OwnLoopRun, PeerEvent } from '../../../peer/events/events.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../../src/support/score-names.ts';
@@ -73,6 +74,7 @@ export function measureScript(script: CachedScript, given: LoggedTarget): Measur
   const joinedAtMs = Math.max(...planned.map((event) => event!.atMs));
   const steps = sum(metrics.peers.map(({ report, progress }) => (report ?? progress)?.samples ?? 0));
   return {
+    folder: dirname(reportFile),
     summary,
     reportFile,
     problem,

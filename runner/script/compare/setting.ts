@@ -71,6 +71,7 @@ export function scriptSetting(
   const name = runNameOf(scenario);
   const assumptions = { ...init, hasBaseline: baseline !== undefined };
   return {
+    name,
     title: `${name}: time to ${goalText(target)}${stepMs === null ? '' : `, with steps of ${stepMs} ms`}`,
     target,
     unit: 'steps',
@@ -80,6 +81,12 @@ export function scriptSetting(
     systems: contestants.map((contestant) => ({
       name: contestant.name,
       isBaseline: contestant.scenario.peers === 1,
+      point: {
+        series: contestant.scenario.peers === 1 ? contestant.name : 'swarm',
+        peers: contestant.scenario.peers,
+        linkMbits: contestant.linkMbits,
+        stepMs,
+      },
       runners: [runnerOf(contestant)],
     })),
     review(systems) {

@@ -5,6 +5,7 @@ import type { RunFolder } from '../../local/run-folder.ts';
 import type { SimulatedSetup } from '../../results/summary/simulation-lines.ts';
 import { spread } from '../../results/summary/summary.ts';
 import { exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../script-run.ts';
+import { storeScenario } from '../stored-script.ts';
 import { ScriptSimulator } from './script-simulator.ts';
 
 /** The first steps compile and allocate. */
@@ -20,6 +21,8 @@ export async function simulateScript(
   folder: RunFolder,
 ): Promise<Omit<ScriptRun, 'folder'>> {
   const setup = setupOf(scenario, await stepMsOf(components, scenario, folder.path));
+  if (scenario.simulation.step.ms === 'measured')
+    await storeScenario(folder, { ...scenario, simulation: { ...scenario.simulation, step: setup.step } });
   const simulator = new ScriptSimulator(components, {
     ...scenario,
     setup,

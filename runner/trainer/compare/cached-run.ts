@@ -1,27 +1,33 @@
 import { randomUUID } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../../scenarios/manifest.ts';
 import { startFileOf } from '../../../scenarios/start.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { linkedAbort } from '../../../src/support/linked-abort.ts';
-import { tokenizerCandidates } from '../../../trainer/data/text/text.ts';
+import { FileLock, LOCK_POLL_MS } from '../../../src/system/file-lock.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { completedText, type Progress, reachedText } from '../../compare/progress.ts';
-import { cacheKeyOf, RunCache } from '../../compare/run-cache.ts';
+import { cacheKeyOf, KEY_CHARACTERS, RunCache } from '../../compare/run-cache.ts';
 import { fileStamps } from '../../local/file-stamps.ts';
-import type { ProgressOutput } from '../../local/progress-output.ts';
+import { unwritableFolder } from '../../local/run-folder.ts';
+import { type PreparedRun, prepareScenario } from '../prepared-run.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
+import { dataPathsOf } from '../stored-run.ts';
 import { type ComparedRun, comparedRunSchema } from './compared-run.ts';
 import type { Contestant } from './contestants.ts';
+import type { Cell } from './measured-run.ts';
 import type { PeerHosts } from './peer-hosts.ts';
+import type { RunQueue } from './run-queue.ts';
 
-/** The context shared by all runs of one setting. */
+/** What all runs of a comparison share. */
 export interface RunContext {
   readonly components: ScenarioComponents;
   readonly progress: Progress;
-  /** The folder that holds one subfolder per system. */
-  readonly place: string;
+  readonly queue: RunQueue;
+  /** The runs that have been requested, by their keys. Several searches may need the same run. */
+  readonly requested: Map<string, Promise<CachedRun | null>>;
   /** The base folder for a relative `data.path`. */
   readonly working: string;
   readonly hosts: PeerHosts | null;
@@ -29,79 +35,114 @@ export interface RunContext {
   readonly fresh?: boolean;
 }
 
-export type CachedRun = ComparedRun & { readonly manifest: Manifest };
+export interface RunRequest {
+  readonly contestant: Contestant;
+  /** As the contestant has prepared it. */
+  readonly scenario: Scenario;
+  /** The parent of the run's folder. */
+  readonly out: string;
+  readonly label: string;
+}
 
-/** A comparison prints one line per finished run instead of each run's live table. */
-const silent: ProgressOutput = { write: () => {} };
+export type CachedRun = ComparedRun & { readonly manifest: Manifest; readonly folder: string };
 
 /** Returns one run's results: loaded from its folder, or else measured now. Returns null if interrupted. */
-export async function cachedRun(
-  { components, progress, place, working, hosts, fresh }: RunContext,
-  contestant: Contestant,
-  given: Scenario,
-  label: string,
-): Promise<CachedRun | null> {
-  const scenario = await contestant.prepare(given, working);
-  const manifest = await manifestFor(scenario, working);
-  const out = join(place, contestant.name);
-  const cell = { scenario, manifest, out, working, hosts };
-  const { seed } = scenario;
-  const setting = settingOf(manifest, scenario, contestant.name);
-  const cache = new RunCache(out, comparedRunSchema, fresh);
-  const textOf = (run: ComparedRun) =>
-    manifest.target.value === null
-      ? completedText(
-          run.total.seconds,
-          run.replicas.map(({ finalScore }) => finalScore),
-        )
-      : reachedText(run.seconds, run.bytes);
-  const kept = (await cache.find(setting))?.record;
-  if (kept !== undefined) {
-    progress.report(label, textOf(kept), 'cached');
-    return { ...kept, manifest };
+export async function cachedRun(context: RunContext, request: RunRequest): Promise<CachedRun | null> {
+  const { requested, working, progress } = context;
+  try {
+    const run = await prepareQuietly(request.scenario, working);
+    const key = keyOfRun(run, request.contestant.name);
+    if (!requested.has(key)) requested.set(key, findOrMake(context, request, run, key));
+    return await requested.get(key)!;
+  } catch (error) {
+    progress.reportFailure(request.label);
+    throw error;
   }
+}
+
+/** Other processes may fill the same cache, so a run is locked while it is made. */
+async function findOrMake(
+  context: RunContext,
+  request: RunRequest,
+  run: PreparedRun,
+  key: string,
+): Promise<CachedRun | null> {
+  const { components, progress, queue, fresh } = context;
+  const { out, label, contestant } = request;
+  const { manifest } = run;
+  const cache = new RunCache(out, comparedRunSchema, fresh);
+  const cell = { run, out, name: `seed-${manifest.seed}-${key.slice(0, KEY_CHARACTERS)}` };
+  const lockFile = join(out, `${cell.name}.lock`);
+  const reuse = async () => {
+    const kept = await cache.find(key);
+    if (kept !== null) progress.report(label, resultText(kept.record, manifest), 'cached');
+    return kept && { ...kept.record, manifest, folder: kept.folder };
+  };
+  const make = async () => {
+    const made = await measure(context, contestant, cell);
+    if (made === null) return null;
+    await cache.save(key, made.folder, made.record);
+    progress.report(label, resultText(made.record, manifest), made.record.tookMs);
+    return { ...made.record, manifest, folder: made.folder };
+  };
+  const reuseOrMake = async () => {
+    if (components.interrupt.aborted) return null;
+    const lock = await mkdir(out, { recursive: true })
+      .then(() => FileLock.tryAcquire(lockFile))
+      .catch((error) => Promise.reject(unwritableFolder(out, error)));
+    if (lock === null) return 'locked';
+    try {
+      return (await reuse()) ?? (await make());
+    } finally {
+      await lock.release();
+    }
+  };
+  for (;;) {
+    const result = (await reuse()) ?? (await queue.inTurn(reuseOrMake));
+    if (result !== 'locked') return result;
+    while (!components.interrupt.aborted && (await FileLock.holderOf(lockFile)) !== null)
+      await setTimeout(LOCK_POLL_MS);
+  }
+}
+
+async function measure(
+  { components, queue, hosts }: RunContext,
+  contestant: Contestant,
+  cell: Cell,
+): Promise<{ folder: string; record: ComparedRun } | null> {
   const { clock } = components;
   const fromMs = clock.nowMs();
   // Give the run its own signal, so that its listeners are released when it finishes.
   const interrupt = linkedAbort(components.interrupt);
-  const surroundings = { ...components, progress: silent, interrupt: interrupt.signal };
+  const surroundings = { ...components, interrupt: interrupt.signal, ...(hosts && { places: hosts.places }) };
   const count = (await hosts?.count(clock)) ?? null;
-  const result = await contestant.run(surroundings, cell, count?.sentBy ?? null).finally(async () => {
+  const running =
+    cell.run.simulation === null
+      ? contestant.run(surroundings, cell, count?.sentBy ?? null)
+      : queue.simulate(cell, interrupt.signal);
+  const result = await running.finally(async () => {
     interrupt.abort();
     await count?.end();
   });
-  if (result === null) return null;
-  const run = { seed, tookMs: clock.nowMs() - fromMs, ...result.measures };
-  await cache.save(setting, result.folder, run);
-  progress.report(label, textOf(run), run.tookMs);
-  return { ...run, manifest };
+  const identity = { seed: cell.run.manifest.seed, tookMs: clock.nowMs() - fromMs };
+  return result && { folder: result.folder, record: { ...identity, ...result.measures } };
 }
 
-export async function manifestFor(scenario: Scenario, working: string): Promise<Manifest> {
-  return manifestOf(scenario, working, await startFileOf(scenario, working, () => {}));
+function resultText({ total, replicas, seconds, bytes }: ComparedRun, { target }: Manifest): string {
+  const scores = replicas.map(({ finalScore }) => finalScore);
+  return target.value === null ? completedText(total.seconds, scores) : reachedText(seconds, bytes);
+}
+
+/** Prepares a run without notes on its initial weights and its ignored settings, which the caller reports once. */
+export async function prepareQuietly(scenario: Scenario, working: string): Promise<PreparedRun> {
+  return { ...(await prepareScenario(scenario, working, await startFileOf(scenario, working, () => {}))), ignored: [] };
 }
 
 /** Hashes everything that determines a run, including its data files, and the machines and links of a simulation. */
-export function settingOf(manifest: Manifest, { mode, simulation, processes }: Scenario, system: string): string {
-  const surroundings = mode === 'simulated' ? simulation : { processes };
-  const {
-    data: { path, paths, testPath, tokens },
-    compression,
-    evaluation,
-    backend,
-  } = manifest;
-  const files = fileStamps(
-    [paths ?? path ?? [], testPath ?? [], tokens && path ? tokenizerCandidates(tokens, path) : []].flat(),
-  );
+export function keyOfRun({ manifest, simulation, processes }: PreparedRun, system: string): string {
+  const { compression, evaluation, backend } = manifest;
+  const files = fileStamps(dataPathsOf(manifest));
   // Data that is too large to check counts as changed.
-  return cacheKeyOf(
-    manifestDigest(manifest),
-    compression,
-    evaluation,
-    backend,
-    mode,
-    surroundings,
-    system,
-    files ? [...files] : randomUUID(),
-  );
+  const data = files ? [...files] : randomUUID();
+  return cacheKeyOf(manifestDigest(manifest), compression, evaluation, backend, simulation, processes, system, data);
 }

@@ -36,6 +36,7 @@ export const comparedRunSchema = z.object({
       byBytes: curve,
     }),
   ),
+  hasDiverged: z.boolean().optional(),
   warningMessages: z.array(z.object({ code: z.string(), message: z.string() })),
 });
 
@@ -65,6 +66,7 @@ export function measuresOf(outcome: ScenarioOutcome, manifest: Manifest, sentBy:
       samples: sum(summary.peers.map(({ samples }) => samples ?? 0)),
     },
     replicas: replicaResults(outcome, manifest),
+    hasDiverged: outcome.ending.kind === 'failed',
     warningMessages: [...summary.warningMessages],
   };
 }
@@ -73,10 +75,7 @@ function replicaResults({ summary, metrics }: ScenarioOutcome, { target }: Manif
   const median = (values: readonly number[]) => spread(values)?.median ?? null;
   const kinds = summary.peers.map(({ replica = null }) => replica);
   const saved = representativePeers(summary.peers).filter(
-    ({ ending, isCompressed, replicaBytes }) =>
-      ending === 'finished' &&
-      isCompressed !== false &&
-      replicaBytes! <= (target.replicaBytes ?? Number.POSITIVE_INFINITY),
+    ({ ending, isCompressed }) => ending === 'finished' && isCompressed !== false,
   );
   return [...new Set(kinds)].map((kind) => {
     const peers = saved.filter(({ replica = null }) => replica === kind);

@@ -1,9 +1,8 @@
 import type { ExchangeSetting } from '../../../peer/planner/round-planner.ts';
-import type { MetricName } from '../../../src/config/metrics.ts';
+import { type MetricName, merit } from '../../../src/config/metrics.ts';
 import { Population } from '../../../src/support/population.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import type { ComparedRun } from './compared-run.ts';
-import { isFaster } from './tune-learning-rate.ts';
 
 /** The search space: every combination of these values. */
 const choices = {
@@ -73,4 +72,13 @@ function nearest(values: readonly number[], value: number): number {
 /** The fastest trial, or the earliest of them if several tie. */
 export function fastest(trials: readonly ExchangeTrial[], metric: MetricName): ExchangeTrial {
   return trials.reduce((best, trial) => (isFaster(trial.run, best.run, metric) ? trial : best));
+}
+
+/** Whether `one` reached the target sooner than `other` or, if neither reached it, had the better final score. */
+export function isFaster(one: ComparedRun, other: ComparedRun, metric: MetricName): boolean {
+  if (one.seconds !== null || other.seconds !== null) {
+    return (one.seconds ?? Infinity) < (other.seconds ?? Infinity);
+  }
+  if (one.finalScore === null || other.finalScore === null) return one.finalScore !== null;
+  return merit(one.finalScore, metric) > merit(other.finalScore, metric);
 }

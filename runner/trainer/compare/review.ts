@@ -1,32 +1,26 @@
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import { ignoredText } from '../../../scenarios/ignored-settings.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { MeasuredSystem, Review, TrialPlan } from '../../compare/comparison.ts';
 import { costOf, type Row, rowsOf } from '../../compare/rows.ts';
 import { type Estimate, trimmedMean } from '../../compare/trimmed-mean.ts';
 import { CODING_TEXTS } from '../../results/summary/simulation-lines.ts';
-import type { Contestant } from './contestants.ts';
+import { ONE_MACHINE } from './contestants.ts';
+import { baselineDoubts, oversizeDoubts, oversizeTexts } from './doubts.ts';
+import { type Entry, fieldOf } from './entries.ts';
 import type { TrainerRun } from './trainer-run.ts';
-import { formatRate, TUNING_RUNS } from './tune-learning-rate.ts';
 
 export interface Conditions {
   /** The scenario's name. */
   readonly scenario: string;
   /** How the peers were run. */
   readonly mode: 'simulated' | 'real' | 'hosts';
+  /** The number of peers in each swarm. */
+  readonly peers: number;
   /** The link speed, or null if the scenario's own was used. */
   readonly link: string | null;
   /** The step time, or null if the scenario's own was used. */
   readonly step: string | null;
-}
-
-export interface Entry {
-  readonly contestant: Contestant;
-  readonly scenario: Scenario;
-  /** The assignments that apply only to this system. */
-  readonly overrides: readonly string[];
-  /** See `System`. */
-  readonly isDeferred: boolean;
 }
 
 /** The keys of `compare.json` that only the trainer has. */
@@ -60,54 +54,82 @@ export interface SystemResult {
   readonly bytesToTarget: Mean | null;
   readonly samplesToTarget: Mean | null;
   readonly finalScore: Mean | null;
+  /** Its settings under the names of a scenario's fields, before the learning rate and the length are searched. */
+  readonly settings: object;
 }
 
 export interface ReviewInit {
   readonly plan: TrialPlan;
-  readonly warnings: readonly string[];
   readonly conditions: Conditions;
   readonly entries: readonly Entry[];
   readonly target: LoggedTarget;
-  /** The tuned learning rates by system. */
-  readonly rates: ReadonlyMap<string, number>;
+  /** The names of the systems whose learning rates are tuned. */
+  readonly tuned: ReadonlySet<string>;
+  /** See `SystemResult`. */
+  readonly settings: ReadonlyMap<string, object>;
 }
 
 export function reviewOf(measured: readonly MeasuredSystem<TrainerRun>[], init: ReviewInit): Review<TrainerResults> {
   const rows = rowsOf({ ...init, systems: measured });
   const systems = measured.map((system) => resultOf(rows.find((row) => row.system === system)!, init));
   const json = { ...init.conditions, seeds: Math.max(...systems.map(({ runs }) => runs)), systems };
-  return { doubts: [], warnings: init.warnings, notes: notesOn(systems, init), json };
+  const entries = init.entries.filter(({ contestant }) => measured.some(({ name }) => name === contestant.name));
+  const own = entries.find(({ contestant }) => contestant.name === ONE_MACHINE)?.overrides ?? [];
+  const isSet = own.some((text) => fieldOf(text) === 'training.learningRate');
+  const doubts = [...oversizeDoubts(rows), ...baselineDoubts(rows, { isTuned: init.tuned.has(ONE_MACHINE), isSet })];
+  const oversized = doubts.length > 0 ? [] : oversizeTexts(rows).map((text) => `The score is met, but ${text}.`);
+  return {
+    doubts,
+    warnings: [...ignoredWarnings(entries), ...oversized],
+    notes: notesOn(rows, { ...init, entries }),
+    json,
+  };
 }
 
-function resultOf({ system: { name }, results }: Row<TrainerRun>, { rates }: ReviewInit): SystemResult {
+function resultOf(
+  { system: { name }, results, seconds }: Row<TrainerRun>,
+  { tuned, settings }: ReviewInit,
+): SystemResult {
   const mean = (estimate: Estimate | null): Mean | null => estimate && { mean: estimate.mean };
   return {
     name,
-    ...(rates.has(name) && { tunedRate: rates.get(name)! }),
+    ...(tuned.has(name) && { tunedRate: results[0]!.run.learningRate! }),
     runs: results.length,
-    missed: results.filter(({ seconds }) => seconds === null).length,
-    trainingSeconds: costOf(results, ({ seconds }) => seconds),
-    timeToTargetSeconds: costOf(results, ({ seconds }) => seconds),
+    missed: results.filter((result) => result.seconds === null).length,
+    trainingSeconds: seconds,
+    timeToTargetSeconds: seconds,
     loadingSeconds: mean(trimmedMean(results.flatMap(({ run }) => run.loadingSeconds ?? []))),
     bytesToTarget: mean(costOf(results, ({ bytes }) => bytes)),
     samplesToTarget: mean(costOf(results, ({ samples }) => samples)),
     finalScore: mean(trimmedMean(results.flatMap(({ finalScore }) => finalScore ?? []))),
+    settings: settings.get(name)!,
   };
 }
 
-function notesOn(systems: readonly SystemResult[], { conditions, entries, rates }: ReviewInit): string[] {
+/** Returns one warning for all systems that ignore the same settings. */
+function ignoredWarnings(entries: readonly Entry[]): string[] {
+  const texts = new Set(entries.flatMap(({ ignored }) => ignored.map(ignoredText)));
+  return [...texts].map((text) => {
+    const systems = entries.filter(({ ignored }) => ignored.map(ignoredText).includes(text));
+    return `With ${formatList(systems.map(({ contestant }) => contestant.name))}, ${text} (SETTINGS_IGNORED).`;
+  });
+}
+
+function notesOn(rows: readonly Row<TrainerRun>[], { conditions, entries, tuned }: ReviewInit): string[] {
   const notes = entries.flatMap(({ contestant, overrides }) =>
     overrides.length > 0 ? `The settings of ${contestant.name} are ${formatList(overrides)}.` : [],
   );
-  if (rates.size > 0) {
-    const tuned = formatList([...rates].map(([name, rate]) => `${formatRate(rate)} for ${name}`));
-    notes.push(`Each learning rate was tuned in ${TUNING_RUNS} runs on a separate seed: ${tuned}.`);
-  } else if (notes.length === 0) {
-    const exception = systems.some(({ name }) => name === 'hivemind')
-      ? ', which hivemind divides by the square root of the number of peers'
-      : '';
-    notes.push(`All systems use the scenario's learning rate${exception}; --tune gives each its own.`);
-  }
+  // A swarm has one rate for all of its replicas.
+  const rates = rows
+    .filter(({ system }) => tuned.has(system.name))
+    .map(
+      ({ name, system, results }) => `${results[0]!.run.learningRate} for ${system.isBaseline ? name : system.name}`,
+    );
+  if (rates.length > 0) notes.push(`These learning rates were tuned: ${formatList([...new Set(rates)])}.`);
+  if (entries.some(({ contestant }) => contestant.name === 'hivemind' && !tuned.has('hivemind')))
+    notes.push('hivemind divides its learning rate by the square root of the number of peers.');
+  if (entries.some(({ contestant }) => !tuned.has(contestant.name) && contestant.name !== ONE_MACHINE))
+    notes.push("The swarms' learning rates were not tuned; --tune gives each strategy its own.");
   const coding = entries[0]?.scenario.simulation.coding;
   if (conditions.mode === 'simulated' && coding) notes.push(`Coding time was ${CODING_TEXTS[coding]}.`);
   return notes;

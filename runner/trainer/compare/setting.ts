@@ -1,112 +1,120 @@
+import { join } from 'node:path';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { peersCounted } from '../../../scenarios/manifest.ts';
+import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { requireTarget } from '../../../scenarios/task.ts';
-import { type MetricName, metrics } from '../../../src/config/metrics.ts';
+import { metrics } from '../../../src/config/metrics.ts';
 import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
-import type { Runner, Setting, System } from '../../compare/comparison.ts';
-import { cachedRun, manifestFor, type RunContext } from './cached-run.ts';
+import type { Setting, System, TrialPlan } from '../../compare/comparison.ts';
+import type { RunTasks } from '../../compare/tasks.ts';
+import { manifestJson } from '../manifest-file.ts';
+import type { PreparedRun } from '../prepared-run.ts';
+import { prepareQuietly, type RunContext } from './cached-run.ts';
 import { ONE_MACHINE } from './contestants.ts';
-import { type Entry, type ReviewInit, reviewOf, type TrainerResults } from './review.ts';
-import { type TrainerRun, trainerRunOf } from './trainer-run.ts';
-import { formatRate, TUNING_RUNS, tunedRate } from './tune-learning-rate.ts';
+import { type ComparedScenario, type Entry, type EntryConditions, fieldOf } from './entries.ts';
+import { reviewOf, type TrainerResults } from './review.ts';
+import type { TrainerRun } from './trainer-run.ts';
+import { TrainerRunner } from './trainer-runner.ts';
 
-export interface TrainerSettingInit extends Omit<ReviewInit, 'target' | 'rates'> {
-  /** The scenario without any system's own overrides. */
-  readonly common: Scenario;
-  /** Null if the scenario's limit counts samples. */
-  readonly samplesPerEpoch: number | null;
-  /** Whether to tune each system's learning rate first. */
-  readonly tune: boolean;
+export interface TrainerSettingInit {
+  readonly compared: ComparedScenario;
+  readonly conditions: EntryConditions;
+  readonly entries: readonly Entry[];
+  readonly plan: TrialPlan;
+  /** That of the comparison. */
+  readonly folder: string;
+  /** Whether `--peers` has set the number of peers. */
+  readonly hasPeers: boolean;
+  /** Whether the comparison has other settings, so that a run's label has to name its own. */
+  readonly isSweep: boolean;
+  /** Whether to tune every system's learning rate, or none. By default, only that of one machine is tuned. */
+  readonly tune: boolean | undefined;
+  readonly runTasks: RunTasks;
 }
 
 export async function trainerSetting(
   context: RunContext,
   init: TrainerSettingInit,
 ): Promise<Setting<TrainerRun, TrainerResults>> {
-  const { common, conditions, entries, samplesPerEpoch } = init;
-  const manifest = await manifestFor(common, context.working);
-  const { metric, value } = requireTarget(manifest);
-  const target = { metric, value, better: metrics[metric] };
-  const rates = new Map<string, number>();
-  const systemOf = (entry: Entry): System<TrainerRun> => {
-    const { contestant, scenario, isDeferred } = entry;
+  const { compared, entries, plan, tune, runTasks } = init;
+  const { common, samplesPerEpoch } = compared;
+  const { link, step, mode } = init.conditions;
+  const run = await prepareQuietly(common, context.working);
+  const { metric, value } = requireTarget(run.manifest);
+  const target: LoggedTarget = { metric, value, better: metrics[metric] };
+  const lengthUnit = samplesPerEpoch === null ? 'samples' : 'epochs';
+  const tuned = new Set<string>();
+  const systemOf = ({ contestant, scenario, overrides, isDeferred }: Entry): System<TrainerRun> => {
     const { name } = contestant;
-    const rateOf = async () => {
-      if (!init.tune) return contestant.learningRate(scenario);
-      const rate = rates.get(name) ?? (await tuneRate(context, entry, metric));
-      if (rate !== null) rates.set(name, rate);
-      return rate;
-    };
     const isBaseline = name === ONE_MACHINE;
-    const variants = isBaseline ? singleReplicas(entry, manifest) : [{ name, scenario }];
-    const runners = variants.map((variant) =>
-      runnerOf(context, { ...entry, ...variant }, samplesPerEpoch ?? 1, rateOf),
-    );
-    return { name, isBaseline, isDeferred, runners };
+    const hasOwnRate = overrides.some((text) => fieldOf(text) === 'training.learningRate');
+    if ((tune ?? isBaseline) && !hasOwnRate) tuned.add(name);
+    // The runs of one machine serve all swarm sizes and links.
+    const shape = [...(isBaseline ? [] : [init.hasPeers && `${common.peers}peers`, link?.name]), step?.name];
+    const out = join(init.folder, [common.name, ...shape, mode === 'hosts' && mode].filter(Boolean).join('-'), name);
+    const prefix = init.isSweep ? [common.name, ...shape].filter(Boolean).join('-') : null;
+    // The first seed favors one machine, which makes its speed-ups conservative. No compared run has the other seed.
+    const tuningSeed = isBaseline ? common.seed : (common.seed + 2 ** 31) % 2 ** 32;
+    const tuning = tuned.has(name) ? { seed: tuningSeed, lengths: plan.lengths, runTasks } : null;
+    const shared = {
+      contestant,
+      out,
+      prefix,
+      target,
+      lengthUnit,
+      limitPerLength: samplesPerEpoch ?? 1,
+      tuning,
+    } as const;
+    const variants = isBaseline ? singleReplicas(name, scenario, run.manifest) : [{ name, scenario }];
+    return {
+      name,
+      isBaseline,
+      isDeferred,
+      point: {
+        series: name,
+        peers: isBaseline ? 1 : scenario.peers,
+        linkMbits: isBaseline ? null : (link?.mbits ?? null),
+        stepMs: step?.ms ?? null,
+      },
+      runners: variants.map((variant) => new TrainerRunner(context, { ...shared, ...variant })),
+    };
   };
-  const { scenario, link, step, mode } = conditions;
+  const peers = init.hasPeers && `${common.peers} ${common.peers === 1 ? 'peer' : 'peers'}`;
+  const conditions = {
+    scenario: common.name,
+    mode,
+    peers: common.peers,
+    link: link?.name ?? null,
+    step: step?.name ?? null,
+  };
+  const settings = new Map<string, object>();
+  for (const { contestant, scenario } of entries)
+    settings.set(
+      contestant.name,
+      settingsOf(await prepareQuietly(await contestant.prepare(scenario, context.working), context.working)),
+    );
   return {
-    title: [scenario, link && `${link} links`, step && `${step} per step`, mode].filter(Boolean).join(', '),
+    name: common.name,
+    title: [common.name, peers, link && `${link.name} links`, step && `${step.name} per step`, mode]
+      .filter(Boolean)
+      .join(', '),
     target,
     unit: 'samples',
-    lengthUnit: samplesPerEpoch === null ? 'samples' : 'epochs',
+    lengthUnit,
     firstSeed: common.seed,
     systems: entries.map(systemOf),
-    review: (measured) => reviewOf(measured, { ...init, target, rates }),
+    review: (measured) => reviewOf(measured, { conditions, entries, plan, target, tuned, settings }),
   };
 }
 
-/**
- * @param limitPerLength The value of `limits.samples` for one unit of `--lengths`.
- * @param rateOf Returns the learning rate, or null if its tuning is interrupted.
- */
-function runnerOf(
-  context: RunContext,
-  { name, contestant, scenario }: Entry & { readonly name: string },
-  limitPerLength: number,
-  rateOf: () => Promise<number | null>,
-): Runner<TrainerRun> {
-  const samplesPerLength = limitPerLength * peersCounted(scenario);
-  const samplesPerStep = scenario.training.batchSize * (contestant.name === ONE_MACHINE ? 1 : scenario.peers);
-  return {
-    name,
-    range: {
-      shortest: samplesPerStep / samplesPerLength,
-      isWhole: limitPerLength === 1,
-      own: scenario.limits.samples / limitPerLength,
-    },
-    async run({ seed, length }, label) {
-      const rate = await rateOf();
-      if (rate === null) return null;
-      const seeded = withRate(scenario, rate, seed);
-      const trial = length === null ? seeded : completeRun(seeded, Math.ceil(length * limitPerLength));
-      const run = await cachedRun(context, contestant, trial, label);
-      return run && trainerRunOf(run, samplesPerLength);
-    },
-  };
-}
-
-function tuneRate(context: RunContext, { contestant, scenario }: Entry, metric: MetricName): Promise<number | null> {
-  // None of the compared runs has this seed.
-  const seed = (scenario.seed + 2 ** 31) % 2 ** 32;
-  context.progress.expectMore(TUNING_RUNS);
-  return tunedRate(contestant.learningRate(scenario), metric, (rate) =>
-    cachedRun(
-      context,
-      contestant,
-      withRate(scenario, rate, seed),
-      `${contestant.name}, learning rate ${formatRate(rate)}`,
-    ),
-  );
-}
-
-function withRate(scenario: Scenario, learningRate: number, seed: number): Scenario {
-  return { ...scenario, seed, training: { ...scenario.training, learningRate } };
+/** Returns the settings of a run as its folder has them, but only with the name of its model. */
+function settingsOf({ manifest, simulation }: PreparedRun): object {
+  const { murmuration: _, ...settings } = manifestJson(manifest);
+  return { ...settings, model: manifest.model.name, ...(simulation && { simulation }) };
 }
 
 /** Returns one scenario for each kind of replica, in which every peer has that kind. */
-function singleReplicas({ contestant, scenario }: Entry, { model }: Manifest): { name: string; scenario: Scenario }[] {
+function singleReplicas(name: string, scenario: Scenario, { model }: Manifest): { name: string; scenario: Scenario }[] {
   const enabled = scenario.compression.enabled || scenario.compression.goal !== undefined;
   const byKind = new Map<string, Scenario>();
   for (let shard = 0; shard < scenario.peers; shard++) {
@@ -118,19 +126,5 @@ function singleReplicas({ contestant, scenario }: Entry, { model }: Manifest): {
     const kind = describeBudget(budgetOf({ compression, model }, shard)) ?? 'dense';
     if (!byKind.has(kind)) byKind.set(kind, { ...scenario, compression });
   }
-  return [...byKind].map(([kind, each]) => ({
-    name: byKind.size > 1 ? `${contestant.name} (${kind})` : contestant.name,
-    scenario: each,
-  }));
-}
-
-/** Returns a scenario whose schedules span these samples, and that evaluates only at the end. */
-function completeRun(scenario: Scenario, samples: number): Scenario {
-  const { limits, target, evaluation } = scenario;
-  return {
-    ...scenario,
-    limits: { ...limits, samples },
-    target: { ...target, value: null },
-    evaluation: { ...evaluation, everySamples: 2 ** 36 },
-  };
+  return [...byKind].map(([kind, each]) => ({ name: byKind.size > 1 ? `${name} (${kind})` : name, scenario: each }));
 }

@@ -7,7 +7,7 @@ import { openContainer } from '../../../trainer/machine/container-file.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { RunCache } from '../../compare/run-cache.ts';
 import { runScenario, type ScenarioComponents, type ScenarioPaths } from '../run-scenario.ts';
-import { manifestFor, settingOf } from './cached-run.ts';
+import { keyOfRun, prepareQuietly } from './cached-run.ts';
 
 const schema = z.object({
   /** The model file of median size, relative to the run's folder. */
@@ -35,7 +35,7 @@ export async function trainedModel(
   scenario: Scenario,
   paths: ScenarioPaths,
 ): Promise<TrainedModel | null> {
-  const setting = settingOf(await manifestFor(scenario, paths.working), scenario, 'network');
+  const setting = keyOfRun(await prepareQuietly(scenario, paths.working), 'network');
   const cache = new RunCache(paths.out, schema);
   const kept = await cache.find(setting);
   if (kept !== null) {

@@ -1,34 +1,60 @@
+import { strategyOf } from '../../../peer/strategies/registry.ts';
+import { isPlanned } from '../../../peer/strategies/strategy.ts';
+import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { Manifest } from '../../../trainer/manifest.ts';
 import type { ReplicaResult, Run } from '../../compare/comparison.ts';
+import { shortfallOf } from '../../compare/crossing.ts';
 import type { CachedRun } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 
-export type TrainerRun = Run & Pick<ComparedRun, 'loadingSeconds'>;
+export type TrainerRun = Run & Pick<ComparedRun, 'loadingSeconds' | 'hasDiverged'>;
 
 /** Only complete runs of the trainer are timed, so no curve has a crossing. */
 const NO_CROSSING = { seconds: null, earliest: 0, latest: Number.POSITIVE_INFINITY, isNoisy: false };
+/** Whole rounds may make a run this much longer than requested before the table shows its true length. */
+const MAX_OVERRUN = 1.1;
+
+/** Returns the fewest steps that each peer takes in a run. */
+export function roundSteps({ exchange }: Pick<Manifest, 'exchange'>): number {
+  const strategy = strategyOf(exchange);
+  return isPlanned(strategy, exchange) ? 1 : exchange.localSteps;
+}
 
 /** @param samplesPerLength The swarm's samples in one unit of `--lengths`. */
-export function trainerRunOf({ manifest, ...run }: CachedRun, samplesPerLength: number): TrainerRun {
+export function trainerRunOf(
+  { manifest, ...run }: CachedRun,
+  samplesPerLength: number,
+  target: LoggedTarget,
+): TrainerRun {
   const { peers, training, limits } = manifest;
   const loadingSeconds = run.loadingSeconds ?? 0;
-  const replicas = run.replicas.map(
-    (replica): ReplicaResult => ({
+  const replicas = run.replicas.map((replica): ReplicaResult => {
+    const exceedsSize = (replica.fileBytes ?? 0) > (manifest.target.replicaBytes ?? Number.POSITIVE_INFINITY);
+    return {
       ...replica,
       ...NO_CROSSING,
+      ...(exceedsSize && { finalScore: null, isTooLarge: shortfallOf(replica.finalScore, target) <= 0 }),
       bytes: null,
       samples: null,
       finalNoise: 0,
       byTime: replica.byTime.filter(({ x }) => x > 0),
-    }),
-  );
+    };
+  });
   const samplesPerStep = peers * training.batchSize;
+  const round = roundSteps(manifest);
+  const wholeRounds = round * samplesPerStep * Math.ceil(limits.samples / (round * samplesPerStep));
   return {
     ...run,
     replicas,
     steps: limits.samples / samplesPerStep,
     samplesPerStep,
+    learningRate: training.learningRate,
     learningRates: [],
     isCutShort: run.total.seconds + loadingSeconds >= limits.seconds,
+    isOneRound: round > 1 && limits.samples <= round * samplesPerStep,
+    ...(wholeRounds > MAX_OVERRUN * limits.samples && {
+      trainedLength: Number((wholeRounds / samplesPerLength).toPrecision(3)),
+    }),
     neededLength: run.denseSamples && run.denseSamples / samplesPerLength,
   };
 }

@@ -1,14 +1,18 @@
+import { join } from 'node:path';
+import type { ExchangeSetting } from '../../../peer/planner/round-planner.ts';
+import { resolveExchange } from '../../../peer/strategies/exchange-settings.ts';
+import type { StrategyName } from '../../../peer/strategies/registry.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { requireTarget } from '../../../scenarios/task.ts';
 import type { Goal } from '../../../src/config/metrics.ts';
-import { defaultExchange } from '../../../src/config/swarm-config.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { Progress } from '../../compare/progress.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
-import { cachedRun, manifestFor } from './cached-run.ts';
+import { cachedRun, prepareQuietly } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { strategyContestant } from './contestants.ts';
 import { type ExchangeTrial, exchangeTrials, fastest } from './exchange-trials.ts';
+import { RunQueue } from './run-queue.ts';
 
 export interface TuneExchangeInit {
   readonly scenario: Scenario;
@@ -38,23 +42,27 @@ export async function tuneExchange(
 ): Promise<TunedExchange | null> {
   const isAdaptive = scenario.exchange.strategy === 'adaptive';
   const progress = new Progress(components.progress);
-  progress.expectRemaining((isAdaptive ? 2 : 1) + trials);
-  const context = { components, progress, place: folder, working, hosts: null };
-  const adaptive = isAdaptive
-    ? await cachedRun(context, strategyContestant('adaptive'), { ...scenario, control: null }, 'adaptive')
-    : null;
-  if (isAdaptive && adaptive === null) return null;
-  const contestant = strategyContestant('partial');
-  const manifest = await manifestFor(scenario, working);
+  progress.expectNext((isAdaptive ? 2 : 1) + trials);
+  const queue = new RunQueue(1);
+  const context = { components, progress, queue, requested: new Map(), working, hosts: null };
+  const runWith = async (strategy: StrategyName, setting: Partial<ExchangeSetting>, label: string) => {
+    const contestant = strategyContestant(strategy);
+    const cell = { ...scenario, control: null, exchange: { ...scenario.exchange, ...setting, strategy } };
+    return cachedRun(context, { contestant, scenario: cell, out: join(folder, strategy), label });
+  };
+  const { manifest } = await prepareQuietly(scenario, working);
   const target = { ...manifest.target, ...requireTarget(manifest) };
-  const { localSteps, partitions = defaultExchange.partitions, density } = scenario.exchange;
-  const search = { metric: target.metric, trials, seed: scenario.seed };
-  const made = await exchangeTrials({ localSteps, partitions, density }, search, (setting) => {
-    const cell = { ...scenario, control: null, exchange: { ...scenario.exchange, ...setting } };
-    const label = Object.entries(setting)
-      .map(([name, value]) => `${name} ${value}`)
-      .join(', ');
-    return cachedRun(context, contestant, cell, label);
-  });
-  return made && { given: made[0]!, best: fastest(made, target.metric), adaptive, target };
+  const { localSteps, partitions, density } = resolveExchange({ ...scenario.exchange, strategy: 'partial' });
+  try {
+    const adaptive = isAdaptive ? await runWith('adaptive', {}, 'adaptive') : null;
+    if (isAdaptive && adaptive === null) return null;
+    const search = { metric: target.metric, trials, seed: scenario.seed };
+    const made = await exchangeTrials({ localSteps, partitions, density }, search, (setting) => {
+      const label = Object.entries(setting).map(([name, value]) => `${name} ${value}`);
+      return runWith('partial', setting, label.join(', '));
+    });
+    return made && { given: made[0]!, best: fastest(made, target.metric), adaptive, target };
+  } finally {
+    await queue.close();
+  }
 }

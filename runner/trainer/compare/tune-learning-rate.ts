@@ -1,59 +1,85 @@
-import { type MetricName, merit } from '../../../src/config/metrics.ts';
-import type { ComparedRun } from './compared-run.ts';
+/** Finds the learning rate with which the shortest complete run meets the target. */
+import type { RunTasks } from '../../compare/tasks.ts';
 
-/** Formats a learning rate with two significant digits. */
-export function formatRate(rate: number): string {
-  return `${Number(rate.toPrecision(2))}`;
+/** The runs that a search usually takes. It only serves the estimate of the remaining time. */
+export const TUNING_RUNS = 8;
+
+/** A rate is `given * sqrt(2) ** exponent`, so that the searches of all lengths try the same rates. */
+const DOUBLING = 2;
+/** Far from the given rate, all neighbors may be equally bad, so these are tried if no near one meets the target. */
+const DISTANT_EXPONENTS = [-18, -12, -6, 6];
+const MAX_EXPONENT = 24;
+/** The highest rate that a manifest accepts. */
+const MAX_RATE = 100;
+/** The first step to a shorter run, in places of the lengths. Later steps double. */
+const FIRST_STRIDE = 2;
+
+export interface RateSearch {
+  readonly given: number;
+  /** The lengths that may be tried, in ascending order. */
+  readonly lengths: readonly number[];
+  /** The index of the length to start with. */
+  readonly first: number;
+  /** Whether the given rate is known to reach the target at all. */
+  readonly isPlausible: boolean;
+  /** Whether to try longer runs while no rate meets the target. */
+  readonly lengthens: boolean;
+  /** Makes a complete run, and returns how far its final score is from the target. See `shortfallOf`. */
+  shortfallAt(rate: number, length: number): Promise<number>;
+  readonly runTasks: RunTasks;
 }
 
-/** The number of runs for tuning the learning rate. Every system gets the same budget. */
-export const TUNING_RUNS = 5;
-
-interface Trial {
+export interface TunedRate {
   readonly rate: number;
-  readonly run: ComparedRun;
+  /** A length near the shortest sufficient one, or null if no run has met the target. */
+  readonly length: number | null;
 }
 
 /**
- * Finds the learning rate that reaches the target fastest, or that has the best final score if none reaches it. The
- * search starts at the given rate and halves or doubles it until the best rate is bracketed, then bisects on a
- * logarithmic scale.
- *
- * @returns null if interrupted
+ * The best rate depends on the length of a run, so the search alternates. It finds the rate with the best final score at one
+ * length, and then shortens the run until that rate misses the target. It ends at a length at which all rates miss.
  */
-export async function tunedRate(
-  given: number,
-  metric: MetricName,
-  runWith: (rate: number) => Promise<ComparedRun | null>,
-): Promise<number | null> {
-  const trials: Trial[] = [];
-  for (let rate = given; trials.length < TUNING_RUNS; rate = nextRate(trials, metric)) {
-    const run = await runWith(rate);
-    if (run === null) return null;
-    trials.push({ rate, run });
+export async function tunedRate(search: RateSearch): Promise<TunedRate> {
+  const { given, lengths, first, isPlausible, lengthens, runTasks } = search;
+  const rateOf = (exponent: number) =>
+    exponent === 0 ? given : Number((given * Math.SQRT2 ** exponent).toPrecision(2));
+  const known = new Map<string, Promise<number>>();
+  const shortfallOf = (exponent: number, place: number) => {
+    const key = `${exponent} ${place}`;
+    if (!known.has(key)) known.set(key, search.shortfallAt(rateOf(exponent), lengths[place]!));
+    return known.get(key)!;
+  };
+  const meets = async (exponent: number, place: number) => (await shortfallOf(exponent, place)) <= 0;
+  /** A tie goes to the earlier exponent. */
+  const bestOf = async (exponents: readonly number[], place: number) => {
+    const allowed = exponents.filter((each) => Math.abs(each) <= MAX_EXPONENT && rateOf(each) <= MAX_RATE);
+    const shortfalls = await runTasks(allowed, (exponent) => shortfallOf(exponent, place));
+    return allowed[shortfalls.indexOf(Math.min(...shortfalls))]!;
+  };
+  const climb = async (from: number, place: number, stride: number): Promise<number> => {
+    const best = await bestOf([from, from - stride, from + stride], place);
+    return best === from ? best : climb(best, place, stride);
+  };
+
+  let place = first;
+  let exponent = await climb(0, place, DOUBLING);
+  if (!isPlausible && !(await meets(exponent, place)))
+    exponent = await climb(await bestOf([exponent, ...DISTANT_EXPONENTS], place), place, DOUBLING);
+  while (lengthens && place < lengths.length - 1 && !(await meets(exponent, place)))
+    exponent = await climb(exponent, ++place, DOUBLING);
+  while (!lengthens && place > 0 && (await meets(exponent, place))) {
+    let met = place;
+    for (let stride = FIRST_STRIDE; place > 0 && (await meets(exponent, place)); stride *= 2)
+      [met, place] = [place, Math.max(0, place - stride)];
+    // Scores of a run that is far too short say little about a longer one.
+    while (met - place > FIRST_STRIDE && !(await meets(exponent, place))) {
+      const middle = (met + place) >> 1;
+      if (await meets(exponent, middle)) met = middle;
+      else place = middle;
+    }
+    exponent = await climb(exponent, place, DOUBLING);
   }
-  return bestOf(trials, metric).rate;
-}
-
-function nextRate(trials: readonly Trial[], metric: MetricName): number {
-  const best = bestOf(trials, metric);
-  const below = trials.filter(({ rate }) => rate < best.rate).sort((one, other) => other.rate - one.rate)[0];
-  const above = trials.filter(({ rate }) => rate > best.rate).sort((one, other) => one.rate - other.rate)[0];
-  if (below === undefined) return best.rate / 2;
-  if (above === undefined) return best.rate * 2;
-  const neighbor = isFaster(above.run, below.run, metric) ? above : below;
-  return Math.sqrt(best.rate * neighbor.rate);
-}
-
-function bestOf(trials: readonly Trial[], metric: MetricName): Trial {
-  return trials.reduce((best, trial) => (isFaster(trial.run, best.run, metric) ? trial : best));
-}
-
-/** Whether `one` reached the target sooner than `other` or, if neither reached it, had the better final score. */
-export function isFaster(one: ComparedRun, other: ComparedRun, metric: MetricName): boolean {
-  if (one.seconds !== null || other.seconds !== null) {
-    return (one.seconds ?? Infinity) < (other.seconds ?? Infinity);
-  }
-  if (one.finalScore === null || other.finalScore === null) return one.finalScore !== null;
-  return merit(one.finalScore, metric) > merit(other.finalScore, metric);
+  const rate = rateOf(await bestOf([exponent, exponent - 1, exponent + 1], place));
+  const hasMet = (await Promise.all(known.values())).some((shortfall) => shortfall <= 0);
+  return { rate, length: hasMet ? lengths[place]! : null };
 }

@@ -1,65 +1,66 @@
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { strategies } from '../../../peer/strategies/registry.ts';
 import type { Scenario, ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import { withEpochsAsSamples } from '../../../scenarios/epochs.ts';
-import { ignoredSimulationWarning } from '../../../scenarios/ignored-settings.ts';
-import { type Coding, simulationSchema } from '../../../scenarios/simulation.ts';
+import type { Coding } from '../../../scenarios/simulation.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { lookUpRegistered } from '../../../src/support/registered.ts';
 import type { ComparedWorkload, GridOptions, TrialPlan } from '../../compare/comparison.ts';
 import { ascending, orDefault } from '../../compare/grid.ts';
-import { type ComparedLink, parseLinks } from '../../compare/links.ts';
+import { parseLinks } from '../../compare/links.ts';
 import { DEFAULT_MINUTES } from '../../compare/more-seeds.ts';
-import { machinesWith, parseSteps, type StepTime } from '../../compare/step-times.ts';
+import { parseSteps } from '../../compare/step-times.ts';
+import { concurrently, inSequence } from '../../compare/tasks.ts';
 import { MIN_RUNS_TO_TRIM } from '../../compare/trimmed-mean.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
-import { type ScenarioOverrides, scenarioOf, scenarioWithEpochs } from '../scenario-of.ts';
-import { TrainerThreadPool } from '../simulator/thread-pool.ts';
+import type { ScenarioOverrides } from '../scenario-of.ts';
+import { prepareQuietly } from './cached-run.ts';
 import { type Contestant, externalContestant, ONE_MACHINE, strategyContestants } from './contestants.ts';
+import { ComparedScenario, SCOPE } from './entries.ts';
 import { type ExternalName, externals, requireExternals } from './external/external-run.ts';
 import { PeerHosts } from './peer-hosts.ts';
 import type { TrainerResults } from './review.ts';
+import { defaultJobs, RunQueue } from './run-queue.ts';
 import { trainerSetting } from './setting.ts';
 import type { TrainerRun } from './trainer-run.ts';
 
-/** The start of an override for one system, as in `ako:exchange.partitions=8`. */
-const SCOPE = /^([\w-]+):/;
-
 /** The strategies whose peers exchange updates. By default, they are compared with one machine. */
-const exchangingStrategies = [...strategies]
-  .filter(([, { isShared, createCoordinator }]) => isShared || createCoordinator !== undefined)
-  .map(([name]) => name);
+const exchangingStrategies = [...strategies].filter(([, { isIsolated }]) => !isIsolated).map(([name]) => name);
 
 /** See `CompareOptions`. */
-export interface TrainerCompareOptions extends GridOptions, Pick<ScenarioOverrides, 'peers' | 'backend' | 'set'> {
+export interface TrainerCompareOptions extends GridOptions, Pick<ScenarioOverrides, 'backend' | 'set'> {
+  readonly peers?: readonly number[] | undefined;
   readonly coding?: Coding | undefined;
   readonly tune?: boolean | undefined;
+  readonly jobs?: number | undefined;
 }
 
-/** Compares strategies, with one setting per scenario, link and step time. Throws CONFIG_INVALID. */
+export interface TrainerComparison extends ComparedWorkload<TrainerRun, TrainerResults> {
+  /** The size of the largest swarm. */
+  readonly peers: number;
+}
+
+/** Compares strategies, with one setting per scenario, number of peers, link and step time. Throws CONFIG_INVALID. */
 export async function trainerWorkload(
   components: ScenarioComponents,
   sources: readonly (ScenarioDefinition | string)[],
   options: TrainerCompareOptions,
-): Promise<ComparedWorkload<TrainerRun, TrainerResults>> {
-  const { mode = 'simulated', seeds = null, tune = false, fresh = false, out = 'runs', set = [] } = options;
-  const links = orDefault((options.links ?? []).flatMap(parseLinks));
-  const steps = orDefault((options.steps ?? []).flatMap(parseSteps));
+): Promise<TrainerComparison> {
+  const { mode = 'simulated', seeds = null, tune, coding, fresh = false, out = 'runs', seed, backend, set } = options;
+  const links = orDefault([...new Set(options.links)].flatMap(parseLinks));
+  const steps = orDefault([...new Set(options.steps)].flatMap(parseSteps));
   requireMode({ ...options, mode });
   if (sources.length === 0) throw configError('scenarios', 'the list is empty', 'pass at least one scenario');
-  const overridesOf = (system?: string) =>
-    set.filter((text) => SCOPE.exec(text)?.[1] === system).map((text) => text.replace(SCOPE, ''));
-  const overridden = (own: readonly string[]) => ({
-    ...options,
-    set: [...overridesOf(), ...own],
-    mode: mode === 'simulated' ? mode : 'real',
-  });
-  const written = await Promise.all(sources.map((source) => scenarioWithEpochs(source, overridden([]))));
-  const scenarios = await Promise.all(written.map((scenario) => withEpochsAsSamples(scenario, process.cwd())));
-  const contestants = contestantsOf(options, scenarios);
-  const folder = join(out, `compare-${[...new Set(scenarios.map(({ name }) => name))].join('-')}`);
-  const grid = [...scenarios.keys()].flatMap((index) =>
-    links.flatMap((link) => steps.map((step) => ({ index, link, step }))),
+  const overrides = { seed, backend, set, mode: mode === 'simulated' ? mode : 'real' };
+  const scenarios: ComparedScenario[] = [];
+  for (const source of sources)
+    for (const peers of orDefault(ascending(options.peers)))
+      scenarios.push(await ComparedScenario.open(source, { ...overrides, peers: peers ?? undefined }));
+  const commons = scenarios.map(({ common }) => common);
+  const contestants = contestantsOf(options, commons);
+  const folder = join(out, `compare-${[...new Set(commons.map(({ name }) => name))].join('-')}`);
+  const grid = scenarios.flatMap((compared) =>
+    links.flatMap((link) => steps.map((step) => ({ compared, conditions: { mode, link, step, coding } }))),
   );
   const plan: TrialPlan = {
     seeds,
@@ -68,49 +69,46 @@ export async function trainerWorkload(
     refines: true,
     skipsHopeless: seeds === null || seeds >= MIN_RUNS_TO_TRIM,
   };
+  const working = process.cwd();
+  const runs = await inSequence(commons, (scenario) => prepareQuietly(scenario, working));
+  const jobs = options.jobs ?? Math.min(...runs.map(defaultJobs));
+  const queue = new RunQueue(jobs);
   return {
     folder,
     plan,
+    peers: Math.max(...commons.map(({ peers }) => peers)),
     systems: grid.length * contestants.length,
-    async *settings(progress) {
-      for (const { index, link, step } of grid) {
-        const common = scenarios[index]!;
-        const first = options.strategies === undefined ? [ONE_MACHINE, swarmStrategyOf(common)] : null;
-        const entries = [];
-        for (const contestant of contestants) {
-          const overrides = overridesOf(contestant.name);
-          const own = overrides.length === 0 ? common : await scenarioOf(sources[index]!, overridden(overrides));
-          const scenario = underConditions(own, common, { ...options, mode, link, step });
-          entries.push({ contestant, overrides, scenario, isDeferred: first?.includes(contestant.name) === false });
-        }
-        const { epochs } = written[index]!.limits;
-        const samplesPerEpoch = epochs === undefined ? null : common.limits.samples / epochs;
-        const ignored = mode === 'simulated' ? null : ignoredSimulationWarning(common);
-        const warnings = ignored === null ? [] : [`In this mode, ${ignored}.`];
-        const shape = [link, step].flatMap((each) => each?.name ?? []);
-        const place = join(folder, [common.name, ...shape, ...(mode === 'hosts' ? [mode] : [])].join('-'));
-        const hosts =
-          mode === 'hosts'
-            ? await PeerHosts.start(Math.max(...entries.map(({ scenario }) => scenario.peers)), link)
-            : null;
-        const threads = new TrainerThreadPool();
+    ...(mode === 'simulated' && { jobs }),
+    async *settings(progress, failed) {
+      const interrupt = AbortSignal.any([components.interrupt, failed]);
+      // Each run that is being made listens to it.
+      setMaxListeners(0, interrupt);
+      const context = {
+        components: { ...components, interrupt },
+        progress,
+        queue,
+        requested: new Map(),
+        working,
+        fresh,
+      };
+      // A failure in one search reaches the others through `failed`.
+      const runTasks = mode === 'simulated' ? concurrently(new AbortController()) : inSequence;
+      const shared = { plan, folder, tune, runTasks, hasPeers: options.peers !== undefined, isSweep: grid.length > 1 };
+      for (const { compared, conditions } of grid) {
+        const first = options.strategies === undefined ? [ONE_MACHINE, swarmStrategyOf(compared.common)] : null;
+        const entries = await inSequence(contestants, (contestant) =>
+          compared.entryOf(contestant, conditions, first?.includes(contestant.name) === false),
+        );
+        const most = Math.max(...entries.map(({ scenario }) => scenario.peers));
+        const hosts = mode === 'hosts' ? await PeerHosts.start(most, conditions.link) : null;
         try {
-          const context = {
-            components: { ...components, threads },
-            progress,
-            place,
-            working: process.cwd(),
-            hosts,
-            fresh,
-          };
-          const conditions = { scenario: common.name, mode, link: link?.name ?? null, step: step?.name ?? null };
-          yield await trainerSetting(context, { common, samplesPerEpoch, conditions, entries, plan, warnings, tune });
+          yield await trainerSetting({ ...context, hosts }, { ...shared, compared, conditions, entries });
         } finally {
-          await threads.close();
           await hosts?.close();
         }
       }
     },
+    close: () => queue.close(),
   };
 }
 
@@ -120,7 +118,7 @@ function swarmStrategyOf({ exchange: { strategy, untrusted } }: Scenario): strin
   return untrusted ? 'partial' : 'adaptive';
 }
 
-function requireMode({ mode, links = [], steps = [], external = [], coding }: TrainerCompareOptions): void {
+function requireMode({ mode, links = [], steps = [], external = [], coding, jobs }: TrainerCompareOptions): void {
   if (links.length > 0 && mode === 'real')
     throw configError(
       '--links',
@@ -131,6 +129,8 @@ function requireMode({ mode, links = [], steps = [], external = [], coding }: Tr
     throw configError('--steps', 'step times can only be set in a simulation', 'use --mode simulated');
   if (coding !== undefined && mode !== 'simulated')
     throw configError('--coding', 'applies only to a simulation', 'use --mode simulated');
+  if (jobs !== undefined && mode !== 'simulated')
+    throw configError('--jobs', 'real runs would slow each other down', 'use --mode simulated');
   if (external.length > 0 && mode === 'simulated')
     throw configError('--external', 'Python baselines cannot be simulated', 'use --mode real or hosts');
 }
@@ -151,35 +151,8 @@ function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scena
     if (system === undefined) continue;
     if (![...names, ...external].includes(system))
       throw configError('--set', `${system} is not among the compared systems`, 'add it to --strategies');
-    if (/^(target\.|seed=)/.test(text.replace(SCOPE, '')))
+    if (/^(target\.|(data\.)?seed=)/.test(text.replace(SCOPE, '')))
       throw configError('--set', 'all systems need the same target and seeds', `remove ${system}:`);
   }
   return [...own, ...external.map(externalContestant)];
-}
-
-/** Applies a link and a step time. A system whose batches are larger than the `common` ones takes longer for a step. */
-function underConditions(
-  scenario: Scenario,
-  common: Scenario,
-  { link, step, mode, coding }: TrainerCompareOptions & { link: ComparedLink | null; step: StepTime | null },
-): Scenario {
-  if (mode !== 'simulated') {
-    const processes = mode === 'hosts' ? null : scenario.processes;
-    return { ...scenario, control: null, processes, simulation: simulationSchema.parse({}) };
-  }
-  const simulation = { ...scenario.simulation, ...(step && machinesWith(step, scenario.simulation)) };
-  const { ms } = simulation.step;
-  return {
-    ...scenario,
-    control: null,
-    simulation: {
-      ...simulation,
-      coding: coding ?? simulation.coding ?? 'overlapped',
-      links: { ...simulation.links, ...(link && { uplinkMbits: link.mbits, downlinkMbits: link.mbits }) },
-      step: {
-        ...simulation.step,
-        ms: ms === 'measured' ? ms : ms * (scenario.training.batchSize / common.training.batchSize),
-      },
-    },
-  };
 }

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { START_FILE } from '../../../scenarios/manifest.ts';
-import { withStoredNames } from '../../../src/config/former-names.ts';
 import type { MetricName } from '../../../src/config/metrics.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { isGossip } from '../../../src/config/swarm-config.ts';
@@ -13,6 +12,7 @@ import { samplesPerSecond } from '../../results/sinks/progress-table.ts';
 import type { PeerSummary } from '../../results/summary/summary.ts';
 import type { Column, FetchedLaunch, LaunchRules, Workload } from '../../results/workload.ts';
 import { CLEAN_CODES, FILES } from '../../ssh/agent/protocol.ts';
+import { manifestJson } from '../manifest-file.ts';
 import { manifestMismatch } from './manifest-mismatch.ts';
 import type { TrainerExtras } from './trainer-lines.ts';
 import { trainerLines } from './trainer-lines.ts';
@@ -38,7 +38,7 @@ export function trainerWorkload(manifest: Manifest, extras: TrainerExtras = {}):
     outline: manifest,
     digest: manifestDigest(manifest),
     mayGossip: isGossip(manifest),
-    settingsFiles: { 'manifest.json': withStoredNames(manifest) },
+    settingsFiles: { 'manifest.json': manifestJson(manifest) },
     heading: `${name}: ${formatQuantity(peers, 'peer')}, ${exchange.strategy}, ${model.name}, seed ${seed}`,
     launch,
     // The peers decide when the target is reached, and report that in an event of its own.

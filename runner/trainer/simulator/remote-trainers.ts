@@ -6,18 +6,38 @@ import { readTrainableStart } from '../../../trainer/learner/start-values.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
-import type { VirtualLearner, VirtualTrainers } from '../../simulator/virtual-trainers.ts';
+import { inlineTrainers, type VirtualLearner, type VirtualTrainers } from '../../simulator/virtual-trainers.ts';
 import { TrainerThreadPool } from './thread-pool.ts';
 import type { MeasuredStep, TrainerCall, TrainersLoad } from './trainers-thread.ts';
 
 /** The number of threads is limited because each holds its own copy of the data set. */
 const MAX_THREADS = 8;
-/** With fewer multiply-adds per step, a thread costs more to start and to call than it saves. */
-const MULTIPLY_ADDS_PER_THREAD = 2 ** 22;
+/** A step with fewer multiply-adds takes about as long as the call that hands it to another thread. */
+const MIN_REMOTE_MULTIPLY_ADDS = 2 ** 22;
 
-function usefulThreads({ model, peers, training }: Manifest): number {
-  const multiplyAdds = peers * training.batchSize * modelSpecOf(model.topology).multiplyAdds;
-  return Math.min(peers, MAX_THREADS, Math.ceil((multiplyAdds + 1) / MULTIPLY_ADDS_PER_THREAD));
+function usefulThreads({ model, peers, training }: Manifest, processors: number): number {
+  const multiplyAdds = training.batchSize * modelSpecOf(model.topology).multiplyAdds;
+  return multiplyAdds < MIN_REMOTE_MULTIPLY_ADDS ? 1 : Math.min(peers, MAX_THREADS, processors);
+}
+
+export interface LoadedTrainers extends VirtualTrainers {
+  /** Call this after a run, when a thread has compiled all that the next run will need. */
+  saveCodeCache?(): Promise<void>;
+  /** Must always be called, because threads keep the process alive. */
+  stop(): Promise<void>;
+}
+
+/** Loads a simulation's trainers into its own thread if one thread is enough, and otherwise into worker threads. */
+export async function loadTrainers(manifest: Manifest, pool?: TrainerThreadPool): Promise<LoadedTrainers> {
+  const backend = manifest.backend ?? REPRODUCIBLE_BACKEND;
+  if (pool?.includesOwnThread && backend === REPRODUCIBLE_BACKEND && usefulThreads(manifest, pool.processors) === 1) {
+    const sites = await pool.ownSites();
+    await sites.load(manifest, backend);
+    return { ...inlineTrainers((shard) => sites.setupOf(shard)), stop: async () => sites.dispose() };
+  }
+  const trainers = new RemoteTrainers();
+  await trainers.load(manifest, pool).catch((error) => trainers.stop().then(() => Promise.reject(error)));
+  return trainers;
 }
 
 /** Times a step as a real peer would take it if it had this machine to itself, on the backend that it would select. */
@@ -41,7 +61,7 @@ interface Host {
 }
 
 /** Runs the learners of a simulation on a pool of worker threads. Results do not depend on the number of threads. */
-export class RemoteTrainers implements VirtualTrainers {
+export class RemoteTrainers implements LoadedTrainers {
   start: Int32Array = new Int32Array();
   #hosts: readonly Host[] = [];
   readonly #held = new FinalizationRegistry<readonly [Host, number]>(([{ forgotten }, number]) =>
@@ -57,8 +77,8 @@ export class RemoteTrainers implements VirtualTrainers {
     if (manifest.backend === null || !hasDeviceMemory(manifest.backend)) this.#pool = pool ?? null;
     const source = this.#pool ?? new TrainerThreadPool();
     const isOnGpu = manifest.backend !== null && isGpu(manifest.backend);
-    const processors = availableParallelism();
-    const threads = isOnGpu ? 1 : Math.min(processors, usefulThreads(manifest));
+    const { processors } = pool ?? source;
+    const threads = isOnGpu ? 1 : usefulThreads(manifest, processors);
     // Divide the CPUs, or the native kernels of every thread would use all of them.
     const argument: TrainersLoad = {
       manifest,
@@ -85,12 +105,11 @@ export class RemoteTrainers implements VirtualTrainers {
     return learner;
   }
 
-  /** Call this after a run, when a thread has compiled all that the next run will need. */
   saveCodeCache(): Promise<void> {
     return this.#hosts[0]!.calls.call('saveCodeCache');
   }
 
-  /** Terminates the threads, or returns them to their pool. Must always be called, because they keep the process alive. */
+  /** Terminates the threads, or returns them to their pool. */
   async stop(): Promise<void> {
     await Promise.all(this.#hosts.map(({ calls }) => this.#pool?.release(calls) ?? calls.stop()));
   }

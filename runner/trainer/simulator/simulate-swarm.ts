@@ -1,5 +1,5 @@
 import { traceLine } from '../../../protocols/transports/simulated/trace.ts';
-import type { Simulation } from '../../../scenarios/simulation.ts';
+import { SIMULATION_FILE, type Simulation } from '../../../scenarios/simulation.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
@@ -13,7 +13,7 @@ import { peerIndex } from '../../simulator/virtual-peer.ts';
 import { runVirtualPeers } from '../../simulator/virtual-swarm.ts';
 import type { SwarmEnding } from '../local-swarm.ts';
 import { GRACE_MS } from '../run-deadline.ts';
-import { measureRealStep, RemoteTrainers } from './remote-trainers.ts';
+import { loadTrainers, measureRealStep } from './remote-trainers.ts';
 import type { TrainerThreadPool } from './thread-pool.ts';
 
 export interface SimulatedSwarmComponents {
@@ -21,7 +21,7 @@ export interface SimulatedSwarmComponents {
   readonly emit: (event: RunEvent) => void;
   /** The swarm's virtual clock. */
   readonly time: VirtualClock;
-  /** Receives the effective simulation settings and each peer's model. */
+  /** Receives a measured step time and each peer's model. */
   readonly folder: RunFolder;
   readonly interrupt: AbortSignal;
   readonly threads?: TrainerThreadPool | undefined;
@@ -54,16 +54,13 @@ async function simulate(
   simulation: Simulation,
 ): Promise<void> {
   const faults = faultsOf(simulation.faults, manifest.peers);
-  const trainers = new RemoteTrainers();
   const modelFiles = new Map<string, Uint8Array>();
+  const { ms, spread, slowness } = simulation.step;
+  const stepMs = ms === 'measured' ? await measureAndPrint(manifest, print) : ms;
+  const trainers = await loadTrainers(manifest, threads);
   try {
-    const { ms, spread, slowness } = simulation.step;
-    const stepMs = ms === 'measured' ? await measureAndPrint(manifest, print) : ms;
-    await trainers.load(manifest, threads);
-    // `simulation.json` stores the faults under the key `happenings`, as `events.jsonl` does.
-    const { faults: happenings, ...rest } = simulation;
-    const settings = { ...rest, step: { ...simulation.step, ms: stepMs }, happenings };
-    await folder.write('simulation.json', `${JSON.stringify(settings, null, 2)}\n`);
+    if (ms === 'measured')
+      await folder.writeJson(SIMULATION_FILE, { ...simulation, step: { ...simulation.step, ms: stepMs } });
     const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
     const startMs = time.nowMs();
     const skipped = new Set(simulation.faults);
@@ -108,7 +105,7 @@ async function simulate(
         : {}),
     });
     if (skipped.size > 0) warn('FAULTS_SKIPPED', skippedFaultsText([...skipped]));
-    await trainers.saveCodeCache();
+    await trainers.saveCodeCache?.();
     for (const [k, values] of replicas.entries()) {
       await folder.tryWrite(`replicas/${survivors[k]}.int32`, new Uint8Array(values.buffer));
     }

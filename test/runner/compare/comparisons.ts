@@ -3,6 +3,7 @@ import type {
   MeasuredSystem,
   ReplicaResult,
   Run,
+  SweepPoint,
   Trial,
   TrialPlan,
 } from '../../../runner/compare/comparison.ts';
@@ -26,6 +27,7 @@ export function runOf(
   };
   return {
     ...{
+      folder: 'runs/toy',
       seed: 1,
       length: null,
       replicas: [result],
@@ -43,6 +45,10 @@ export function runOf(
   };
 }
 
+export function pointOf(name: string): SweepPoint {
+  return { series: name, peers: name === 'one machine' ? 1 : 16, linkMbits: null, stepMs: null };
+}
+
 /** Each seed is a time to target, a run, or the runs of several lengths. */
 export function systemOf(name: string, ...seeds: (number | null | (Run & Trial) | (Run & Trial)[])[]): MeasuredSystem {
   const runsOf = (seed: (typeof seeds)[number]) =>
@@ -50,6 +56,7 @@ export function systemOf(name: string, ...seeds: (number | null | (Run & Trial) 
   return {
     name,
     isBaseline: name === 'one machine',
+    point: pointOf(name),
     firstRuns: [],
     seeds: seeds.map((seed, index) => runsOf(seed).map((run) => ({ ...run, seed: index + 1 }))),
   };
@@ -61,7 +68,17 @@ export function planOf(plan: Partial<TrialPlan> = {}): TrialPlan {
 
 export function comparisonOf(systems: readonly MeasuredSystem[], rest: Partial<Comparison> = {}): Comparison {
   return {
-    ...{ title: 'toy', target: TARGET, unit: 'steps', lengthUnit: null, plan: planOf(), isOutOfTime: false, systems },
+    ...{
+      name: 'toy',
+      firstSeed: 1,
+      title: 'toy',
+      target: TARGET,
+      unit: 'steps',
+      lengthUnit: null,
+      plan: planOf(),
+      isOutOfTime: false,
+      systems,
+    },
     ...{ doubts: [], warnings: [], notes: [], json: {} },
     ...rest,
   };

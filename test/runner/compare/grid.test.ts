@@ -1,10 +1,12 @@
+import { setTimeout } from 'node:timers/promises';
+import pLimit from 'p-limit';
 import { expect, test } from 'vitest';
 import type { ComparedWorkload, LengthRange, System, Trial, TrialPlan } from '../../../runner/compare/comparison.ts';
 import { findingsOf } from '../../../runner/compare/findings.ts';
 import { runGrid } from '../../../runner/compare/grid.ts';
 import { Progress } from '../../../runner/compare/progress.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { planOf, runOf, TARGET } from './comparisons.ts';
+import { planOf, pointOf, runOf, TARGET } from './comparisons.ts';
 
 interface Law {
   /** The length that each kind of replica needs. */
@@ -21,12 +23,14 @@ const SCRIPT: LengthRange = { shortest: 1, isWhole: true, own: null };
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** Compares systems whose final scores follow a formula. */
-async function compared(laws: Record<string, Law>, plan: Partial<TrialPlan> = {}, range = SCENARIO) {
+async function compared(laws: Record<string, Law>, plan: Partial<TrialPlan> = {}, range = SCENARIO, jobs?: number) {
   const trials: (Trial & { name: string })[] = [];
+  const inTurn = pLimit(jobs ?? 1);
   const systemOf = ([name, law]: [string, Law]): System => {
     const { needs, secondsPerLength = 1, spread = 0, tookMs = 0, isDeferred = false } = law;
     const run = async ({ seed, length }: Trial) => {
       trials.push({ name, seed, length });
+      if (jobs) await inTurn(() => setTimeout(seededRandom(`${jobs} ${trials.length}`).below(3)));
       const luck = Math.exp(spread * seededRandom(`${name} ${seed}`).normal());
       const steps = length ?? range.own!;
       const replicas = Object.entries(needs).flatMap(([kind, needed]) => {
@@ -37,17 +41,24 @@ async function compared(laws: Record<string, Law>, plan: Partial<TrialPlan> = {}
       const [first] = Object.values(needs);
       return runOf(1, {}, { replicas, total, steps, tookMs, neededLength: first! < steps ? 1.5 * first! : null });
     };
-    return { name, isBaseline: name === 'one machine', isDeferred, runners: [{ name, range, run }] };
+    return {
+      name,
+      isBaseline: name === 'one machine',
+      point: pointOf(name),
+      isDeferred,
+      runners: [{ name, range, run }],
+    };
   };
   const systems = Object.entries(laws).map(systemOf);
   const workload: ComparedWorkload = {
     folder: '',
     systems: systems.length,
+    ...(jobs && { jobs }),
     plan: planOf({ seeds: null, lengths: 'searched', refines: true, skipsHopeless: true, ...plan }),
     async *settings() {
       const review = () => ({ doubts: [], warnings: [], notes: [], json: {} });
       const lengthUnit = range.own === null ? null : 'samples';
-      yield { title: '', target: TARGET, firstSeed: 1, unit: 'steps', lengthUnit, systems, review };
+      yield { name: '', title: '', target: TARGET, firstSeed: 1, unit: 'steps', lengthUnit, systems, review };
     },
   };
   const first: string[][] = [];
@@ -153,4 +164,27 @@ test("a script's search ends when longer runs stop helping", async () => {
 
 test('a target that one step meets is called trivial', async () => {
   expect((await compared(pair(3, { needs: { dense: 2 } }))).reasons).toEqual(['TARGET_TRIVIAL']);
+});
+
+test.each([null, 6])('with %s seeds, the results do not depend on the number of jobs', async (seeds) => {
+  const laws = { ...pair(1.8, { spread: 0.2 }), hopeless: { needs: { dense: NEVER }, secondsPerLength: 1 / 64 } };
+  const resultsWith = async (jobs: number) => {
+    const { trials, ...findings } = await compared(laws, { seeds }, SCENARIO, jobs);
+    return { ...findings, trials: trials.map((trial) => JSON.stringify(trial)).sort() };
+  };
+  expect(await resultsWith(8)).toEqual(await resultsWith(1));
+});
+
+test('the interval of a time includes the gap to the last length that has missed', async () => {
+  const { rows } = await compared(pair(3), { seeds: 2, lengths: [500, 1500, 2000] });
+  expect(rows[0]!.seconds).toEqual({ mean: 1500, low: 500, high: 1500 });
+});
+
+test('a speed-up above the number of peers is explained', async () => {
+  const notesAt = async (needed: number) =>
+    (await compared({ ...pair(3), swarm: { needs: { dense: needed }, secondsPerLength: 1 / 16 } })).notes.join(' ');
+  expect(await notesAt(460)).toMatch(
+    /swarm exceeds its number of peers, because it needs fewer steps .*460 against 1,000/,
+  );
+  expect(await notesAt(1200)).not.toMatch(/exceeds/);
 });

@@ -2,7 +2,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { readManifest } from '../../../runner/trainer/manifest-file.ts';
+import { strategies } from '../../../peer/strategies/registry.ts';
+import { manifestJson, readManifest } from '../../../runner/trainer/manifest-file.ts';
+import type { ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
+import { resolveScenario } from '../../../scenarios/define-scenario.ts';
+import { manifestOf } from '../../../scenarios/manifest.ts';
 import { manifest } from '../results/logs/swarm-logs.ts';
 
 let folder: string;
@@ -39,3 +43,22 @@ test.each([
 test('a manifest in a code page is refused, rather than misread', async () => {
   await expect(saved(Buffer.from(text, 'latin1'))).rejects.toThrow(/manifest\.json is not UTF-8 or UTF-16 text/);
 });
+
+test.each([...strategies.keys()])(
+  'the file of a run with %s has only the settings in effect, and the same digest',
+  async (strategy) => {
+    for (const given of [{}, { localSteps: 7, partitions: 3, feeds: 3, parameters: { outerMomentum: 0.5 } }]) {
+      const scenario = resolveScenario({
+        name: 'brief',
+        limits: { samples: 1000 },
+        exchange: { ...given, strategy },
+      } as ScenarioDefinition);
+      const planned = await manifestOf(scenario, folder);
+      const json = manifestJson(planned);
+      expect(await saved(JSON.stringify(json))).toEqual(planned);
+      expect(json).toMatchObject({ training: { learningRate: 0.1, batchSize: 32, optimizer: 'sgd', weightDecay: 0 } });
+      if (strategy === 'adaptive' && !('localSteps' in given))
+        expect(Object.keys(json.exchange)).toEqual(['strategy', 'budgetBytesPerSecond', 'topology', 'latticeBits']);
+    }
+  },
+);

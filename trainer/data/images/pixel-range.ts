@@ -1,3 +1,4 @@
+import { divide } from '../../../src/kernels/elementwise.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 
 const WHITE = 255;
@@ -55,5 +56,7 @@ export function scaleBytes(
   offset: number,
   white = 255,
 ): void {
-  for (let at = 0; at < count; at++) into[offset + at] = bytes[from + at]! / white;
+  const pixels = into.subarray(offset, offset + count);
+  pixels.set(bytes.subarray(from, from + count));
+  divide(pixels, white);
 }

@@ -1,9 +1,15 @@
-import type { ModelPart } from '../../../../protocols/models/messages.ts';
+import { MAX_FRAGMENTS, type ModelPart } from '../../../../protocols/models/messages.ts';
+import { MAX_PEERS } from '../../../../src/config/swarm-config.ts';
 import type { PeerName } from '../../../../src/sum/origin.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
+import { parameterValues } from '../../strategy.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 
-const FRAGMENTS = 10;
+export const DIVSHARE_PARAMETERS = {
+  fragments: { default: 10, min: 1, max: MAX_FRAGMENTS, isInteger: true },
+  /** The receivers of each fragment. With 0, there are `log2(n)`. */
+  receivers: { default: 0, min: 0, max: MAX_PEERS, isInteger: true },
+};
 
 /**
  * DivShare: after each round, a peer averages its model with the fragments that it has received. It sends each fragment
@@ -22,13 +28,14 @@ export class FragmentAverages implements Mixer {
   }
 
   async trained(): Promise<void> {
-    const { model, others, random } = this.#components;
+    const { model, others, random, exchange } = this.#components;
+    const { fragments, receivers: wanted } = parameterValues(exchange, DIVSHARE_PARAMETERS);
     const own = await model.values();
     const names = [...others()];
-    const receivers = Math.min(names.length, Math.max(1, Math.round(Math.log2(names.length + 1))));
+    const receivers = wanted || Math.round(Math.log2(names.length + 1));
     // Replace the queue, because any unsent fragments are now out of date.
     this.#queue = random.shuffle(
-      Array.from({ length: FRAGMENTS }, (_, fragment) => model.part(own, fragment, FRAGMENTS)).flatMap((part) =>
+      Array.from({ length: fragments }, (_, fragment) => model.part(own, fragment, fragments)).flatMap((part) =>
         random
           .shuffle(names)
           .slice(0, receivers)

@@ -1,10 +1,12 @@
 import type { ModelPart } from '../../../../protocols/models/messages.ts';
 import type { ModelChannels } from '../../../../protocols/models/model-channels.ts';
+import type { ExchangeConfig } from '../../../../src/config/swarm-config.ts';
 import type { PeerName } from '../../../../src/sum/origin.ts';
 import type { Random } from '../../../../src/support/random.ts';
 import type { OwnModel } from './own-model.ts';
 
 export interface MixerComponents {
+  readonly exchange: ExchangeConfig;
   readonly model: Pick<OwnModel, 'values' | 'add' | 'part'>;
   readonly channels: Pick<ModelChannels, 'send' | 'request'>;
   readonly self: PeerName;

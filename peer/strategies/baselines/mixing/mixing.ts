@@ -1,5 +1,6 @@
 import { ModelChannels, type ModelChannelsInit } from '../../../../protocols/models/model-channels.ts';
 import { type Network, streamClosed } from '../../../../protocols/network.ts';
+import type { ExchangeConfig } from '../../../../src/config/swarm-config.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
 import type { Notifier } from '../../../../src/support/notifier.ts';
 import { type Random, seededRandom } from '../../../../src/support/random.ts';
@@ -31,7 +32,11 @@ const mixers: Readonly<Record<MixingName, (components: MixerComponents) => Mixer
 export function mixingBy(name: MixingName): CreateCoordinator {
   return ({ config, admits, onInvalid, ...components }) => {
     const random = seededRandom(config.seed).fork('mixing').fork(components.identity.peer);
-    return new Mixing(name, { ...components, random }, { size: config.layout.size, admits, onInvalid });
+    return new Mixing(
+      name,
+      { ...components, random, exchange: config.exchange },
+      { size: config.layout.size, admits, onInvalid },
+    );
   };
 }
 
@@ -40,6 +45,7 @@ export interface MixingComponents extends OwnModelComponents {
   readonly network: Network;
   readonly members: Members;
   readonly random: Random;
+  readonly exchange: ExchangeConfig;
 }
 
 /** Runs a `Mixer` alongside training, for baselines in which each peer has its own model. */
@@ -53,7 +59,7 @@ class Mixing implements Coordinator {
   #isPaused = false;
 
   constructor(name: MixingName, components: MixingComponents, init: Omit<ModelChannelsInit, 'receive'>) {
-    const { network, members, random, inbox } = components;
+    const { network, members, random, inbox, exchange } = components;
     ({ feeds: this.feeds, catchUp: this.catchUp } = withoutUpdates());
     this.#arrivals = inbox.arrivals;
     this.#channels = new ModelChannels(network, {
@@ -78,6 +84,7 @@ class Mixing implements Coordinator {
           .filter((peer) => network.connected.has(peer))
           .sort(),
       random,
+      exchange,
     });
   }
 

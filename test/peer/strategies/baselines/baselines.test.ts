@@ -17,8 +17,8 @@ const RATE = 0.1;
 /** Creates a small peer that applies `gradient` in every round and returns each published update as numbers. */
 function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const layout = layoutOf([{ name: 'kernel', shape: [gradient.length] }]);
-  const { fixed } = strategyOf({ strategy });
-  const manifest = pinnedManifest({ exchange: { partitions, ...fixed, strategy } });
+  const { defaults, fixed } = strategyOf({ strategy });
+  const manifest = pinnedManifest({ exchange: { partitions, ...defaults, ...fixed, strategy } });
   const replica = new Replica(new Int32Array(layout.size), { unit: UNIT, origin: 'a/1', hashSeed: 3 });
   const selector = new ResidualSelector(replica, seededRandom(1), manifest.exchange);
   const config = { ...swarmConfigOf(manifest), layout };

@@ -1,43 +1,35 @@
 import { expect, test } from 'vitest';
-import type { ComparedRun } from '../../../../runner/trainer/compare/compared-run.ts';
-import { TUNING_RUNS, tunedRate } from '../../../../runner/trainer/compare/tune-learning-rate.ts';
-import { system } from './runs.ts';
+import { candidateLengths, placeOf } from '../../../../runner/compare/length-search.ts';
+import { inSequence } from '../../../../runner/compare/tasks.ts';
+import { type RateSearch, tunedRate } from '../../../../runner/trainer/compare/tune-learning-rate.ts';
 
-/** Builds a run with the given time to target or final score. */
-function runOf(seconds: number | null, finalScore = 0.95): ComparedRun {
-  return { ...system('any', [seconds]).runs[0]!, finalScore };
+const lengths = candidateLengths({ shortest: 10, isWhole: true });
+
+/** A run meets the target with 1,000 samples at the best rate. Longer runs prefer lower rates, and high rates diverge. */
+async function tuned(given: number, best: number, search: Partial<RateSearch> = {}) {
+  let runs = 0;
+  const shortfallAt = async (rate: number, length: number) => {
+    runs++;
+    if (rate > 5 * best) return Number.POSITIVE_INFINITY;
+    return Math.log(1000 / length) + Math.log(rate / (best * (1000 / length) ** 0.3)) ** 2 / 3;
+  };
+  const first = placeOf(lengths, 20_000);
+  const init = { given, lengths, first, isPlausible: false, lengthens: false, shortfallAt, runTasks: inSequence };
+  return { ratio: (await tunedRate({ ...init, ...search })).rate / best, runs };
 }
 
-/** Tunes from 0.1, and returns the rates tried and the rate found. */
-async function search(runWith: (rate: number) => ComparedRun): Promise<{ tried: number[]; found: number | null }> {
-  const tried: number[] = [];
-  const found = await tunedRate(0.1, 'accuracy', async (rate) => {
-    tried.push(Number(rate.toFixed(4)));
-    return runWith(rate);
-  });
-  return { tried, found };
-}
+test.each([0.0003, 0.004, 0.03, 0.1, 0.5, 3])(
+  'finds the best rate for the shortest run if that is %d',
+  async (best) => {
+    expect(Math.abs(Math.log((await tuned(0.1, best)).ratio))).toBeLessThan(Math.log(1.45));
+  },
+);
 
-test('keeps halving or doubling while the best rate is the smallest or largest tried', async () => {
-  const { tried, found } = await search((rate) => runOf(10 / rate));
-  expect(tried).toEqual([0.1, 0.05, 0.2, 0.4, 0.8]);
-  expect(tried).toHaveLength(TUNING_RUNS);
-  expect(found).toBeCloseTo(0.8);
+test('takes few runs if the given rate is good', async () => {
+  expect((await tuned(0.1, 0.1, { first: placeOf(lengths, 1300), isPlausible: true })).runs).toBeLessThanOrEqual(10);
 });
 
-test('bisects once the best rate is bracketed', async () => {
-  const { tried, found } = await search((rate) => runOf(1 + Math.abs(Math.log2(rate / 0.13))));
-  expect(tried).toEqual([0.1, 0.05, 0.2, 0.1414, 0.1189]);
-  expect(found).toBeCloseTo(0.1414);
-});
-
-test('prefers runs that reach the target, and otherwise the best final score', async () => {
-  const reached = await search((rate) => (rate < 0.06 ? runOf(100, 0.95) : runOf(null, 0.96)));
-  expect(reached.found).toBeCloseTo(0.05);
-  const missed = await search((rate) => runOf(null, 1 - rate));
-  expect(missed.found).toBeCloseTo(0.1 / 16);
-});
-
-test('stops if a run is interrupted', async () => {
-  expect(await tunedRate(0.1, 'accuracy', async () => null)).toBe(null);
+test('uses only the listed lengths, up to the first that meets the target', async () => {
+  const { ratio } = await tuned(0.1, 0.02, { lengths: [500, 1100, 1e6], first: 0, lengthens: true });
+  expect(Math.abs(Math.log(ratio))).toBeLessThan(Math.log(1.45));
 });

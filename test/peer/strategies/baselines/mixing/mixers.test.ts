@@ -4,6 +4,7 @@ import { FragmentAverages } from '../../../../../peer/strategies/baselines/mixin
 import type { Mixer, MixerComponents } from '../../../../../peer/strategies/baselines/mixing/mixer.ts';
 import { PairAverages } from '../../../../../peer/strategies/baselines/mixing/pair-averages.ts';
 import type { ModelPart } from '../../../../../protocols/models/messages.ts';
+import { defaultExchange } from '../../../../../src/config/swarm-config.ts';
 import { seededRandom } from '../../../../../src/support/random.ts';
 
 /** Creates peers whose messages arrive instantly. Training is simulated by changing their values. */
@@ -29,7 +30,10 @@ class Meeting {
         send: async (to: string, told: ModelPart) => void (await give(to, told)),
       };
       const others = () => Object.keys(values).filter((name) => name !== self);
-      this.#mixers.set(self, create({ model, channels, self, others, random: seededRandom(self) }));
+      this.#mixers.set(
+        self,
+        create({ model, channels, self, others, random: seededRandom(self), exchange: defaultExchange }),
+      );
     }
   }
 

@@ -1,0 +1,47 @@
+import type { PeerCommand } from '../runner/local/prepared-process.ts';
+import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-scenario.ts';
+import { TrainerThreadPool } from '../runner/trainer/simulator/thread-pool.ts';
+import { formatQuantity } from '../src/support/format.ts';
+import { systemClock } from '../src/system/system-clock.ts';
+import { exitStatus, printError, printSummary } from './exit-status.ts';
+import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
+
+/** Makes a run of the built-in trainer that Ctrl-C can stop, and prints how it has ended. */
+export async function runAndPrint(
+  peerCommand: PeerCommand,
+  json: boolean,
+  run: (components: ScenarioComponents) => Promise<ScenarioOutcome>,
+): Promise<{ folder: string; status: number }> {
+  const signals = stopOnSignalsOrParentExit();
+  const threads = new TrainerThreadPool({ includesOwnThread: true });
+  const progress = json ? process.stderr : process.stdout;
+  try {
+    const outcome = await run({ clock: systemClock, peerCommand, progress, interrupt: signals.signal, threads });
+    return { folder: outcome.folder, status: conclude(outcome, json) };
+  } finally {
+    await threads.close();
+    signals.release();
+  }
+}
+
+function conclude(outcome: ScenarioOutcome, json: boolean): number {
+  const { ending, folder } = outcome;
+  if (ending.kind === 'failed') {
+    const status = printError(ending.error);
+    // Invalid input is rejected before training starts, so there are no results to point to.
+    if (status === exitStatus.failed) process.stderr.write(`murmur: partial results are in ${folder}\n`);
+    return status;
+  }
+  if (ending.kind === 'interrupted') {
+    process.stderr.write(`murmur: interrupted; partial results are in ${folder}\n`);
+    return exitStatus.failed;
+  }
+  if (ending.kind === 'overdue') {
+    const peers = formatQuantity(ending.unfinished, 'peer');
+    process.stderr.write(`murmur: stopped ${peers} that did not finish within the time limit and grace period\n`);
+  }
+  const status = printSummary(outcome, json);
+  if (outcome.missing === null) return status;
+  printError(outcome.missing);
+  return exitStatus.failed;
+}

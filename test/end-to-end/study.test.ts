@@ -1,0 +1,220 @@
+/** @module-tag slow */
+import { cp, mkdir, readdir, readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
+import Papa from 'papaparse';
+import { beforeAll, expect, test } from 'vitest';
+import { seededRandom } from '../../src/support/random.ts';
+import { Workplace } from './workplace.ts';
+
+const workplace = new Workplace();
+const LINK = ['--links=20mbit', '--steps=50ms'];
+
+/** A table of four noisy clusters. Each of its six flags is set in a single row. */
+function table(spread = 0.6): string {
+  const random = seededRandom('rows');
+  const rows = Array.from({ length: 600 }, (_, row) => [
+    ...[0, 1, 2, 3, 4, 5].map((flag) => Number(row === 31 + 97 * flag)),
+    ...[0, 1, 2, 3].map((column) => (Number(column === row % 4) + spread * random.normal()).toFixed(3)),
+    `class ${row % 4}`,
+  ]);
+  return ['a,b,c,d,e,f,w,x,y,z,label', ...rows].join('\n');
+}
+
+beforeAll(async () => {
+  await workplace.write('rows.csv', table());
+  const scenario = {
+    ...{ name: 'rows', peers: 2, mode: 'simulated', model: 'mlp-64', data: { kind: 'table', path: 'rows.csv' } },
+    ...{ training: { learningRate: 0.003, batchSize: 8 }, target: { value: 0.65 }, limits: { epochs: 4 } },
+  };
+  await workplace.write('rows.mjs', `export default ${JSON.stringify(scenario)};`);
+});
+
+async function compared(out: string, ...flags: string[]) {
+  const { stdout, stderr } = await workplace.run('compare', 'rows.mjs', '--json', '--out', out, ...flags);
+  expect(stdout, stderr).not.toBe('');
+  const read = (name: string) => readFile(workplace.path(`${out}/compare-rows/${name}`), 'utf8');
+  const csv = async (name: string) =>
+    Papa.parse<Record<string, string>>(await read(name), { header: true, skipEmptyLines: true }).data;
+  const trained = stderr.split('\n').filter((line) => / \(\d+ of \d+/.test(line) && !line.includes('reused'));
+  return { result: JSON.parse(stdout), stderr, read, csv, trained };
+}
+
+test('one machine is tuned by default, and gives no speed-up while it is clearly mistuned', async () => {
+  const flags = ['--strategies=adaptive,one-machine', '--seeds=1', ...LINK];
+  const { result, stderr } = await compared('tuned', ...flags);
+  const [{ tunedRate, timeToTargetSeconds }] = result.systems;
+  expect(tunedRate).toBeGreaterThan(0.01);
+  expect(stderr).toContain(`These learning rates were tuned: ${tunedRate} for one-machine.`);
+  const untuned = (await compared('tuned', ...flags, '--no-tune')).result;
+  expect(untuned.systems[0].timeToTargetSeconds.mean).toBeGreaterThan(2 * timeToTargetSeconds.mean);
+  const mistuned = (await compared('tuned', ...flags, '--set=one-machine:training.learningRate=0.0002')).result;
+  expect(mistuned).toMatchObject({ reasons: ['BASELINE_MISTUNED'], rows: [{}, { speedUp: null }] });
+});
+
+test('one peer is as stable as a swarm at the default rate, with a small batch', async () => {
+  const scenario = {
+    name: 'noisy',
+    mode: 'simulated',
+    data: { train: 8000, test: 500 },
+    training: { batchSize: 4 },
+    limits: { samples: 8000 },
+  };
+  await workplace.write('noisy.mjs', `export default ${JSON.stringify(scenario)};`);
+  const { stdout } = await workplace.run('run', 'noisy.mjs', '--peers=1', '--json');
+  expect(JSON.parse(stdout).finalAccuracy.median).toBeGreaterThan(0.8);
+});
+
+test("a baseline's settings take effect, and only those that do are listed", async () => {
+  const set = [
+    'local-sgd:exchange.localSteps=2',
+    'local-sgd:exchange.density=0.5',
+    'local-sgd:simulation.links.uplinkMbits=5',
+  ];
+  const flags = ['--strategies=local-sgd', '--seeds=1', '--lengths=8', ...LINK];
+  const plain = (await compared('settings', ...flags)).result;
+  const { result } = await compared('settings', ...flags, ...set.map((text) => `--set=${text}`));
+  expect(result.rows[0].bytes).toBeGreaterThan(4 * plain.rows[0].bytes);
+  expect(result.systems[0].settings.exchange).toEqual({
+    strategy: 'local-sgd',
+    localSteps: 2,
+    contribution: 'mean',
+    latticeBits: 24,
+  });
+  expect(result.notes).toContain('The settings of local-sgd are exchange.localSteps=2.');
+  expect(result.warnings.join()).toMatch(/exchange.density has no effect.*simulation.links.uplinkMbits has no effect/);
+});
+
+test('a sweep has the same results with any number of jobs, and keeps those of an earlier command', async () => {
+  const flags = [
+    '--strategies=adaptive,one-machine',
+    '--peers=2,3',
+    '--links=1mbit,20mbit',
+    '--seeds=3',
+    '--lengths=3,12',
+  ];
+  const sweep = await compared('sweep', ...flags, '--jobs=3');
+  expect(sweep.result.map(({ peers, link }: { peers: number; link: string }) => `${peers} ${link}`)).toEqual([
+    '2 1mbit',
+    '2 20mbit',
+    '3 1mbit',
+    '3 20mbit',
+  ]);
+  expect(sweep.result[0].provenance).toMatchObject({
+    command: expect.stringContaining('--peers=2,3'),
+    seeds: [1, 2, 3],
+  });
+  expect(await sweep.read('compare.html')).toMatch(/Time to target vs. peers.*Time to target vs. link speed/s);
+
+  const runs = await sweep.csv('runs.csv');
+  const counted = runs.filter((run) => run['counted'] === 'true');
+  expect(counted.map((run) => run['peers']).join('')).toBe('111222222333333');
+  expect((await sweep.csv('curves.csv')).length).toBeGreaterThanOrEqual(runs.length);
+  // Each seed would hold out other rows, and so drop other flags.
+  const manifests = await Promise.all(
+    counted.map((run) => readFile(workplace.path(`${run['folder']}/manifest.json`), 'utf8')),
+  );
+  expect(
+    new Set(
+      manifests.map((text) =>
+        JSON.stringify(JSON.parse(text, (key, value) => (key === 'seed' ? undefined : value)).model),
+      ),
+    ).size,
+  ).toBe(1);
+  expect(new Set(manifests.map((text) => JSON.parse(text).data.seed))).toEqual(new Set([1]));
+
+  const [kept] = await readdir(workplace.path('sweep/compare-rows/results'));
+  expect((await compared('sweep', ...flags, '--jobs=1', '--fresh')).result).toEqual(sweep.result);
+  expect((await compared('sweep', ...flags.with(1, '--peers=3'))).trained).toEqual([]);
+  expect(JSON.parse(await sweep.read(`results/${kept}/compare.json`))).toEqual(sweep.result);
+
+  const repeated = await workplace.run('run', counted.at(-1)!['folder']!);
+  expect([repeated.status, repeated.stdout]).toEqual([0, expect.stringContaining('The result is equal to the bit')]);
+});
+
+test('processes that run the same command share its runs', async () => {
+  const flags = ['--strategies=adaptive,dgc,one-machine', '--seeds=3', '--lengths=6,12', '--jobs=1'];
+  const tasks = await Promise.all([0, 1].map(() => compared('shared', ...flags)));
+  const labels = tasks.flatMap(({ trained }) => trained.map((line) => line.split(':')[0]));
+  expect(new Set(labels).size).toBe(labels.length);
+  const last = await compared('shared', ...flags);
+  expect([last.trained, tasks[0]!.result, tasks[1]!.result]).toEqual([[], last.result, last.result]);
+});
+
+test('a model that meets the score but not the size ends the search, and the verdict names the size', async () => {
+  const { result, trained } = await compared(
+    'size',
+    '--strategies=adaptive',
+    '--seeds=1',
+    '--set=target.replicaBytes=500',
+    '--set=limits.epochs=8',
+  );
+  expect(result).toMatchObject({
+    reasons: ['FILE_TOO_LARGE'],
+    verdict: expect.stringMatching(/has [\d.]+ kB, which exceeds/),
+  });
+  expect(trained.length).toBeLessThanOrEqual(3);
+});
+
+test('a strategy with long rounds shows the length that it has trained', async () => {
+  const set = ['--set=exchange.localSteps=400', '--set=training.learningRate=0.02'];
+  const { result } = await compared('rounds', '--strategies=local-sgd,one-machine', '--seeds=1', ...set);
+  const [alone, row] = result.rows;
+  expect(row.lengths[0] / row.samples).toBeCloseTo(1 / 480, 3);
+  expect(row.speedUpRange.high).toBeLessThan((1.5 * alone.seconds.mean) / row.seconds.mean);
+});
+
+test('a repetition names the input that has changed, and finds data that has moved', async () => {
+  await workplace.write('own.csv', table());
+  await workplace.run(
+    'run',
+    'rows.mjs',
+    '--data=own.csv',
+    '--out=first',
+    '--set=exchange.strategy=dgc',
+    '--set=training.beta2=0.5',
+  );
+  const [name] = await readdir(workplace.path('first'));
+  await mkdir(workplace.path('moved'));
+  await cp(workplace.path('own.csv'), workplace.path('moved/own.csv'));
+  await workplace.write('own.csv', table(0.7));
+  const changed = await workplace.run('run', `first/${name}`);
+  expect([changed.status, changed.stdout]).toEqual([
+    1,
+    expect.stringMatching(/The models differ .* because .*own.csv differs/),
+  ]);
+  const moved = await workplace.run('run', `first/${name}/manifest.json`, '--data=moved/own.csv');
+  expect(moved.stdout).toContain('The result is equal to the bit');
+  expect(await workplace.run('run', `first/${name}`, '--seed=2')).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('--seed'),
+  });
+});
+
+test('a simulated script is repeated from its folder, with the step time that was measured', async () => {
+  const script = (goal: number) => `
+    import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url).href}';
+    const w = new Float32Array(8);
+    const swarm = await joinSwarm({ tensors: { w } });
+    for (let step = 0; step < 30; step++) {
+      w[step % 8] += 0.5 * (${goal} - w[step % 8]);
+      await swarm.step();
+      await swarm.log({ loss: w.reduce((sum, value) => sum + (${goal} - value) ** 2, 0) });
+    }
+    await swarm.finish();`;
+  await workplace.write('fit.mjs', script(1));
+  await workplace.write(
+    'script.mjs',
+    `export default ${JSON.stringify({ command: [process.execPath, 'fit.mjs'], peers: 2, mode: 'simulated' })};`,
+  );
+  await workplace.run('run', 'script.mjs', '--out=script');
+  const folder = `script/${(await readdir(workplace.path('script')))[0]}`;
+  expect((await workplace.run('run', folder)).stdout).toContain('The result is equal to the bit');
+  await workplace.write('fit.mjs', script(2));
+  expect((await workplace.run('run', folder)).stdout).toMatch(/The events differ .* because .*fit.mjs differs/);
+});
+
+test('a stored run with manifest 3 and inputs 1 is repeated with the same settings', async () => {
+  const sample = fileURLToPath(new URL('../released/manifest-3', import.meta.url));
+  const { stdout, stderr } = await workplace.run('run', sample, '--json');
+  expect(JSON.parse(stdout).manifest, stderr).toBe((await readFile(`${sample}/digest.txt`, 'utf8')).trim());
+});
