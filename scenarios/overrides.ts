@@ -1,6 +1,6 @@
 import type * as z from 'zod';
 import { currentPath, withCurrentNames } from '../src/config/former-names.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { configError, MurmurError } from '../src/support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
 import { expandShorthands, type ScenarioDefinition } from './define-scenario.ts';
 import { scenarioSchema } from './schema.ts';
@@ -64,6 +64,9 @@ function parseOverrideIn(schema: z.ZodType, text: string): Override {
     return { path: [...field.split('.'), path.slice(field.length + 1)], value: typed(entry as SchemaNode, value) };
   }
   const inside = [...fields.keys()].find((field) => field.startsWith(`${path}.`));
+  const namesake = [...fields.keys()].filter((field) => field.endsWith(`.${path}`));
+  if (inside === undefined && namesake.length === 1)
+    throw configError(path, 'unknown field', `did you mean ${namesake[0]}?`);
   if (inside === undefined) throw unknownField(path, 'unknown field', path, [...fields.keys()]);
   throw new MurmurError({
     code: 'CONFIG_INVALID',

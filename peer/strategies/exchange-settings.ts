@@ -2,7 +2,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { defaultExchange, type ExchangeConfig, isGossip } from '../../src/config/swarm-config.ts';
 import { configError } from '../../src/support/errors.ts';
-import { strategyOf } from './registry.ts';
+import { nearest } from '../../src/support/nearest-name.ts';
+import { strategies, strategyOf } from './registry.ts';
 import { isPlanned, PLAN_FIELDS, parameterValues, type Strategy } from './strategy.ts';
 
 /** The exchange settings as a user gives them. */
@@ -29,6 +30,19 @@ export function resolveExchange({ parameters, untrusted, ...given }: GivenExchan
 }
 
 function checkedParameters({ parameters: declared = {} }: Strategy, parameters: ExchangeConfig['parameters']) {
+  // A comparison passes one strategy's parameters to the others too, so only a name that none has is an error.
+  const known = [...strategies.values(), { parameters: declared }].flatMap((each) =>
+    Object.keys(each.parameters ?? {}),
+  );
+  const unknown = Object.keys(parameters ?? {}).find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    const near = nearest(unknown, known);
+    throw configError(
+      `exchange.parameters.${unknown}`,
+      'is not a parameter of any strategy',
+      near === null ? 'remove it' : `did you mean ${near}?`,
+    );
+  }
   const values = parameterValues({ parameters }, declared);
   for (const [name, { min, max, isInteger }] of Object.entries(declared)) {
     const value = values[name]!;

@@ -114,7 +114,10 @@ function whyUndecided(comparison: Comparison, row: Row, other: Row, pairs: reado
   const open = pairs.filter((pair) => isOpen(pair) && pair.some(isCoarse));
   const names = `${row.name} and ${other.name}`;
   if (2 * open.length <= pairs.length) {
-    const reason = `the spread of seeds can explain the difference between ${names}`;
+    const reason =
+      pairs.length === 1
+        ? `one seed is too few for so small a difference between ${names}`
+        : `the spread of seeds can explain the difference between ${names}`;
     return { code: 'SEED_SPREAD', reason, ...seedRemedy(comparison, pairs.length) };
   }
   if (open.flat().some(({ isNoisy }) => isNoisy)) {
@@ -126,7 +129,8 @@ function whyUndecided(comparison: Comparison, row: Row, other: Row, pairs: reado
     const reason = `the scores are too far apart to compare ${names}`;
     return { code: 'SCORES_SPARSE', reason, advice: `log ${target.metric} more often`, flags: {} };
   }
-  const reason = `the lengths are too far apart to compare ${names}`;
+  const isSingle = plan.lengths !== 'searched' && plan.lengths.length === 1;
+  const reason = `${isSingle ? 'one length is too few' : 'the lengths are too far apart'} to compare ${names}`;
   if (plan.lengths !== 'searched') return { code: 'LENGTHS_SPARSE', reason, flags: { lengths: false } };
   if (command !== undefined)
     return { code: 'LENGTHS_SPARSE', reason, advice: "count the script's length in steps", flags: {} };

@@ -69,7 +69,7 @@ export function findingsOf(comparison: Comparison, args: readonly string[]): Fin
   const trimming = isTrimmed ? `; with ${MIN_RUNS_TO_TRIM} or more, the highest and the lowest value are dropped` : '';
   const notes = [
     countsCompleteRuns(comparison)
-      ? 'Each time is that of the shortest complete run that meets the target, with join and finish.'
+      ? 'Each time is that of the shortest complete run that meets the target, with join, finish and any final evaluation.'
       : 'Times count from the first step.',
     seeds === '1' ? 'There was one seed; pass --seeds for more.' : `Figures are means of ${seeds} seeds${trimming}.`,
   ];

@@ -57,7 +57,11 @@ export async function readStoredRun(folder: string, dataPath?: string): Promise<
   if (start !== null && !existsSync(start.path))
     throw configError('start', `${start.path} does not exist`, "copy the run's whole folder");
   const path = dataPath === undefined ? data.path : resolve(dataPath);
+  if (path !== null && !existsSync(path))
+    throw configError('data.path', `${path} does not exist`, 'pass the new path of the data as --data');
   const inputs = readInputs(folder);
+  if (inputs !== null && SIMULATION_FILE in inputs.settings && !existsSync(join(folder, SIMULATION_FILE)))
+    throw configError('simulation', `${join(folder, SIMULATION_FILE)} does not exist`, "copy the run's whole folder");
   return {
     manifest: { ...stored, start: start && { ...start, path: START_FILE }, data: { ...data, path } },
     startFile: start && (await readFile(start.path)),

@@ -44,7 +44,7 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
     'dense, seed 1, ',
   ]);
   expect(lines).toHaveLength(4);
-  expect(second.stderr).toMatch(/lengths are too far apart .* run: murmur compare (?!.*--lengths)/);
+  expect(second.stderr).toMatch(/one length is too few .* run: murmur compare (?!.*--lengths)/);
 
   const result = JSON.parse(second.stdout);
   expect(result).toMatchObject({ scenario: 'small', mode: 'simulated', link: '10mbit', seeds: 2 });

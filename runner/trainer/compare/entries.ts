@@ -20,6 +20,8 @@ export interface EntryConditions {
   readonly link: ComparedLink | null;
   readonly step: StepTime | null;
   readonly coding?: Coding | undefined;
+  /** Whether `--lengths` replaces the limit. */
+  readonly hasLengths: boolean;
 }
 
 /** One system in one setting. */
@@ -109,11 +111,12 @@ export function fieldOf(assignment: string): string {
 }
 
 /** Whether a flag or the contestant has replaced the value of an assignment. */
-function isReplaced(assignment: string, prepared: Scenario, { step }: EntryConditions): boolean {
+function isReplaced(assignment: string, prepared: Scenario, { step, hasLengths }: EntryConditions): boolean {
   const { path, value } = parseOverride(assignment);
   const field = fieldOf(assignment);
   // These are converted, and so never keep their values.
   if (field === 'simulation.step.ms') return step !== null;
+  if (field === 'limits.epochs' || field === 'limits.samples') return hasLengths;
   if (/^(limits\.|simulation\.(evaluationMs|faults)|data\.(path|kind|shards)|compression\.)/.test(field)) return false;
   const used = currentPath(path).reduce<unknown>((part, key) => (part as Record<string, unknown>)?.[key], prepared);
   return !isDeepStrictEqual(used, value);

@@ -31,6 +31,11 @@ export interface TrainerResults extends Conditions {
   readonly systems: readonly SystemResult[];
 }
 
+export interface SystemSettings {
+  readonly training: { readonly learningRate: number };
+  readonly [field: string]: unknown;
+}
+
 interface Mean {
   readonly mean: number;
 }
@@ -54,8 +59,8 @@ export interface SystemResult {
   readonly bytesToTarget: Mean | null;
   readonly samplesToTarget: Mean | null;
   readonly finalScore: Mean | null;
-  /** Its settings under the names of a scenario's fields, before the learning rate and the length are searched. */
-  readonly settings: object;
+  /** Its settings under the names of a scenario's fields, with the limit from which the search for its length starts. */
+  readonly settings: SystemSettings;
 }
 
 export interface ReviewInit {
@@ -66,7 +71,7 @@ export interface ReviewInit {
   /** The names of the systems whose learning rates are tuned. */
   readonly tuned: ReadonlySet<string>;
   /** See `SystemResult`. */
-  readonly settings: ReadonlyMap<string, object>;
+  readonly settings: ReadonlyMap<string, SystemSettings>;
 }
 
 export function reviewOf(measured: readonly MeasuredSystem<TrainerRun>[], init: ReviewInit): Review<TrainerResults> {
@@ -91,9 +96,11 @@ function resultOf(
   { tuned, settings }: ReviewInit,
 ): SystemResult {
   const mean = (estimate: Estimate | null): Mean | null => estimate && { mean: estimate.mean };
+  const given = settings.get(name)!;
+  const learningRate = results[0]!.run.learningRate!;
   return {
     name,
-    ...(tuned.has(name) && { tunedRate: results[0]!.run.learningRate! }),
+    ...(tuned.has(name) && { tunedRate: learningRate }),
     runs: results.length,
     missed: results.filter((result) => result.seconds === null).length,
     trainingSeconds: seconds,
@@ -102,7 +109,7 @@ function resultOf(
     bytesToTarget: mean(costOf(results, ({ bytes }) => bytes)),
     samplesToTarget: mean(costOf(results, ({ samples }) => samples)),
     finalScore: mean(trimmedMean(results.flatMap(({ finalScore }) => finalScore ?? []))),
-    settings: settings.get(name)!,
+    settings: { ...given, training: { ...given.training, learningRate } },
   };
 }
 
@@ -111,7 +118,7 @@ function ignoredWarnings(entries: readonly Entry[]): string[] {
   const texts = new Set(entries.flatMap(({ ignored }) => ignored.map(ignoredText)));
   return [...texts].map((text) => {
     const systems = entries.filter(({ ignored }) => ignored.map(ignoredText).includes(text));
-    return `With ${formatList(systems.map(({ contestant }) => contestant.name))}, ${text} (SETTINGS_IGNORED).`;
+    return `With ${formatList(systems.map(({ contestant }) => contestant.name))}: ${text} (SETTINGS_IGNORED).`;
   });
 }
 

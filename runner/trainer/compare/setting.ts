@@ -1,10 +1,12 @@
 import { join } from 'node:path';
+import { usedExchangeSettings } from '../../../peer/strategies/exchange-settings.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import { requireTarget } from '../../../scenarios/task.ts';
 import { metrics } from '../../../src/config/metrics.ts';
 import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { optimizerOf } from '../../../trainer/optimizers/optimizers.ts';
 import type { Setting, System, TrialPlan } from '../../compare/comparison.ts';
 import type { RunTasks } from '../../compare/tasks.ts';
 import { manifestJson } from '../manifest-file.ts';
@@ -12,9 +14,13 @@ import type { PreparedRun } from '../prepared-run.ts';
 import { prepareQuietly, type RunContext } from './cached-run.ts';
 import { ONE_MACHINE } from './contestants.ts';
 import { type ComparedScenario, type Entry, type EntryConditions, fieldOf } from './entries.ts';
+import type { SystemSettings } from './review.ts';
 import { reviewOf, type TrainerResults } from './review.ts';
 import type { TrainerRun } from './trainer-run.ts';
 import { TrainerRunner } from './trainer-runner.ts';
+
+/** The most seeds on which a learning rate is tuned. */
+const TUNING_SEEDS = 3;
 
 export interface TrainerSettingInit {
   readonly compared: ComparedScenario;
@@ -50,12 +56,15 @@ export async function trainerSetting(
     const hasOwnRate = overrides.some((text) => fieldOf(text) === 'training.learningRate');
     if ((tune ?? isBaseline) && !hasOwnRate) tuned.add(name);
     // The runs of one machine serve all swarm sizes and links.
-    const shape = [...(isBaseline ? [] : [init.hasPeers && `${common.peers}peers`, link?.name]), step?.name];
+    const shape = [...(isBaseline ? [] : [`${common.peers}peers`, link?.name]), step?.name];
     const out = join(init.folder, [common.name, ...shape, mode === 'hosts' && mode].filter(Boolean).join('-'), name);
     const prefix = init.isSweep ? [common.name, ...shape].filter(Boolean).join('-') : null;
-    // The first seed favors one machine, which makes its speed-ups conservative. No compared run has the other seed.
-    const tuningSeed = isBaseline ? common.seed : (common.seed + 2 ** 31) % 2 ** 32;
-    const tuning = tuned.has(name) ? { seed: tuningSeed, lengths: plan.lengths, runTasks } : null;
+    // One machine is tuned on the compared seeds, which favors it. A swarm is tuned on others.
+    const seeds = Array.from(
+      { length: Math.min(TUNING_SEEDS, plan.seeds ?? TUNING_SEEDS) },
+      (_, index) => (common.seed + index + (isBaseline ? 0 : 2 ** 31)) % 2 ** 32,
+    );
+    const tuning = tuned.has(name) ? { seeds, lengths: plan.lengths, runTasks } : null;
     const shared = {
       contestant,
       out,
@@ -87,7 +96,7 @@ export async function trainerSetting(
     link: link?.name ?? null,
     step: step?.name ?? null,
   };
-  const settings = new Map<string, object>();
+  const settings = new Map<string, SystemSettings>();
   for (const { contestant, scenario } of entries)
     settings.set(
       contestant.name,
@@ -108,9 +117,12 @@ export async function trainerSetting(
 }
 
 /** Returns the settings of a run as its folder has them, but only with the name of its model. */
-function settingsOf({ manifest, simulation }: PreparedRun): object {
+function settingsOf({ manifest, simulation }: PreparedRun): SystemSettings {
   const { murmuration: _, ...settings } = manifestJson(manifest);
-  return { ...settings, model: manifest.model.name, ...(simulation && { simulation }) };
+  const { beta2: _beta2, ...linear } = settings.training;
+  const training = optimizerOf(linear).isNormalized ? settings.training : linear;
+  const exchange = usedExchangeSettings(manifest.exchange, manifest.peers);
+  return { ...settings, training, exchange, model: manifest.model.name, ...(simulation && { simulation }) };
 }
 
 /** Returns one scenario for each kind of replica, in which every peer has that kind. */

@@ -42,7 +42,7 @@ export function trainerRunOf(
   });
   const samplesPerStep = peers * training.batchSize;
   const round = roundSteps(manifest);
-  const wholeRounds = round * samplesPerStep * Math.ceil(limits.samples / (round * samplesPerStep));
+  const trained = run.total.samples ?? 0;
   return {
     ...run,
     replicas,
@@ -52,8 +52,8 @@ export function trainerRunOf(
     learningRates: [],
     isCutShort: run.total.seconds + loadingSeconds >= limits.seconds,
     isOneRound: round > 1 && limits.samples <= round * samplesPerStep,
-    ...(wholeRounds > MAX_OVERRUN * limits.samples && {
-      trainedLength: Number((wholeRounds / samplesPerLength).toPrecision(3)),
+    ...(trained > MAX_OVERRUN * limits.samples && {
+      trainedLength: Number((trained / samplesPerLength).toPrecision(3)),
     }),
     neededLength: run.denseSamples && run.denseSamples / samplesPerLength,
   };

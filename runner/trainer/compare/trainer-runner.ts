@@ -20,7 +20,7 @@ const LENGTH_RATIO = 1.25;
 const NEVER = 2 ** 36;
 
 export interface Tuning {
-  readonly seed: number;
+  readonly seeds: readonly number[];
   readonly lengths: TrialPlan['lengths'];
   readonly runTasks: RunTasks;
 }
@@ -93,26 +93,26 @@ export class TrainerRunner implements Runner<TrainerRun> {
     return run;
   }
 
-  async #tune(given: number, { seed, lengths: listed, runTasks }: Tuning): Promise<TunedRate> {
+  async #tune(given: number, { seeds, lengths: listed, runTasks }: Tuning): Promise<TunedRate> {
     const { target, lengthUnit } = this.#init;
     let runsLeft = TUNING_RUNS;
     this.#context.progress.expect(() => runsLeft);
-    const train = (rate: number, length: number | null) =>
+    const train = (rate: number, length: number | null, seed: number) =>
       this.#train(
         rate,
         { seed, length },
-        `${this.name}, learning rate ${rate}${lengthText(length, lengthUnit)}`,
+        `${this.name}, learning rate ${rate}, seed ${seed}${lengthText(length, lengthUnit)}`,
       ).finally(() => {
         runsLeft = Math.max(0, runsLeft - 1);
       });
-    const shortfallAt = async (rate: number, length: number) =>
-      shortfallOf((await train(rate, length)).replicas[0]?.finalScore ?? null, target);
-    const search = { given, shortfallAt, runTasks };
+    const shortfallAt = async (rate: number, length: number, seed: number) =>
+      shortfallOf((await train(rate, length, seed)).replicas[0]?.finalScore ?? null, target);
+    const search = { given, seeds, shortfallAt, runTasks };
     try {
       if (listed !== 'searched')
         return await tunedRate({ ...search, lengths: listed, first: 0, isPlausible: false, lengthens: true });
       const lengths = candidateLengths(this.range);
-      const needed = (await train(given, null)).denseSamples;
+      const needed = (await train(given, null, seeds[0]!)).denseSamples;
       const first = placeOf(lengths, needed === null ? this.range.own! : needed / this.#samplesPerLength);
       return await tunedRate({ ...search, lengths, first, isPlausible: needed !== null, lengthens: false });
     } finally {

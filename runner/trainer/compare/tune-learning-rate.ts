@@ -1,5 +1,6 @@
 /** Finds the learning rate with which the shortest complete run meets the target. */
 import type { RunTasks } from '../../compare/tasks.ts';
+import { sum } from '../../results/report/over-peers.ts';
 
 /** The runs that a search usually takes. It only serves the estimate of the remaining time. */
 export const TUNING_RUNS = 8;
@@ -24,8 +25,10 @@ export interface RateSearch {
   readonly isPlausible: boolean;
   /** Whether to try longer runs while no rate meets the target. */
   readonly lengthens: boolean;
+  /** The search uses the first, and its last step uses all. */
+  readonly seeds: readonly number[];
   /** Makes a complete run, and returns how far its final score is from the target. See `shortfallOf`. */
-  shortfallAt(rate: number, length: number): Promise<number>;
+  shortfallAt(rate: number, length: number, seed: number): Promise<number>;
   readonly runTasks: RunTasks;
 }
 
@@ -40,33 +43,35 @@ export interface TunedRate {
  * length, and then shortens the run until that rate misses the target. It ends at a length at which all rates miss.
  */
 export async function tunedRate(search: RateSearch): Promise<TunedRate> {
-  const { given, lengths, first, isPlausible, lengthens, runTasks } = search;
+  const { given, lengths, first, isPlausible, lengthens, seeds, runTasks } = search;
   const rateOf = (exponent: number) =>
     exponent === 0 ? given : Number((given * Math.SQRT2 ** exponent).toPrecision(2));
   const known = new Map<string, Promise<number>>();
-  const shortfallOf = (exponent: number, place: number) => {
-    const key = `${exponent} ${place}`;
-    if (!known.has(key)) known.set(key, search.shortfallAt(rateOf(exponent), lengths[place]!));
+  const shortfallOf = (exponent: number, place: number, seed = seeds[0]!) => {
+    const key = `${exponent} ${place} ${seed}`;
+    if (!known.has(key)) known.set(key, search.shortfallAt(rateOf(exponent), lengths[place]!, seed));
     return known.get(key)!;
   };
   const meets = async (exponent: number, place: number) => (await shortfallOf(exponent, place)) <= 0;
   /** A tie goes to the earlier exponent. */
-  const bestOf = async (exponents: readonly number[], place: number) => {
+  const bestOf = async (exponents: readonly number[], place: number, used: readonly number[] = seeds.slice(0, 1)) => {
     const allowed = exponents.filter((each) => Math.abs(each) <= MAX_EXPONENT && rateOf(each) <= MAX_RATE);
-    const shortfalls = await runTasks(allowed, (exponent) => shortfallOf(exponent, place));
+    const shortfalls = await runTasks(allowed, async (exponent) =>
+      sum(await runTasks(used, (seed) => shortfallOf(exponent, place, seed))),
+    );
     return allowed[shortfalls.indexOf(Math.min(...shortfalls))]!;
   };
-  const climb = async (from: number, place: number, stride: number): Promise<number> => {
-    const best = await bestOf([from, from - stride, from + stride], place);
-    return best === from ? best : climb(best, place, stride);
+  const climb = async (from: number, place: number): Promise<number> => {
+    const best = await bestOf([from, from - DOUBLING, from + DOUBLING], place);
+    return best === from ? best : climb(best, place);
   };
 
   let place = first;
-  let exponent = await climb(0, place, DOUBLING);
+  let exponent = await climb(0, place);
   if (!isPlausible && !(await meets(exponent, place)))
-    exponent = await climb(await bestOf([exponent, ...DISTANT_EXPONENTS], place), place, DOUBLING);
+    exponent = await climb(await bestOf([exponent, ...DISTANT_EXPONENTS], place), place);
   while (lengthens && place < lengths.length - 1 && !(await meets(exponent, place)))
-    exponent = await climb(exponent, ++place, DOUBLING);
+    exponent = await climb(exponent, ++place);
   while (!lengthens && place > 0 && (await meets(exponent, place))) {
     let met = place;
     for (let stride = FIRST_STRIDE; place > 0 && (await meets(exponent, place)); stride *= 2)
@@ -77,9 +82,10 @@ export async function tunedRate(search: RateSearch): Promise<TunedRate> {
       if (await meets(exponent, middle)) met = middle;
       else place = middle;
     }
-    exponent = await climb(exponent, place, DOUBLING);
+    exponent = await climb(exponent, place);
   }
-  const rate = rateOf(await bestOf([exponent, exponent - 1, exponent + 1], place));
+  // The best rate of one seed is often close to instability, and too high for another seed.
+  const rate = rateOf(await bestOf([exponent, exponent - 1, exponent + 1, exponent - DOUBLING], place, seeds));
   const hasMet = (await Promise.all(known.values())).some((shortfall) => shortfall <= 0);
   return { rate, length: hasMet ? lengths[place]! : null };
 }

@@ -60,7 +60,12 @@ export async function trainerWorkload(
   const contestants = contestantsOf(options, commons);
   const folder = join(out, `compare-${[...new Set(commons.map(({ name }) => name))].join('-')}`);
   const grid = scenarios.flatMap((compared) =>
-    links.flatMap((link) => steps.map((step) => ({ compared, conditions: { mode, link, step, coding } }))),
+    links.flatMap((link) =>
+      steps.map((step) => ({
+        compared,
+        conditions: { mode, link, step, coding, hasLengths: Boolean(options.lengths?.length) },
+      })),
+    ),
   );
   const plan: TrialPlan = {
     seeds,
@@ -150,7 +155,11 @@ function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scena
     const system = SCOPE.exec(text)?.[1];
     if (system === undefined) continue;
     if (![...names, ...external].includes(system))
-      throw configError('--set', `${system} is not among the compared systems`, 'add it to --strategies');
+      throw configError(
+        '--set',
+        `${system} is not among the compared systems`,
+        'correct its name, or add it to --strategies',
+      );
     if (/^(target\.|(data\.)?seed=)/.test(text.replace(SCOPE, '')))
       throw configError('--set', 'all systems need the same target and seeds', `remove ${system}:`);
   }

@@ -5,6 +5,10 @@ import { reviewOf } from '../../../../runner/trainer/compare/review.ts';
 import type { TrainerRun } from '../../../../runner/trainer/compare/trainer-run.ts';
 import { comparisonOf, planOf, runOf, systemOf, TARGET } from '../../compare/comparisons.ts';
 
+const settings = new Map(
+  ['one', 'other', 'one machine', 'swarm'].map((name) => [name, { training: { learningRate: 1 } }]),
+);
+
 test('the result has the keys that programs read, and counts misses', () => {
   const system = (name: string, times: (number | null)[]) =>
     systemOf(
@@ -21,7 +25,7 @@ test('the result has the keys that programs read, and counts misses', () => {
       entries: [],
       target: TARGET,
       tuned: new Set(),
-      settings: new Map(),
+      settings,
     }).json,
   ).toEqual({
     ...conditions,
@@ -36,6 +40,7 @@ test('the result has the keys that programs read, and counts misses', () => {
         loadingSeconds: { mean: 0.5 },
         bytesToTarget: { mean: 12_000 },
         samplesToTarget: { mean: 12 },
+        settings: { training: {} },
         finalScore: { mean: expect.closeTo(1.62) },
       },
       {
@@ -47,6 +52,7 @@ test('the result has the keys that programs read, and counts misses', () => {
         loadingSeconds: { mean: 0.5 },
         bytesToTarget: null,
         samplesToTarget: null,
+        settings: { training: {} },
         finalScore: { mean: 3 },
       },
     ],
@@ -78,7 +84,7 @@ test.each([
       entries: [],
       target: TARGET,
       tuned: new Set(isTuned ? ['one-machine'] : []),
-      settings: new Map(),
+      settings,
     },
   });
   const findings = findingsOf(comparisonOf(systems, review), ['compare', ...(isTuned ? [] : ['--no-tune']), 'a.ts']);
