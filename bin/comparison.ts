@@ -26,7 +26,7 @@ export interface CompareFlags extends ScriptCompareOptions {
 export function takesComparison(command: Command): Command {
   return takesSimulation(
     command
-      .option('--peers <n>', 'numbers of peers to test, such as 2,4,8', (text) => parseList(text).map(parsePeers))
+      .option('--peers <n>', 'numbers of peers to test, such as 2,4,8', collectPeers)
       .option('--links <rates>', 'link speeds to test, such as 10mbit,100mbit', collectList)
       .option('--steps <times>', 'simulated durations of a gradient step, such as 5ms,50ms', collectList)
       .addOption(new Option('--step <time>').argParser(parseStepTime).conflicts('steps').hideHelp())
@@ -121,6 +121,10 @@ function sectionText({ comparison, findings }: Section): string {
   const table = columns(tableOf(comparison, findings), ['system']);
   const warnings = findings.warnings.map((warning) => `Warning: ${printable(warning)}`);
   return `\n${[comparison.title, ...table, '', findings.verdict, '', ...warnings, ...findings.notes].join('\n')}\n`;
+}
+
+function collectPeers(text: string, earlier: readonly number[] = []): number[] {
+  return [...earlier, ...parseList(text).map(parsePeers)];
 }
 
 function collectList(text: string, earlier: readonly string[] = []): string[] {
