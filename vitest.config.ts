@@ -31,6 +31,9 @@ const onRealTime = [
  * because loading those for each file would take longer than the tests.
  */
 const isolated = [
+  // These register methods for their whole thread.
+  'test/scenarios/own-methods.test.ts',
+  'test/simulation/outer-optimizer.test.ts',
   'test/contract/{compute,layer}.test.ts',
   'test/runner/trainer/run-scenario.test.ts',
   'test/simulation/planted-bugs/*.test.ts',

@@ -8,10 +8,21 @@ export type { RunEvent } from '../runner/events/event-sink.ts';
 export type { PeerSummary, RunSummary } from '../runner/results/summary/summary.ts';
 export type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
 export type { Summary } from '../runner/trainer/results/trainer-summary.ts';
+export { definePruner, defineQuantizer, defineStrategy } from '../scenarios/define-methods.ts';
 export { defineScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
 export type { ModelSource } from '../scenarios/schema.ts';
 export type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
 export * as tf from '../scenarios/tensorflow.ts';
+export { topK } from '../src/codecs/top-k.ts';
+export type {
+  PrunerDefinition,
+  QuantizerDefinition,
+  SparseUpdate,
+  StatefulContext,
+  StrategyContext,
+  StrategyDefinition,
+  TensorContext,
+} from '../src/methods/definitions.ts';
 export { type Failure, type FailureCode, MurmurError } from '../src/support/errors.ts';
 export type { BackendName } from '../trainer/compute/compute.ts';
 export type { Evaluation } from '../trainer/inference/evaluate-path.ts';

@@ -66,6 +66,7 @@ const shapes = {
     threads: integer(1, MAX_PEERS),
     localRank: integer(0, MAX_PEERS - 1),
     data: path,
+    scenario: path,
     backend,
     state: path,
     checkpointSeconds: integer(1, 86_400),

@@ -29,6 +29,8 @@ export interface PeerOptions {
   readonly localRank?: number | undefined;
   /** The path of the data set on this machine. */
   readonly data?: string | undefined;
+  /** The script that defines the run's own methods. By default, they are read from the file beside the manifest. */
+  readonly scenario?: string | undefined;
   /** The compute backend. The default is the fastest available. */
   readonly backend?: BackendName | undefined;
   /** The folder for the peer's identity and checkpoints, from which it resumes after a crash. */

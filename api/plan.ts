@@ -18,6 +18,8 @@ export interface Plan {
   readonly manifestFile: string;
   /** The path of the initial weights, which must stay next to the manifest. Null if the run starts from its seed. */
   readonly startFile: string | null;
+  /** The path of the scenario's own methods, which must stay next to the manifest. Null if it has none. */
+  readonly methodsFile: string | null;
   /** Whether the key file was created by this call. */
   readonly isNewKey: boolean;
   /** The path to which a different, earlier manifest was backed up, or null. */

@@ -10,6 +10,7 @@ import { INVITATION_VARIABLE, readInvitation } from '../runner/keys/invitation.t
 import { readRunKey } from '../runner/keys/run-key.ts';
 import { fetchRun } from '../runner/trainer/fetch-run.ts';
 import type { DataChoices } from '../runner/trainer/local-data.ts';
+import { withCodeOfScenario } from '../runner/trainer/methods-file.ts';
 import { prepareRun } from '../runner/trainer/prepare-peers.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { rejectOnAbort } from '../src/support/linked-abort.ts';
@@ -59,7 +60,11 @@ async function prepareInvited(argument: string | undefined, flags: JoinFlags): R
     startFile: join(folder, 'start.mur'),
     notify: printNotice,
   });
-  return prepareRun(manifest, key, { ...settingsOf(flags), join: addresses.join, relay: addresses.relays });
+  return prepareRun(await withCodeOfScenario(manifest, flags.scenario), key, {
+    ...settingsOf(flags),
+    join: addresses.join,
+    relay: addresses.relays,
+  });
 }
 
 /** Peers with an allowlist answer only the identity in this peer's state folder. */

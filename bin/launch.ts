@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
 import { launchedTrainer, type TrainerLaunchOptions } from '../runner/trainer/launched-trainer.ts';
-import { readManifest } from '../runner/trainer/manifest-file.ts';
+import { readRunnableManifest } from '../runner/trainer/methods-file.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { planRun } from '../runner/trainer/write-plan.ts';
 import { builtInNames } from '../scenarios/load.ts';
@@ -55,6 +55,6 @@ async function planOf(
     return plan;
   }
   refuseOptions(launchCommand, ['peers', 'set'], 'a scenario or a script');
-  const manifest = await readManifest(source);
+  const manifest = await readRunnableManifest(source);
   return { manifest, weights: manifest.start && (await readWhole(manifest.start.path, MAX_START_BYTES, 'start')) };
 }

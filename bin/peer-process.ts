@@ -76,6 +76,7 @@ export function takesPeerFlags(command: Command): Command {
       parseLocalSize,
     )
     .option('--data <folder>', 'path of the data set on this machine')
+    .option('--scenario <file>', "script that defines the run's own methods, if it has any")
     .option('--backend <name>', backendHelp, parseBackend)
     .option('--state <folder>', "folder for the peer's identity, checkpoints and events, used to resume after a crash")
     .option('--checkpoint-seconds <s>', 'seconds between checkpoints (default: 15)', parseCheckpointSeconds)

@@ -18,6 +18,8 @@ export const planCommand = takesScenario(
     const print = (line: string) => process.stdout.write(`${printable(line)}\n`);
     print(`wrote ${out}: ${plan.name} for ${formatQuantity(plan.peers, 'peer')}`);
     if (plan.startFile !== null) print(`wrote ${plan.startFile}: the initial weights; copy them with the manifest`);
+    if (plan.methodsFile !== null)
+      print(`wrote ${plan.methodsFile}: the scenario's own methods; copy them with the manifest`);
     if (key !== undefined) {
       const action = plan.isNewKey ? 'wrote a new key to' : 'kept the existing key in';
       print(`${action} ${key}: pass it to every peer with --key, and keep it secret`);

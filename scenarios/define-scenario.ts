@@ -1,9 +1,11 @@
 import type * as z from 'zod';
 import { withCurrentNames } from '../src/config/former-names.ts';
+import type { PrunerDefinition, QuantizerDefinition, StrategyDefinition } from '../src/methods/definitions.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { requireKnownParts } from '../trainer/learner/check-manifest.ts';
 import type { TaskName } from '../trainer/tasks/task.ts';
 import { check, isSection } from './check.ts';
+import { requireCompressionParameters, withMethodNames } from './define-methods.ts';
 import { withExchangeDefaults } from './exchange-defaults.ts';
 import { type ModelSource, scenarioSchema } from './schema.ts';
 import { hasCommand, resolveScriptScenario, type ScriptScenarioDefinition } from './script-scenario.ts';
@@ -12,6 +14,7 @@ import { withDefaultModel, withTrainingDefaults } from './training-defaults.ts';
 
 type ScenarioInput = z.input<typeof scenarioSchema>;
 type Section<Name extends keyof ScenarioInput> = NonNullable<ScenarioInput[Name]>;
+type PerPeer<T> = T | T[];
 type WidenedField = 'model' | 'task' | 'data' | 'training' | 'exchange' | 'compression' | 'limits' | 'simulation';
 
 /** A scenario as a script writes it. */
@@ -30,7 +33,9 @@ export type ScenarioDefinition = Omit<ScenarioInput, WidenedField> & {
     /** @deprecated Write `optimizer`. */
     readonly optimiser?: string;
   };
-  readonly compression?: Section<'compression'> & {
+  readonly compression?: Omit<Section<'compression'>, 'pruner' | 'quantizer'> & {
+    readonly pruner?: PerPeer<string | PrunerDefinition> | undefined;
+    readonly quantizer?: PerPeer<string | QuantizerDefinition> | undefined;
     /** @deprecated Write `quantizer`. */
     readonly quantiser?: string | string[];
     /** @deprecated Write `regularizer`. */
@@ -41,7 +46,12 @@ export type ScenarioDefinition = Omit<ScenarioInput, WidenedField> & {
   /** A string is short for `{ name }`. */
   readonly task?: z.input<typeof scenarioSchema>['task'] | TaskName;
   /** `'auto'` is short for `{ control: 'auto' }`. */
-  readonly exchange?: z.input<typeof scenarioSchema>['exchange'] | 'auto';
+  readonly exchange?:
+    | (Omit<Section<'exchange'>, 'strategy'> & {
+        readonly strategy?: Section<'exchange'>['strategy'] | StrategyDefinition;
+      })
+    | 'auto'
+    | undefined;
   readonly limits: Omit<Section<'limits'>, 'samples' | 'epochs'> &
     ({ readonly samples: number } | { readonly epochs: number });
   readonly simulation?: z.input<typeof simulationSchema> & {
@@ -80,6 +90,7 @@ export function resolveScenario(definition: unknown): Scenario {
     },
   );
   requireKnownParts(scenario);
+  requireCompressionParameters(scenario.compression);
   if (scenario.newHead && scenario.start === null) {
     const problem = 'needs a model to start from';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'newHead', problem, hint: 'set start, or remove it' });
@@ -102,7 +113,7 @@ export function expandShorthands<T>(definition: T): T {
   let written = definition;
   if (exchange === 'auto') written = { ...written, exchange: { control: 'auto' } };
   if (typeof task === 'string') written = { ...written, task: { name: task } };
-  return withCurrentNames(written);
+  return withMethodNames(withCurrentNames(written));
 }
 
 /** A definition that says how to compress enables compression, unless it sets `enabled` itself. */

@@ -1,11 +1,16 @@
 /** Finds the settings of a scenario that have no effect on its run. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { ignoredExchangeSettings } from '../peer/strategies/exchange-settings.ts';
-import { quantizerOf } from '../src/compression/quantizers/quantizers.ts';
-import { formatList } from '../src/support/format.ts';
+import { DEFAULT_QUANTIZER, quantizerOf } from '../src/compression/quantizers/quantizers.ts';
+import { formatCount, formatList } from '../src/support/format.ts';
+import { SMALL_TENSOR_SIZE } from '../trainer/compression/model/codebooks.ts';
 import { dataSourceOf } from '../trainer/data/data-sources.ts';
 import { countsBySize } from '../trainer/learner/peer-shard.ts';
+import type { Manifest } from '../trainer/manifest.ts';
+import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { optimizerOf } from '../trainer/optimizers/optimizers.ts';
+import { compressorsOf } from './define-methods.ts';
 import type { Scenario } from './define-scenario.ts';
 import { scenarioSchema } from './schema.ts';
 
@@ -76,7 +81,12 @@ function ignoredByCompression(scenario: Scenario): IgnoredSettings[] {
     goal !== undefined ||
     [levels].flat().some((each) => each !== null) ||
     [quantizer].flat().some((name) => quantizerOf(name).round !== undefined);
+  const known = compressorsOf(scenario.compression).flatMap(({ definition }) =>
+    Object.keys(definition.parameters ?? {}),
+  );
+  const unused = Object.keys(scenario.compression.parameters ?? {}).filter((name) => !known.includes(name));
   return [
+    { fields: unused.map((name) => `compression.parameters.${name}`), reason: 'with this pruner and quantizer' },
     { fields: enabled ? [] : ['compression.enabled'], reason: 'while compression.goal is set' },
     { fields: scenario.training.l1 > 0 ? [] : given('regularizer'), reason: 'while training.l1 is 0' },
     { fields: prunes ? [] : given('pruner'), reason: 'at a density of 1' },
@@ -92,4 +102,16 @@ function changedFields(scenario: Scenario, section: Section, fields: readonly st
   return fields
     .filter((field) => !isDeepStrictEqual(values[field], defaults[field]))
     .map((field) => `${section}.${field}`);
+}
+
+/** Returns a sentence if no tensor of the model is large enough for the chosen quantizer. */
+export function unusedQuantizerWarnings({
+  compression: { enabled, levels, quantizer = [] },
+  model,
+}: Manifest): string[] {
+  const hasCodebooks = [quantizer].flat().some((name) => name !== DEFAULT_QUANTIZER && !quantizerOf(name).round);
+  if (!enabled || levels === null || !hasCodebooks) return [];
+  if (modelSpecOf(model.topology).layout.tensors.some(({ size }) => size >= SMALL_TENSOR_SIZE)) return [];
+  const reason = `on this model, because tensors with fewer than ${formatCount(SMALL_TENSOR_SIZE)} weights always use k-means`;
+  return [ignoredText({ fields: ['compression.quantizer'], reason })];
 }

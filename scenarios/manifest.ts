@@ -15,6 +15,7 @@ import { requireReachableSizes } from '../trainer/learner/size-goal.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../trainer/manifest.ts';
 import { DEFAULT_BETA2 } from '../trainer/optimizers/adamw.ts';
 import { DEFAULT_OPTIMIZER } from '../trainer/optimizers/optimizers.ts';
+import { withMethodCode } from './bundle-methods.ts';
 import { check } from './check.ts';
 import { dataSpecOf, dependsOnSeed, openAt, privateDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
@@ -76,7 +77,7 @@ export async function manifestOf(
   const checked = { name: 'the manifest', hint: (field: string) => `set ${field} in the scenario` };
   const result = check(manifestSchema, manifest, checked);
   requirePrunable(result);
-  return result;
+  return withMethodCode(result);
 }
 
 /** The factor that converts a scenario's sample counts to the manifest's, which are totals over all peers. */

@@ -93,11 +93,9 @@ export const scenarioSchema = z.strictObject({
       }),
       train: data.shape.train.default(null).meta({ doc: 'Number of training samples to use. All by default.' }),
       test: data.shape.test.default(null).meta({ doc: 'Number of test samples to use. All by default.' }),
-      labelsPerPeer: data.shape.labelsPerPeer
-        .default(null)
-        .meta({
-          doc: 'Restricts each shard to this many labels (non-IID). Together, the shards have to cover all classes. By default the split is uniform.',
-        }),
+      labelsPerPeer: data.shape.labelsPerPeer.default(null).meta({
+        doc: 'Restricts each shard to this many labels (non-IID). Together, the shards have to cover all classes. By default the split is uniform.',
+      }),
       dirichlet: data.shape.dirichlet.meta({
         doc: 'Divides each class among the peers by a Dirichlet distribution with this concentration. 0.1 is very skewed.',
       }),
@@ -168,7 +166,7 @@ export const scenarioSchema = z.strictObject({
   exchange: z
     .strictObject({
       strategy: nameOf<StrategyName>(exchange.shape.strategy).default('adaptive').meta({
-        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), or a baseline such as `all-reduce`, `dense` or `none`. The default is `partial` with `untrusted`, and if any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
+        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), a baseline such as `all-reduce`, `dense` or `none`, or the result of `defineStrategy`. The default is `partial` with `untrusted`, and if any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
       }),
       control: exchange.shape.control.optional().meta({
         doc: 'With `partial` and `trellis`, `auto` selects the `adaptive` strategy, and `fixed` (the default) keeps the plan as set.',
@@ -229,10 +227,10 @@ export const scenarioSchema = z.strictObject({
         doc: 'Quantization levels per weight tensor, and at least 16 for small tensors and unpruned convolutions. Null keeps float32. A list is assigned to the peers round-robin.',
       }),
       pruner: compression.shape.pruner.meta({
-        doc: 'Pruning method. Defaults to `layer-adaptive`. A list is assigned to the peers round-robin.',
+        doc: 'Pruning method, by name or from `definePruner`. Defaults to `layer-adaptive`. A list is assigned to the peers round-robin.',
       }),
       quantizer: compression.shape.quantizer.meta({
-        doc: 'Quantization method. Defaults to `k-means`. A list is assigned to the peers round-robin.',
+        doc: 'Quantization method, by name or from `defineQuantizer`. Defaults to `k-means`. A list is assigned to the peers round-robin.',
       }),
       regularizer: compression.shape.regularizer.meta({
         doc: 'Sparsity regularizer, scaled by `training.l1`. Defaults to `l1`. A list is assigned to the peers round-robin.',
@@ -242,6 +240,9 @@ export const scenarioSchema = z.strictObject({
       }),
       distillation: compression.shape.distillation.meta({
         doc: 'Steps of distillation from the uncompressed model at the end. By default there are none, unless the goal is an allowed loss. A list is assigned to the peers round-robin.',
+      }),
+      parameters: compression.shape.parameters.meta({
+        doc: 'Parameters of your own pruners and quantizers, by name.',
       }),
     })
     .prefault({}),

@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_LEVELS } from '../src/compression/coded-tensor.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/config/swarm-config.ts';
+import type { MethodCode } from '../src/methods/method-code.ts';
 import { backendNames } from './compute/compute.ts';
 import { columnTypesSchema } from './data/tables/column-types.ts';
 
@@ -17,6 +18,7 @@ const seed = z
   .int()
   .min(0)
   .max(2 ** 32 - 1);
+const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits');
 /** The name of a registry entry. The registry itself validates the name. */
 const registeredName = z.string().min(1).max(64);
 /** A compression goal, in the syntax that `fileGoal` parses. */
@@ -67,7 +69,7 @@ export const manifestSchema = z.strictObject({
       /** Path of a `.mur` file, relative to the manifest. May differ between peers. */
       path: z.string().min(1),
       /** Checksum of the file, which ensures that all peers start from identical weights. */
-      sha256: z.string().regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits'),
+      sha256,
       /** Whether the data follows the preprocessing and the classes of that file, instead of defining its own. */
       keepsPreprocessing: z.literal(true).optional(),
     })
@@ -149,7 +151,11 @@ export const manifestSchema = z.strictObject({
      * is an acceptable loss in score.
      */
     distillation: z.union([steps, z.array(steps).min(1).max(MAX_PEERS)]).optional(),
+    /** The values of the parameters of a user's pruners and quantizers. */
+    parameters: exchangeSchema.shape.parameters,
   }),
+  /** Identifies the code of the run's own methods, whose names begin with `custom:`. See `MethodCode`. */
+  code: z.strictObject({ sha256, isStateful: z.boolean() }).optional(),
   evaluation: evaluationSchema,
   target: targetSchema,
   limits: limitsSchema,
@@ -157,7 +163,7 @@ export const manifestSchema = z.strictObject({
   backend: z.enum(backendNames).nullable(),
 });
 
-export type Manifest = z.infer<typeof manifestSchema>;
+export type Manifest = Omit<z.infer<typeof manifestSchema>, 'code'> & { code?: MethodCode | undefined };
 
 /** Returns the manifest with `start.path` resolved against `folder`, the directory of the manifest file. */
 export function resolveManifestPaths(folder: string, manifest: Manifest): Manifest {

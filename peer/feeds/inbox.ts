@@ -124,6 +124,11 @@ export class Inbox {
     this.taken.advance(origin, sequence);
   }
 
+  /** Removes this peer's own frames from the log, so that no other peer can get them. */
+  forgetOwn(origin: OriginKey): void {
+    this.#log.evict(origin);
+  }
+
   /**
    * Resets the inbox and the log to the replica's new version vector, after a restore or an adoption. Queued frames are
    * dropped, since `vector` accounts for them. No feed may be open.

@@ -1,11 +1,12 @@
 import { manifestDigest } from '../../src/config/run-identity.ts';
+import { isMethodFailure } from '../../src/methods/checked-method.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { requireSameRun } from '../checkpoint/saved-manifest.ts';
 import type { Engine, EngineInit } from '../engine/engine.ts';
 import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
 import type { PeerReport } from '../events/events.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import { strategyOf } from '../strategies/registry.ts';
+import { loadStrategy } from '../strategies/registry.ts';
 import { isPlanned, isSynchronous } from '../strategies/strategy.ts';
 import { CompressionSchedule } from './compression-schedule.ts';
 import { DefaultRounds } from './default-rounds.ts';
@@ -47,11 +48,12 @@ export class Peer {
 
   constructor(components: PeerComponents, init: PeerInit) {
     const { config, signal } = init;
-    const strategy = strategyOf(config.exchange);
+    const strategy = loadStrategy(config);
     const { exchange, manifest } = config;
     const compression = new CompressionSchedule(config);
     const common: RoundsInit = {
       ...init,
+      emit: config.code?.isStateful ? warningOfLostState(init.emit) : init.emit,
       compression,
       run: {
         describe: () => ({ kind: 'manifest', digest: manifestDigest(manifest), json: JSON.stringify(manifest) }),
@@ -171,6 +173,7 @@ export class Peer {
     // After an identity clash, the components have already stopped and the model file belongs to the other process.
     if (isDuplicate) throw error;
     if (isFailure(error, 'TRAINING_DIVERGED')) reporter.warn(error.code, `stopped training: ${error.message}`);
+    if (isMethodFailure(error)) reporter.warn('METHOD_FAILED', `stopped training: ${error.message}`);
     // The failure may have broken the compute backend. Whatever else fails now, the first error is the one to report.
     const steps = [() => this.#rounds.leave(null), () => this.engine.checkpoints.saveNow(), () => learner.rollBack()];
     for (const step of steps) await step().catch(() => {});
@@ -202,4 +205,14 @@ export class Peer {
     // Announce the result now, because other peers are waiting for confirmation of the target.
     if (scores.whole) this.engine.node.announce();
   }
+}
+
+/** Follows a restored checkpoint with a warning, for a run whose own methods keep state. */
+function warningOfLostState(emit: PeerInit['emit']): PeerInit['emit'] {
+  const message = "checkpoints do not include the state of the scenario's own methods, so createState is called again";
+  return (event) => {
+    emit(event);
+    if (event.type !== 'restored') return;
+    emit({ atMs: event.atMs, peer: event.peer, type: 'warning', code: 'METHOD_STATE_LOST', message });
+  };
 }

@@ -45,6 +45,8 @@ export class PinnedRounds implements Rounds {
   #selector: ResidualSelector | undefined;
   /** Whether a snapshot has discarded the residual since the last round. */
   #hasLostResidual = false;
+  /** The rounds of a collective strategy since this process started. */
+  #turn = 0;
   /** The last update, until the learner has masked its momentum. */
   #masked: Delta | undefined;
 
@@ -57,6 +59,7 @@ export class PinnedRounds implements Rounds {
     this.#strategy = strategy;
     this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.replica);
     this.#cursor = measuresLink(strategy, config.exchange) ? new PartitionCursor(config.layout.size) : null;
+    const warn = (code: string, message: string) => this.engine.node.reporter.warn(code, message);
     this.engine = new Engine(
       { ...components, replica: host, reader: host, yieldThread: pause },
       {
@@ -71,7 +74,7 @@ export class PinnedRounds implements Rounds {
           mayWait: false,
         },
         createDelivery: (parts) =>
-          (this.#coordinator = strategy.createCoordinator?.({ ...parts, replica: host }) ?? {}),
+          (this.#coordinator = strategy.createCoordinator?.({ ...parts, replica: host, warn }) ?? {}),
         createSwarmClock: strategy.createSwarmClock,
       },
     );
@@ -97,6 +100,7 @@ export class PinnedRounds implements Rounds {
     await this.#round();
     await checkpoints.saveIfDue();
     if (this.#strategy.isCollective) counters.blocked(await rounds.wait(bound));
+    this.#coordinator.throwIfFailed?.();
   }
 
   async finish(options: FinishOptions): Promise<Completeness> {
@@ -151,6 +155,8 @@ export class PinnedRounds implements Rounds {
   /** Peers cycle through the partitions at different offsets, so that the swarm updates all of them in every round. */
   #nextPartition(partitions: number): number {
     const { shard, metrics } = this.engine.node;
+    // A collective sums one partition of all peers at a time.
+    if (this.#strategy.isCollective) return this.#turn++ % partitions;
     if (this.#cursor === null) return (metrics.counters.rounds + shard.number) % partitions;
     const next = this.#cursor.peek(partitions);
     this.#cursor.take(next, (shard.number / this.#init.config.peers) % 1);

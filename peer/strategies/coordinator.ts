@@ -10,6 +10,13 @@ export interface Coordinator extends Delivery {
   /** Called when the peer stops training. `resume` follows if the swarm trains on. */
   pause?(): Promise<void> | void;
   resume?(): void;
+  /** Throws the error of any work that it has done between two rounds. */
+  throwIfFailed?(): void;
 }
 
-export type CreateCoordinator = (components: DeliveryComponents & { readonly replica: ReplicaHost }) => Coordinator;
+export interface CoordinatorComponents extends DeliveryComponents {
+  readonly replica: ReplicaHost;
+  readonly warn: (code: string, message: string) => void;
+}
+
+export type CreateCoordinator = (components: CoordinatorComponents) => Coordinator;

@@ -1,10 +1,12 @@
 /** Relates the exchange settings that a user gives to those that a strategy uses. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { defaultExchange, type ExchangeConfig, isGossip } from '../../src/config/swarm-config.ts';
-import { configError } from '../../src/support/errors.ts';
-import { nearest } from '../../src/support/nearest-name.ts';
-import { strategies, strategyOf } from './registry.ts';
-import { isPlanned, PLAN_FIELDS, parameterValues, type Strategy } from './strategy.ts';
+import { isCustomName } from '../../src/methods/defined-methods.ts';
+import type { GivenParameters } from '../../src/methods/parameters.ts';
+import { parameterValues, requireKnownParameters, requireParameterRanges } from '../../src/methods/parameters.ts';
+import { allStrategies, strategyOf } from './registry.ts';
+import { isPlanned, PLAN_FIELDS } from './strategy.ts';
 
 /** The exchange settings as a user gives them. */
 export type GivenExchange = Pick<ExchangeConfig, 'strategy'> & {
@@ -15,8 +17,7 @@ export type GivenExchange = Pick<ExchangeConfig, 'strategy'> & {
 export function resolveExchange({ parameters, untrusted, ...given }: GivenExchange): ExchangeConfig {
   const strategy = strategyOf(given);
   const defined = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  const own = Object.entries(checkedParameters(strategy, parameters));
-  const changed = own.filter(([name, value]) => value !== strategy.parameters![name]!.default);
+  const changed = changedParameters({ strategy: given.strategy, parameters });
   // Optional fields are omitted if they have their defaults, which keeps manifest digests stable.
   return {
     ...defaultExchange,
@@ -29,28 +30,14 @@ export function resolveExchange({ parameters, untrusted, ...given }: GivenExchan
   };
 }
 
-function checkedParameters({ parameters: declared = {} }: Strategy, parameters: ExchangeConfig['parameters']) {
-  // A comparison passes one strategy's parameters to the others too, so only a name that none has is an error.
-  const known = [...strategies.values(), { parameters: declared }].flatMap((each) =>
-    Object.keys(each.parameters ?? {}),
-  );
-  const unknown = Object.keys(parameters ?? {}).find((name) => !known.includes(name));
-  if (unknown !== undefined) {
-    const near = nearest(unknown, known);
-    throw configError(
-      `exchange.parameters.${unknown}`,
-      'is not a parameter of any strategy',
-      near === null ? 'remove it' : `did you mean ${near}?`,
-    );
-  }
-  const values = parameterValues({ parameters }, declared);
-  for (const [name, { min, max, isInteger }] of Object.entries(declared)) {
-    const value = values[name]!;
-    if (value >= min && value <= max && (!isInteger || Number.isInteger(value))) continue;
-    const problem = `expected ${isInteger ? 'an integer' : 'a number'} from ${min} to ${max}, got ${value}`;
-    throw configError(`exchange.parameters.${name}`, problem, 'choose a value in that range');
-  }
-  return values;
+/** Returns the parameters that differ from their defaults. Only the code of a user's strategy has those. */
+function changedParameters(given: GivenParameters & { readonly strategy: string }): [string, number][] {
+  if (isCustomName(given.strategy)) return Object.entries(given.parameters ?? {});
+  const { parameters: declared } = strategyOf(given);
+  requireKnownParameters('exchange', given, 'strategy', [...allStrategies().values()]);
+  requireParameterRanges('exchange', given, declared);
+  const defaults = parameterValues({}, declared);
+  return Object.entries(parameterValues(given, declared)).filter(([name, value]) => value !== defaults[name]);
 }
 
 /** Returns the settings that have an effect on a run, with the values of all parameters. */

@@ -1,9 +1,12 @@
-import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
+import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.ts';
+import { definedMethods, isCustomName } from '../../src/methods/defined-methods.ts';
+import { loadMethod } from '../../src/methods/method-code.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';
 import { dgc, sparseLoCo } from './baselines/sparse.ts';
 import { allReduce, diLoCo, localSgd, parameterServer } from './baselines/synchronous.ts';
+import { strategyFrom } from './defined.ts';
 import { partial } from './partial.ts';
 import type { Strategy } from './strategy.ts';
 import { trellis } from './trellis.ts';
@@ -38,7 +41,26 @@ const entries = [
 export const strategies = new Map<string, Strategy>(entries);
 export type StrategyName = (typeof entries)[number][0];
 
-/** Returns the strategy that `exchange.strategy` names. Throws CONFIG_INVALID if the name is unknown. */
+/** Stands for a user's strategy wherever a manifest is only read. */
+const unloaded = strategyFrom({ name: 'custom' });
+
+/**
+ * Returns the strategy that `exchange.strategy` names, to read its settings. Throws CONFIG_INVALID if the name is
+ * unknown.
+ */
 export function strategyOf({ strategy }: Pick<ExchangeConfig, 'strategy'>): Strategy {
-  return lookUpRegistered(strategies, strategy, 'exchange.strategy');
+  if (isCustomName(strategy)) return unloaded;
+  return strategies.get(strategy) ?? lookUpRegistered(allStrategies(), strategy, 'exchange.strategy');
+}
+
+/** Returns the built-in strategies, and those that scripts have defined. */
+export function allStrategies(): Map<string, Strategy> {
+  const defined = definedMethods('strategy').map((each) => [each.name, strategyFrom(each)] as const);
+  return new Map([...strategies, ...defined]);
+}
+
+/** Returns the strategy that one peer runs. Throws CONFIG_INVALID. */
+export function loadStrategy({ exchange, code }: SwarmConfig): Strategy {
+  const { strategy } = exchange;
+  return isCustomName(strategy) ? strategyFrom(loadMethod('strategy', strategy, code)) : strategyOf(exchange);
 }

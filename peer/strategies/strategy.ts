@@ -1,4 +1,5 @@
 import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.ts';
+import type { DeclaredParameters } from '../../src/methods/parameters.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import type { Members } from '../membership/members.ts';
 import type { PinnedPlan } from '../planner/round-planner.ts';
@@ -33,25 +34,6 @@ export const PLAN_FIELDS = [
 ] as const satisfies readonly (keyof ExchangeConfig)[];
 export type PlanField = (typeof PLAN_FIELDS)[number];
 
-export interface StrategyParameter {
-  readonly default: number;
-  readonly min: number;
-  readonly max: number;
-  readonly isInteger?: boolean;
-}
-
-/** Returns the values of a strategy's parameters in a run. */
-export function parameterValues<Name extends string>(
-  { parameters: given }: Pick<ExchangeConfig, 'parameters'>,
-  declared: Readonly<Record<Name, StrategyParameter>>,
-): Record<Name, number> {
-  const values = Object.entries<StrategyParameter>(declared).map(([name, each]) => [
-    name,
-    given?.[name] ?? each.default,
-  ]);
-  return Object.fromEntries(values);
-}
-
 /** Defines what the peers of a run exchange, and when. All strategies use the same learner, replica and network. */
 export interface Strategy {
   /** Whether updates are sent to other peers. */
@@ -75,7 +57,7 @@ export interface Strategy {
   /** Exchange settings that the strategy overrides. */
   readonly fixed: Partial<ExchangeConfig>;
   /** The values in `exchange.parameters` that the strategy takes. */
-  readonly parameters?: Readonly<Record<string, StrategyParameter>>;
+  readonly parameters?: DeclaredParameters;
   /** Whether the number of partitions follows the measured link, unless it is set. Such a run has `control: 'auto'`. */
   readonly followsLink?: boolean;
   /** Returns the pinned plan. */

@@ -61,13 +61,13 @@ export class ReduceChannels {
    */
   async receive(
     from: PeerName,
-    { turn, step, length }: { turn: number; step: number; length: number },
+    { turn, step, length }: { turn: number; step: number; length?: number },
     signal: AbortSignal,
   ): Promise<ReduceChunk> {
     const part = await this.#next(from, signal).catch((error) => this.#refuse(from, error));
-    if (part.turn === turn && part.step === step && part.values.length === length) return part;
+    if (part.turn === turn && part.step === step && part.values.length === (length ?? part.values.length)) return part;
     const problem =
-      `expected ${length} values for step ${step} of all-reduce ${turn}, ` +
+      `expected ${length ?? 'any'} values for step ${step} of all-reduce ${turn}, ` +
       `but got ${part.values.length} for step ${part.step} of all-reduce ${part.turn}`;
     const failure = { code: 'MESSAGE_INVALID', message: 'all-reduce message', field: 'step', problem } as const;
     return this.#refuse(from, new MurmurError(failure));

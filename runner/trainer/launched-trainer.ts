@@ -9,6 +9,7 @@ import { FILES, pathFromHome } from '../ssh/agent/protocol.ts';
 import type { LaunchedWorkload } from '../ssh/launched-workload.ts';
 import type { WorkingCopy } from '../ssh/uploads.ts';
 import { manifestJson } from './manifest-file.ts';
+import { methodsFiles } from './methods-file.ts';
 
 export interface TrainerLaunchOptions {
   /** The data on each host. A relative path starts at the home folder. */
@@ -37,6 +38,7 @@ export function launchedTrainer(
   };
   const remote = { ...manifest, data: { ...manifest.data, ...places } };
   const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(manifestJson(remote)))]]);
+  for (const [name, content] of methodsFiles(manifest)) files.set(name, content);
   if (weights !== null) files.set(START_FILE, weights);
   const isCommon = manifest.data.shards !== 'own' && !paths && (data === undefined || resolve(data) === path);
   const fingerprintOf = (each: string) => (onHost(each, copy) === each ? dataFingerprint(each) : null);

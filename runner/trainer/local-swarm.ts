@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { isMethodFailure } from '../../src/methods/checked-method.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
@@ -159,7 +160,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     const hasTrained = this.#supervisor.count('started', shards) > 0;
     // An error does not affect the others if this peer has already trained on the shared input, or if it is in private data.
     const isOwnData = ownFolders !== null && (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING');
-    const affectsAll = affectsAllPeers(error) && !hasTrained && !isOwnData;
+    const affectsAll = (affectsAllPeers(error) && !hasTrained && !isOwnData) || isMethodFailure(error);
     this.lostFirstPeer = shards[0] === 0 && this.#supervisor.count('started') === 0 && !affectsAll;
     if (affectsAll || this.lostFirstPeer) this.#end({ kind: 'failed', error });
     return !this.#deadline.isOver && restarts === 0 && !hasTrained;

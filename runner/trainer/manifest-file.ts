@@ -8,6 +8,7 @@ import { check } from '../../scenarios/check.ts';
 import { trainingOf } from '../../scenarios/manifest.ts';
 import { scenarioSchema } from '../../scenarios/schema.ts';
 import { withCurrentNames } from '../../src/config/former-names.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { requireKnownParts, requirePrunable } from '../../trainer/learner/check-manifest.ts';
@@ -38,7 +39,7 @@ export function manifestJson(manifest: Manifest): z.input<typeof fileSchema> {
   const { optimizer = DEFAULT_OPTIMIZER, weightDecay = 0, warmup = 0 } = training;
   const beta2 = training.beta2 ?? (optimizerOf(training).isNormalized ? DEFAULT_BETA2 : undefined);
   return {
-    ...manifest,
+    ...withoutSource(manifest),
     murmuration: MANIFEST_FILE_VERSION,
     training: { ...training, optimizer, weightDecay, warmup, ...(beta2 !== undefined && { beta2 }) },
     exchange: briefExchange(exchange, peers),

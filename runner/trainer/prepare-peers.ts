@@ -22,7 +22,7 @@ import {
   threadsOfProcess,
 } from '../local/launcher-environment.ts';
 import type { ProgressOutput } from '../local/progress-output.ts';
-import { readManifest } from './manifest-file.ts';
+import { readRunnableManifest } from './methods-file.ts';
 
 /** The settings of one peer process. `PeerOptions` in api/peer.ts documents them. */
 export interface PeerSettings {
@@ -38,6 +38,7 @@ export interface PeerSettings {
   readonly localRank?: number | undefined;
   readonly localSize?: number | undefined;
   readonly data?: string | undefined;
+  readonly scenario?: string | undefined;
   readonly backend?: BackendName | undefined;
   readonly state?: string | undefined;
   readonly checkpointSeconds?: number | undefined;
@@ -68,7 +69,7 @@ export interface PreparedPeers {
 
 /** Reads the manifest and key, and validates the settings for this process's peers. Throws CONFIG_INVALID. */
 export async function preparePeers(manifestFile: string, given: PeerSettings): Promise<PreparedPeers> {
-  return prepareRun(await readManifest(manifestFile), await readRunKey(given.key), given);
+  return prepareRun(await readRunnableManifest(manifestFile, given.scenario), await readRunKey(given.key), given);
 }
 
 /** Like `preparePeers`, for a manifest and a key that are already known. */

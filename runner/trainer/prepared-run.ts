@@ -1,5 +1,5 @@
 import type { Scenario } from '../../scenarios/define-scenario.ts';
-import { ignoredSettingsWarnings } from '../../scenarios/ignored-settings.ts';
+import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../../scenarios/ignored-settings.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import type { Simulation } from '../../scenarios/simulation.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
@@ -28,11 +28,12 @@ export async function prepareScenario(
   startFile: Uint8Array | null,
 ): Promise<PreparedRun> {
   const isSimulated = scenario.mode === 'simulated';
+  const manifest = await manifestOf(scenario, working, startFile);
   return {
-    manifest: await manifestOf(scenario, working, startFile),
+    manifest,
     startFile,
     simulation: isSimulated ? scenario.simulation : null,
     processes: isSimulated ? null : scenario.processes,
-    ignored: ignoredSettingsWarnings(scenario),
+    ignored: [...ignoredSettingsWarnings(scenario), ...unusedQuantizerWarnings(manifest)],
   };
 }

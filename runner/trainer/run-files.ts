@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import type { RunFile } from '../../protocols/run-files/run-files.ts';
 import { withStoredNames } from '../../src/config/former-names.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 
 type Warn = (code: string, message: string) => void;
@@ -28,7 +29,7 @@ function withoutLocalFields(manifest: Manifest): Manifest {
   const { start } = manifest;
   const { paths: _, ...data } = manifest.data;
   return {
-    ...manifest,
+    ...withoutSource(manifest),
     start: start && { ...start, path: '-' },
     data: { ...data, path: data.path && '-', ...(data.testPath !== undefined && { testPath: '-' }) },
     backend: null,

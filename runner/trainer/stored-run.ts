@@ -1,4 +1,5 @@
 /** Stores a run's settings in its folder, and reads them again to repeat it. */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -11,7 +12,8 @@ import { tokenizerCandidates } from '../../trainer/data/text/text.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import type { RunFolder } from '../local/run-folder.ts';
 import { changedInputs, readInputs, readSettings, writeInputs } from '../local/run-inputs.ts';
-import { manifestJson, readManifest } from './manifest-file.ts';
+import { manifestJson } from './manifest-file.ts';
+import { methodsFiles, readRunnableManifest } from './methods-file.ts';
 import type { PreparedRun } from './prepared-run.ts';
 
 export const MANIFEST_FILE = 'manifest.json';
@@ -27,6 +29,7 @@ export async function storeRun(
   { manifest, startFile, simulation, processes }: PreparedRun,
 ): Promise<string> {
   if (startFile !== null) await folder.write(START_FILE, startFile);
+  for (const [name, content] of methodsFiles(manifest)) await folder.write(name, content);
   const manifestFile = await folder.writeJson(MANIFEST_FILE, manifestJson(manifest));
   if (simulation !== null) await folder.writeJson(SIMULATION_FILE, simulation);
   // The simulator replaces a measured step time in its file.
@@ -46,7 +49,7 @@ export interface StoredRun extends PreparedRun {
  * @param dataPath Where the run's data is now, if it has moved.
  */
 export async function readStoredRun(folder: string, dataPath?: string): Promise<StoredRun> {
-  const stored = await readManifest(join(folder, MANIFEST_FILE));
+  const stored = await readRunnableManifest(join(folder, MANIFEST_FILE));
   const { start, data } = stored;
   if (dataPath !== undefined && data.paths !== undefined)
     throw configError(

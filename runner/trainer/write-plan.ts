@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import type { Scenario } from '../../scenarios/define-scenario.ts';
 import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
-import { ignoredSettingsWarnings } from '../../scenarios/ignored-settings.ts';
+import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../../scenarios/ignored-settings.ts';
 import { manifestOf, requireData, requireEnoughLabels } from '../../scenarios/manifest.ts';
 import { startFileOf } from '../../scenarios/start.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
@@ -11,6 +11,7 @@ import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { makeKey } from '../keys/make-key.ts';
 import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../local/output-files.ts';
 import { manifestJson } from './manifest-file.ts';
+import { methodsFiles } from './methods-file.ts';
 
 /** Returns a scenario's manifest, its initial weights, and notes on its data. See `writePlan`. */
 export async function planRun(
@@ -19,7 +20,7 @@ export async function planRun(
 ): Promise<{ manifest: Manifest; weights: Uint8Array | null; notes: readonly string[] }> {
   const weights = await startFileOf(scenario, process.cwd(), warn);
   const manifest = await manifestOf(scenario, process.cwd(), weights);
-  const ignored = ignoredSettingsWarnings({ ...scenario, mode: 'real' });
+  const ignored = [...ignoredSettingsWarnings({ ...scenario, mode: 'real' }), ...unusedQuantizerWarnings(manifest)];
   for (const warning of [...ignored, exchangeWarning(manifest)]) if (warning !== null) warn(`warning: ${warning}`);
   // Each peer downloads a built-in data set on its own machine, so only local data are checked here.
   if (!isDownloaded(manifest.data)) {
@@ -46,11 +47,15 @@ export async function writePlan(
   const content = Buffer.from(`${JSON.stringify(manifestJson({ ...manifest, start }), null, 2)}\n`);
   const backupFile = await backUpIfChanged(out, content);
   await writeFileAt(out, content);
+  const [methods] = methodsFiles(manifest);
+  const methodsFile = methods ? join(dirname(out), methods[0]) : null;
+  if (methodsFile !== null) await writeFileAt(methodsFile, methods![1]);
   return {
     name: manifest.name,
     peers: manifest.peers,
     manifestFile: out,
     startFile: start && join(dirname(out), start.path),
+    methodsFile,
     isNewKey: key !== undefined && (await makeKey(key)),
     backupFile,
     notes,

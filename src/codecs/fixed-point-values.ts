@@ -19,11 +19,7 @@ export const fixedPointValuesCodec: UpdateCodec = {
 
   encode(residual, selected, { range, unit }: CodecContext) {
     const positions = selected === null ? everyPosition(range) : selected.slice();
-    const values = Int32Array.from(positions, (position) => {
-      const entry = residual[position]!;
-      requireFinite(entry);
-      return Math.max(1, fixedPointValue(Math.abs(entry), unit)) * (entry < 0 ? -1 : 1);
-    });
+    const values = nonzeroValues(residual, positions, unit);
     const delta: Delta = { positions, offset: 0, values };
     return { encoded: { magnitudes: [], payload: writeValues(positions, values, range) }, delta };
   },
@@ -33,6 +29,17 @@ export const fixedPointValuesCodec: UpdateCodec = {
     return { ...readValues(payload, range), offset: 0 };
   },
 };
+
+/** Converts some entries to fixed point, with a magnitude of at least one unit. Throws TRAINING_DIVERGED. */
+export function nonzeroValues(residual: Float32Array, positions: Uint32Array, unit: number): Int32Array {
+  const values = new Int32Array(positions.length);
+  for (let i = 0; i < positions.length; i++) {
+    const entry = residual[positions[i]!]!;
+    requireFinite(entry);
+    values[i] = Math.max(1, fixedPointValue(Math.abs(entry), unit)) * (entry < 0 ? -1 : 1);
+  }
+  return values;
+}
 
 /** Encodes `values` at ascending `positions`. Each value must be nonzero and within ±`MAX_MAGNITUDE`. */
 export function writeValues(positions: Uint32Array, values: Int32Array, range: Range): Uint8Array {

@@ -13,6 +13,20 @@ const MAX_ADAPTATIONS = 4;
 /** The smallest positive float32. */
 const ANY_MAGNITUDE = 2 ** -149;
 
+type SampleStart = Pick<Random, 'below'>;
+
+/** The buffers of `topK`, which grow with the longest array. */
+let exact = { size: 0, selector: null as TopKSelector | null };
+
+/** Returns the ascending indices of the `k` largest magnitudes. `k` is rounded up, and zeros are never selected. */
+export function topK(values: Float32Array, k: number): Uint32Array {
+  if (!(k >= 0)) throw new RangeError(`topK needs a number of entries, but got ${k}`);
+  const entries = values instanceof Float32Array ? values : Float32Array.from(values);
+  const size = entries.length;
+  if (exact.selector === null || exact.size < size) exact = { size, selector: new TopKSelector(size, 1) };
+  return exact.selector!.select(entries, { low: 0, high: size }, Math.ceil(k), { below: () => 0 }, null).slice();
+}
+
 /**
  * Approximate top-k selection by magnitude, using a sampled threshold (Lin et al., Deep Gradient Compression, ICLR
  * 2018, section 3.1). A strided sample with a random start estimates the threshold, and one scan collects the
@@ -22,9 +36,14 @@ const ANY_MAGNITUDE = 2 ** -149;
 export class TopKSelector {
   readonly #positions: Uint32Array;
   readonly #magnitudes: Float32Array;
+  readonly #acceptedFraction: number;
 
-  /** @param size the length of the longest range that will be passed to `select` */
-  constructor(size: number) {
+  /**
+   * @param size the length of the longest range that will be passed to `select`
+   * @param acceptedFraction 1 makes the selection exact
+   */
+  constructor(size: number, acceptedFraction = ACCEPTED_FRACTION) {
+    this.#acceptedFraction = acceptedFraction;
     this.#positions = new Uint32Array(size);
     this.#magnitudes = new Float32Array(size);
   }
@@ -38,7 +57,13 @@ export class TopKSelector {
    *
    * @param mask one byte per entry of `residual`, where 0 excludes the entry; null excludes none
    */
-  select(residual: Float32Array, range: Range, wanted: number, random: Random, mask: Uint8Array | null): Uint32Array {
+  select(
+    residual: Float32Array,
+    range: Range,
+    wanted: number,
+    random: SampleStart,
+    mask: Uint8Array | null,
+  ): Uint32Array {
     const length = range.high - range.low;
     if (length > this.#positions.length) throw new RangeError('the range is longer than the top-k buffer');
     if (wanted < 1) return this.#positions.subarray(0, 0);
@@ -53,7 +78,7 @@ export class TopKSelector {
       if (threshold === 0) break;
       const count = this.#gather(residual, range, threshold, mask);
       if (count >= wanted) return this.#cut(residual, count, wanted);
-      if (count >= ACCEPTED_FRACTION * wanted) {
+      if (count >= this.#acceptedFraction * wanted) {
         if (moreThan(wanted, residual, range, mask)) return this.#positions.subarray(0, count);
         break;
       }
@@ -62,7 +87,7 @@ export class TopKSelector {
   }
 
   /** Writes a sample of the range to `#magnitudes`, with 0 for ineligible entries. Returns the sample size. */
-  #sample(residual: Float32Array, { low, high }: Range, random: Random, mask: Uint8Array | null): number {
+  #sample(residual: Float32Array, { low, high }: Range, random: SampleStart, mask: Uint8Array | null): number {
     const target = Math.max(MIN_SAMPLE, SAMPLE_FRACTION * (high - low));
     // An odd stride avoids sampling only a few columns of a matrix whose width is a power of two.
     const stride = Math.floor((high - low) / target) | 1;

@@ -6,6 +6,7 @@ import { denseFp32Codec, denseInt32Codec } from './dense.ts';
 import { fixedPointValuesCodec } from './fixed-point-values.ts';
 import { signMagnitudeCodec } from './sign-magnitude.ts';
 import { inModel, MAX_POSITION, type SliceContext } from './slices.ts';
+import { tensorValuesCodec } from './tensor-values.ts';
 import { trellisCodec } from './trellis-codec.ts';
 import { type EncodedDelta, invalidUpdate, type UpdateCodec } from './update-codec.ts';
 
@@ -19,6 +20,7 @@ export const updateCodecs: readonly UpdateCodec[] = [
   denseInt32Codec,
   blockwiseCodec(8),
   deadZoneCodec,
+  tensorValuesCodec,
 ];
 
 /** Returns the codec with the given wire ID. Throws MESSAGE_INVALID if the ID is unknown. */

@@ -24,6 +24,7 @@ export interface RunDescription extends Readonly<Record<ManifestSection, unknown
   readonly training: object | null;
   readonly start: { readonly sha256: string } | null;
   readonly task?: unknown;
+  readonly code?: { readonly sha256: string } | undefined;
 }
 
 /** Returns the SHA-256 of each section's canonical JSON. Machine-specific fields (paths, backend) are excluded. */
@@ -58,6 +59,7 @@ function comparedPart(manifest: RunDescription, section: ManifestSection): unkno
   if (section === 'start') return manifest.start?.sha256 ?? null;
   // The task is hashed with `training`, because a new section would change the digest of existing manifests.
   if (section === 'training' && manifest.task) return { ...manifest.training, task: manifest.task };
+  if (section === 'exchange' && manifest.code) return { ...(manifest.exchange as object), code: manifest.code.sha256 };
   return manifest[section];
 }
 

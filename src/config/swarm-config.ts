@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { MethodCode } from '../methods/method-code.ts';
 import type { TensorLayout } from '../sum/tensor-layout.ts';
 import { type Random, seededRandom } from '../support/random.ts';
 import { metricNames } from './metrics.ts';
@@ -122,6 +123,8 @@ export interface SwarmConfig {
   readonly limits: z.infer<typeof limitsSchema>;
   /** Maximum norm of an update, in fixed-point units. Null if peers trust each other. */
   readonly maxUpdateNorm: number | null;
+  /** The code of the run's own methods, if it has any. */
+  readonly code?: MethodCode | undefined;
   /** Compared with other peers in the handshake, and stored in checkpoints. */
   readonly manifest: RunDescription;
 }

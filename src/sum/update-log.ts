@@ -103,6 +103,12 @@ export class UpdateLog {
     if (log.end !== at) this.#startAt(log, at);
   }
 
+  /** Evicts all of an origin's entries, so that a request for them needs a snapshot. */
+  evict(origin: OriginKey): void {
+    const log = this.#origins.get(origin);
+    if (log !== undefined) this.#startAt(log, log.end);
+  }
+
   /** Drops an origin altogether. */
   delete(origin: OriginKey): void {
     this.forget(origin, 0);

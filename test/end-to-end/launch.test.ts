@@ -1,5 +1,6 @@
 /** @module-tag root */
 import { readdir, readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
@@ -44,6 +45,14 @@ describeOnHosts('murmur launch of a scenario', () => {
     expect(await readdir(`${run}/replicas`)).toEqual(MODELS);
     await cluster.idle();
     expect(await leftovers()).toEqual([]);
+  });
+
+  test("sends a scenario's own methods to the hosts", async () => {
+    const example = fileURLToPath(new URL('../../examples/methods/fed-adam.ts', import.meta.url));
+    const { status, stdout, stderr } = await cluster.launch(example, '--peers=3', '--json').ended;
+    expect(status, stderr).toBe(0);
+    expect(JSON.parse(stdout)).toMatchObject({ converged: true, fingerprintsEqual: true });
+    await cluster.idle();
   });
 
   test('outlives a killed launcher, restarts a killed peer, and can be attached after its end', async () => {

@@ -1,5 +1,6 @@
 import { contributionFactor, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { type Layout, trainableLayout } from '../../src/config/variable-layout.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { kindsOfReplica, maxAllowedLoss } from '../compression/model/budget.ts';
 import type { Manifest } from '../manifest.ts';
@@ -24,7 +25,8 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
     compresses: manifest.compression.enabled && kindsOfReplica(manifest).some((kind) => kind !== null),
     limits,
     maxUpdateNorm: updateNormLimit(manifest, layout),
-    manifest,
+    ...(manifest.code && { code: manifest.code }),
+    manifest: withoutSource(manifest),
   };
 }
 

@@ -1,9 +1,8 @@
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
-import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
 import { MAX_PARTITIONS } from '../../../src/config/swarm-config.ts';
 import { fixedPointValues } from '../../../src/sum/fixed-point.ts';
-import type { CodedDelta } from '../../replica/update-frames.ts';
-import type { PlannedPart, Strategy } from '../strategy.ts';
+import { allEntries } from '../all-entries.ts';
+import type { Strategy } from '../strategy.ts';
 import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
 
 /** Synchronous SGD without compression: every peer sends every step to every other peer in float32. */
@@ -16,14 +15,6 @@ export const dense: Strategy = {
   lookahead: 1,
   encode: allEntries,
 };
-
-/** Encodes every entry of a partition. */
-export function allEntries({ config, replica, range }: PlannedPart, codec: UpdateCodec = denseFp32Codec): CodedDelta {
-  return {
-    code: codec.id,
-    ...codec.encode(replica.residual, null, { layout: config.layout, range, unit: replica.unit }),
-  };
-}
 
 /**
  * Ako: after every step, a peer sends one whole partition of its accumulated steps. By default, it has the fewest

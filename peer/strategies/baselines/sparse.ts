@@ -1,6 +1,6 @@
+import { parameterValues } from '../../../src/methods/parameters.ts';
 import { partial } from '../partial.ts';
 import type { Strategy } from '../strategy.ts';
-import { parameterValues } from '../strategy.ts';
 
 /** The densities of the warm-up stages, which together take `warmupFraction` of the run. */
 const DGC_WARMUP = [0.25, 0.0625, 0.015625, 0.004];

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type StrategyName, strategies } from '../../../peer/strategies/registry.ts';
+import { allStrategies, type StrategyName } from '../../../peer/strategies/registry.ts';
 import { privateDataFolders, resolveDataPaths } from '../../../scenarios/data.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { peersCounted } from '../../../scenarios/manifest.ts';
@@ -58,13 +58,11 @@ function withoutExchange(scenario: Scenario): Scenario {
   return { ...scenario, exchange: { strategy: 'none', budgetBytesPerSecond: null, latticeBits, untrusted: false } };
 }
 
-/** The values of `--strategies`. */
-export const strategyContestants = new Map(
-  [...[...strategies.keys()].map((name) => strategyContestant(name as StrategyName)), oneMachine].map((each) => [
-    each.name,
-    each,
-  ]),
-);
+/** Returns the values of `--strategies`, including those that the loaded scripts define. */
+export function strategyContestants(): Map<string, Contestant> {
+  const all = [...[...allStrategies().keys()].map((name) => strategyContestant(name as StrategyName)), oneMachine];
+  return new Map(all.map((each) => [each.name, each]));
+}
 
 export function externalContestant(system: ExternalName): Contestant {
   return {

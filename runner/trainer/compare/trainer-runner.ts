@@ -1,5 +1,5 @@
 import { resolveExchange } from '../../../peer/strategies/exchange-settings.ts';
-import { strategies } from '../../../peer/strategies/registry.ts';
+import { allStrategies } from '../../../peer/strategies/registry.ts';
 import type { Scenario } from '../../../scenarios/define-scenario.ts';
 import { peersCounted } from '../../../scenarios/manifest.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
@@ -58,7 +58,7 @@ export class TrainerRunner implements Runner<TrainerRun> {
     this.#samplesPerLength = limitPerLength * peersCounted(scenario);
     const samplesPerStep = scenario.training.batchSize * (contestant.name === ONE_MACHINE ? 1 : scenario.peers);
     const strategy = contestant.name === ONE_MACHINE ? 'none' : contestant.name;
-    const round = strategies.has(strategy)
+    const round = allStrategies().has(strategy)
       ? roundSteps({ exchange: resolveExchange({ ...scenario.exchange, strategy }) })
       : 1;
     this.range = {

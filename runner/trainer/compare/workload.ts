@@ -145,11 +145,14 @@ function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scena
   const isUntrusted = scenarios.some(({ exchange }) => exchange.untrusted);
   const names = options.strategies ?? [
     ONE_MACHINE,
+    ...scenarios.map(({ exchange }) => exchange.strategy).filter((name) => !strategies.has(name)),
     ...exchangingStrategies.filter((name) => name !== 'adaptive' || !isUntrusted),
   ];
-  const own = [...new Set(names)].map((name) => lookUpRegistered(strategyContestants, name, '--strategies'));
+  const own = [...new Set(names)].map((name) => lookUpRegistered(strategyContestants(), name, '--strategies'));
   const external = [...new Set(options.external)] as ExternalName[];
   for (const name of external) lookUpRegistered(new Map(Object.entries(externals)), name, '--external');
+  const twice = external.find((name) => names.includes(name));
+  if (twice !== undefined) throw configError('--external', `a strategy is also named ${twice}`, 'rename that strategy');
   requireExternals(external);
   for (const text of options.set ?? []) {
     const system = SCOPE.exec(text)?.[1];

@@ -1,5 +1,6 @@
 import type { Layout } from '../../config/variable-layout.ts';
 import { toHalf } from '../../entropy-coding/half.ts';
+import type { TensorSpec } from '../../sum/tensor-layout.ts';
 
 /** Chooses a codebook: the small set of values that a tensor's weights are rounded to. */
 export interface Quantizer {
@@ -7,7 +8,7 @@ export interface Quantizer {
   /** Describes what this quantizer requires but the model lacks, or returns null if the model is supported. */
   readonly unmetRequirement?: (layout: Layout) => string | null;
   /** Fits 1 to `levels` distinct ascending values to `values`, which must not be empty and can be in any order. */
-  codebook(values: Float32Array, levels: number): Float32Array;
+  codebook(values: Float32Array, levels: number, tensor?: TensorSpec): Float32Array;
   /** Refines the previous codebook after the values have changed slightly. If omitted, `codebook` is used. */
   refit?(values: Float32Array, levels: number, previous: Float32Array): Float32Array;
   /** Creates a codebook that is trained by gradient descent. If omitted, codebooks are refitted to the weights. */

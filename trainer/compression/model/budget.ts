@@ -1,4 +1,5 @@
 import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
+import { isCustomName, plainName } from '../../../src/methods/defined-methods.ts';
 import type { Manifest } from '../../manifest.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import { damagePruner } from '../pruners/gradients.ts';
@@ -12,10 +13,10 @@ const STUDENT_STEPS = 500;
 /** Distillation is off by default above this many multiply-adds per sample, because it would add minutes to the run. */
 const MAX_DISTILLED_MULTIPLY_ADDS = 2 ** 22;
 
-type Compressed = Pick<Manifest, 'compression' | 'model'>;
+type Compressed = Pick<Manifest, 'compression' | 'model'> & Partial<Pick<Manifest, 'code' | 'seed'>>;
 
 /** Returns the budget for the peer that trains `shard`, or null if compression is disabled. Throws CONFIG_INVALID. */
-export function budgetOf({ compression, model }: Compressed, shard: number): CompressionBudget | null {
+export function budgetOf({ compression, model, code, seed }: Compressed, shard: number): CompressionBudget | null {
   const forShard = <T>(value: T | readonly T[]) => (Array.isArray(value) ? value[shard % value.length] : value) as T;
   const { enabled, goal, density, levels, pruner, quantizer, regularizer, coder, distillation } = compression;
   if (!enabled) return null;
@@ -28,6 +29,7 @@ export function budgetOf({ compression, model }: Compressed, shard: number): Com
     quantizer: forShard(quantizer) ?? best.quantizer,
     regularizer: forShard(regularizer),
     coder: forShard(coder),
+    ...(code && { methods: { code, seed, parameters: compression.parameters } }),
   };
   const whole = { density: 1, levels: null, coder: small.coder };
   // The allowed drop is measured against the uncompressed model, so train without compression.
@@ -49,7 +51,7 @@ export function regularizerFor(budget: CompressionBudget | null): Regularizer {
 /** Names the pruner or the quantizer that needs all weights or gradients in host memory in every step. Null if neither does. */
 export function hostOnlyMethod(budget: CompressionBudget | null): string | null {
   if (!compresses(budget)) return null;
-  const [pruner, quantizer] = [prunerOf(budget.pruner), quantizerOf(budget.quantizer)];
+  const [pruner, quantizer] = [prunerOf(budget.pruner, budget.methods), quantizerOf(budget.quantizer)];
   if (pruner.readsGradients && (budget.density < 1 || budget.bytes !== undefined)) return `the pruner ${pruner.name}`;
   const needsWeights = quantizer.createLearned !== undefined || quantizer.sharesWindows === true;
   const isOnHost = quantizer.round !== undefined || (needsWeights && budget.levels !== null);
@@ -68,9 +70,13 @@ export function describeBudget(budget: CompressionBudget | null): string | null 
   if (budget?.loss !== undefined) return `allowed loss ${budget.loss}`;
   const final = budget?.student?.budget ?? budget;
   if (!compresses(final)) return null;
-  const { bytes, density, levels, quantizer } = final;
-  if (bytes !== undefined) return `${bytes} bytes`;
-  return [density < 1 && `density ${density}`, levels && `${levels} levels`, quantizer].filter(Boolean).join(', ');
+  const { bytes, density, levels, pruner = '', quantizer = '' } = final;
+  const ownPruner = isCustomName(pruner) && plainName(pruner);
+  const parts =
+    bytes === undefined
+      ? [density < 1 && `density ${density}`, ownPruner, levels && `${levels} levels`, plainName(quantizer)]
+      : [`${bytes} bytes`, ownPruner];
+  return parts.filter(Boolean).join(', ');
 }
 
 /** Returns the `describeBudget` of each peer. */

@@ -15,7 +15,7 @@ import { nativeLoop } from '../../compute/native-loop.ts';
  * convolutions, and weight tensors with fewer than `SMALL_TENSOR_SIZE` entries.
  */
 const FINE_LEVELS = 16;
-const SMALL_TENSOR_SIZE = 4_000;
+export const SMALL_TENSOR_SIZE = 4_000;
 /** Embeddings affect every later layer, so they get a larger codebook if they are a small fraction of the model. */
 const EMBEDDING_LEVELS = 96;
 const FEW_EMBEDDINGS = 0.05;
@@ -73,11 +73,13 @@ export class Codebooks {
       const isFine = slot.size < SMALL_TENSOR_SIZE || !this.#settings.prunable.includes(slot);
       if (isFine) {
         const fine = slot.role === 'embedding' ? this.#embeddingLevels : FINE_LEVELS;
-        return fitCodebook(quantizerOf(), values, Math.max(levels, fine), this.#values[index]);
+        return fitCodebook(quantizerOf(), values, Math.max(levels, fine), slot, this.#values[index]);
       }
       if (isFirst && quantizer.createLearned) this.#learned.set(index, quantizer.createLearned(values, levels));
       const learned = this.#learned.get(index);
-      return learned ? toHalfCodebook(learned.codebook) : fitCodebook(quantizer, values, levels, this.#values[index]);
+      return learned
+        ? toHalfCodebook(learned.codebook)
+        : fitCodebook(quantizer, values, levels, slot, this.#values[index]);
     });
   }
 
@@ -137,9 +139,10 @@ function fitCodebook(
   quantizer: Quantizer,
   values: Float32Array,
   levels: number,
+  slot: TensorSlot,
   previous?: Float32Array,
 ): Float32Array {
   return toHalfCodebook(
-    previous && quantizer.refit ? quantizer.refit(values, levels, previous) : quantizer.codebook(values, levels),
+    previous && quantizer.refit ? quantizer.refit(values, levels, previous) : quantizer.codebook(values, levels, slot),
   );
 }

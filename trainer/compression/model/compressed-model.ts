@@ -93,9 +93,9 @@ export class CompressedModel implements ModelCompressor {
     this.#sizeOf = sizeOf;
     this.#layout = layout;
     this.#budget = budget;
-    this.#pruner = prunerOf(budget.pruner);
+    this.#pruner = prunerOf(budget.pruner, budget.methods ?? {});
     this.#scorer = this.#pruner.createScorer?.(layout) ?? null;
-    this.#quantizer = quantizerOf(budget.quantizer);
+    this.#quantizer = quantizerOf(budget.quantizer, budget.methods ?? {});
     this.#regularizer = regularizerOf(budget.regularizer);
     const sharesWindows = (slot: TensorSlot) => this.#quantizer.sharesWindows === true && hasWindows(slot);
     const kernels = layout.tensors.filter((slot) => slot.role === 'kernel' && !sharesWindows(slot));

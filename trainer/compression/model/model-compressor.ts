@@ -1,6 +1,7 @@
 import type { ReplicaPhase, ReplicaSize } from '../../../peer/sync/replica-schedule.ts';
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
+import type { MethodSettings } from '../../../src/methods/contexts.ts';
 import type { StepCompression } from '../../compute/device/device-compression.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';
 
@@ -23,6 +24,8 @@ export interface CompressionBudget {
   readonly quantizer?: string | undefined;
   readonly regularizer?: string | undefined;
   readonly coder?: string | undefined;
+  /** Set if the run has methods of its own. */
+  readonly methods?: MethodSettings | undefined;
 }
 
 /** The compression budget and number of training steps for a distilled model. */

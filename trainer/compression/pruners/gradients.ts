@@ -1,6 +1,5 @@
-import { evenPruner, globalPruner } from '../../../src/compression/pruners/magnitude.ts';
 import { nativeLoop } from '../../compute/native-loop.ts';
-import type { Pruner } from './pruner.ts';
+import { prunerFrom } from './defined.ts';
 
 /** The averaging window in steps. It is limited because a weight's importance changes during training. */
 const WINDOW = 1_000;
@@ -10,24 +9,13 @@ const WINDOW = 1_000;
  * the Hessian diagonal times the squared weight. The mean squared gradient (Fisher information) approximates the
  * diagonal. The score is the square root of this estimate, which gives the same ranking.
  */
-export const damagePruner: Pruner = {
+export const damagePruner = prunerFrom({
   name: 'optimal-brain-damage',
-  thresholds: globalPruner.thresholds,
-  readsGradients: true,
-  createScorer({ size }) {
-    // Starting at 1 makes this magnitude pruning until the first gradient arrives.
-    const squares = new Float32Array(size).fill(1);
-    let gradients = 0;
-    return {
-      learn(_, gradient) {
-        followSquares(squares, gradient, 1 / Math.min(++gradients, WINDOW));
-      },
-      writeScores(parameters, into) {
-        for (let i = 0; i < size; i++) into[i] = Math.abs(parameters[i]!) * Math.sqrt(squares[i]!);
-      },
-    };
-  },
-};
+  // Starting at 1 makes this magnitude pruning until the first gradient arrives.
+  createState: (size) => ({ squares: new Float32Array(size).fill(1), gradients: 0 }),
+  update: (_, gradient, { state }) => followSquares(state.squares, gradient, 1 / Math.min(++state.gradients, WINDOW)),
+  score: (weights, { state }) => weights.map((weight, i) => Math.abs(weight) * Math.sqrt(state.squares[i]!)),
+});
 
 const followSquares = nativeLoop('followSquares', (means: Float32Array, values: Float32Array, share: number): void => {
   for (let i = 0; i < means.length; i++) means[i]! += share * (values[i]! ** 2 - means[i]!);
@@ -38,27 +26,19 @@ const followSquares = nativeLoop('followSquares', (means: Float32Array, values: 
  * size. The score is the sum of -weight * gradient over the run, so it stops changing once a weight is pruned. Before
  * the first gradient, weights are pruned by magnitude.
  */
-export const movementPruner: Pruner = {
+export const movementPruner = prunerFrom({
   name: 'movement',
-  thresholds: evenPruner.thresholds,
-  readsGradients: true,
-  createScorer({ size, tensors }) {
-    const movements = new Float32Array(size);
-    let hasLearned = false;
-    return {
-      learn(weights, gradient) {
-        hasLearned = true;
-        for (let i = 0; i < size; i++) movements[i]! -= weights[i]! * gradient[i]!;
-      },
-      writeScores(parameters, into) {
-        if (!hasLearned) return into.set(parameters);
-        for (const { offset, size } of tensors) {
-          const own = movements.subarray(offset, offset + size);
-          const deviation = Math.sqrt(own.reduce((sum, value) => sum + value ** 2, 0) / size) || 1;
-          // The exponential preserves the order and makes scores positive, with a uniform hysteresis margin.
-          for (let i = 0; i < size; i++) into[offset + i] = Math.exp(Math.max(-40, Math.min(40, own[i]! / deviation)));
-        }
-      },
-    };
+  scope: 'tensor',
+  createState: (size) => ({ movements: new Float32Array(size), hasLearned: false }),
+  update(weights, gradient, { state }) {
+    const { movements } = state;
+    state.hasLearned = true;
+    for (let i = 0; i < movements.length; i++) movements[i]! -= weights[i]! * gradient[i]!;
   },
-};
+  score(weights, { state: { movements, hasLearned } }) {
+    if (!hasLearned) return weights.map(Math.abs);
+    const deviation = Math.sqrt(movements.reduce((sum, value) => sum + value ** 2, 0) / movements.length) || 1;
+    // The exponential preserves the order and makes scores positive, with a uniform hysteresis margin.
+    return movements.map((movement) => Math.exp(Math.max(-40, Math.min(40, movement / deviation))));
+  },
+});

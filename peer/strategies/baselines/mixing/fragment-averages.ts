@@ -1,8 +1,8 @@
 import { MAX_FRAGMENTS, type ModelPart } from '../../../../protocols/models/messages.ts';
 import { MAX_PEERS } from '../../../../src/config/swarm-config.ts';
+import { parameterValues } from '../../../../src/methods/parameters.ts';
 import type { PeerName } from '../../../../src/sum/origin.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
-import { parameterValues } from '../../strategy.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 
 export const DIVSHARE_PARAMETERS = {

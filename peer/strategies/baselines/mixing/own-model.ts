@@ -6,7 +6,7 @@ import type { OriginKey } from '../../../../src/sum/origin.ts';
 import type { Clock } from '../../../../src/system/clock.ts';
 import type { Inbox } from '../../../feeds/inbox.ts';
 import type { ReplicaHost } from '../../../replica/replica-host.ts';
-import { denseFrame } from '../local-frames.ts';
+import { denseFrame } from '../../local-frames.ts';
 
 export interface OwnModelComponents {
   readonly clock: Pick<Clock, 'nowMs'>;

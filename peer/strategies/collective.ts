@@ -1,44 +1,52 @@
 import { setMaxListeners } from 'node:events';
-import type { Network } from '../../../protocols/network.ts';
-import { type AllReduceAlgorithm, allReduceAlgorithms } from '../../../protocols/reduce/all-reduce.ts';
-import type { Contribution } from '../../../protocols/reduce/messages.ts';
-import { ReduceChannels } from '../../../protocols/reduce/reduce-channels.ts';
-import { FrameReader, type UpdateReader } from '../../../protocols/updates/update-reader.ts';
-import type { UpdateSource } from '../../../protocols/updates/update-source.ts';
-import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
-import { subtractFrom } from '../../../src/kernels/elementwise.ts';
-import { fixedPointUnit, isWithin } from '../../../src/sum/fixed-point.ts';
-import type { Identity } from '../../../src/sum/identity.ts';
-import { type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
-import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
-import type { Clock } from '../../../src/system/clock.ts';
-import type { Feeds } from '../../feeds/feeds.ts';
-import type { Inbox } from '../../feeds/inbox.ts';
-import type { Member } from '../../membership/member.ts';
-import type { Members } from '../../membership/members.ts';
-import type { CreateCoordinator } from '../coordinator.ts';
+import type { Network } from '../../protocols/network.ts';
+import { allGather, gatheredLength } from '../../protocols/reduce/all-gather.ts';
+import type { AllReduceInput, AllReduceResult } from '../../protocols/reduce/all-reduce.ts';
+import { type AllReduceAlgorithm, allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
+import type { Contribution } from '../../protocols/reduce/messages.ts';
+import { ReduceChannels } from '../../protocols/reduce/reduce-channels.ts';
+import { maxFrameBytes } from '../../protocols/updates/constants.ts';
+import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
+import type { UpdateSource } from '../../protocols/updates/update-source.ts';
+import { extentOf } from '../../src/codecs/gaps.ts';
+import { invalidUpdate } from '../../src/codecs/update-codec.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { subtractFrom } from '../../src/kernels/elementwise.ts';
+import type { Delta, Range } from '../../src/sum/delta.ts';
+import { partitionRange } from '../../src/sum/delta.ts';
+import { fixedPointUnit, isWithin } from '../../src/sum/fixed-point.ts';
+import type { Identity } from '../../src/sum/identity.ts';
+import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
+import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import type { Feeds } from '../feeds/feeds.ts';
+import type { Inbox } from '../feeds/inbox.ts';
+import type { Member } from '../membership/member.ts';
+import type { Members } from '../membership/members.ts';
+import type { CreateCoordinator } from './coordinator.ts';
 import { framesOfSum } from './local-frames.ts';
 
 /** The timeout for all peers to join the collective, and for the last reduction to finish. */
 const TIMEOUT_MS = 30_000;
 
-/** Transforms the sum of a round's updates in place, in fixed point and identically on every peer. */
-export type OuterStep = (sum: Int32Array) => void;
+/** Transforms the sum of a round's updates to a range in place, in fixed point and identically on every peer. */
+export type OuterStep = (sum: Int32Array, range: Range) => void;
+
+/** `gather` sends each peer's frame to all others, which keeps a compressed update small. */
+type Reduction = AllReduceAlgorithm | 'gather';
 
 /** Returns a coordinator that sums the updates of all peers after each round, with the algorithm `sum`. */
-export function reducingBy(
-  sum: AllReduceAlgorithm,
-  createOuterStep?: (config: SwarmConfig) => OuterStep,
-): CreateCoordinator {
-  return ({ config, createFeeds, admits, onInvalid, ...components }) => {
+export function reducingBy(sum: Reduction, createOuterStep?: (config: SwarmConfig) => OuterStep): CreateCoordinator {
+  return ({ config, createFeeds, admits, onInvalid, warn, ...components }) => {
     const { layout, peers, exchange } = config;
-    // This reader decodes only this peer's own frames, so caching would not help.
+    // This reader decodes each frame once, so caching would not help.
     const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
     const outerStep = createOuterStep?.(config) ?? null;
     const feeds = new Collective(
       { ...components, reader, direct: createFeeds() },
-      { sum, planned: peers, size: layout.size, outerStep, admits, onInvalid },
+      { sum, planned: peers, layout, outerStep, admits, onInvalid, warn },
     );
     return {
       feeds,
@@ -51,6 +59,7 @@ export function reducingBy(
         return feeds.isActive;
       },
       pause: () => feeds.dissolve(),
+      throwIfFailed: () => feeds.throwIfFailed(),
     };
   };
 }
@@ -68,15 +77,15 @@ export interface CollectiveComponents {
 }
 
 export interface CollectiveInit {
-  readonly sum: AllReduceAlgorithm;
+  readonly sum: Reduction;
   /** The planned number of peers. */
   readonly planned: number;
-  /** The number of parameters. */
-  readonly size: number;
+  readonly layout: TensorLayout;
   /** Applied to each sum. If null, the sum is used unchanged. */
   readonly outerStep: OuterStep | null;
   readonly admits: (peer: PeerName) => Promise<boolean>;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
+  readonly warn: (code: string, message: string) => void;
 }
 
 /**
@@ -92,6 +101,10 @@ export class Collective implements Feeds {
   readonly #releaseDirect: () => void;
   #peers: readonly PeerName[] | null = null;
   #turn = 0;
+  /** The rounds since the collective was dissolved. */
+  #roundsAlone = 0;
+  /** The error of the outer step. */
+  #failure: MurmurError | null = null;
   #adding: Promise<void> = Promise.resolve();
   /** Whether a reduction is in progress. The next round must wait for it. */
   isReducing = false;
@@ -99,7 +112,8 @@ export class Collective implements Feeds {
   constructor(components: CollectiveComponents, init: CollectiveInit) {
     this.#components = components;
     this.#init = init;
-    this.#channels = new ReduceChannels(components.network, { ...init, peers: init.planned });
+    const size = init.sum === 'gather' ? gatheredLength(maxFrameBytes(init.layout)) : init.layout.size;
+    this.#channels = new ReduceChannels(components.network, { ...init, size, peers: init.planned });
     this.#releaseDirect = components.direct.hold();
     // A parameter server adds one listener per peer, and Node.js warns about more than ten by default.
     setMaxListeners(0, this.#end.signal);
@@ -142,9 +156,18 @@ export class Collective implements Feeds {
 
   /** Starts a reduction with the update that this peer has just published. */
   published(origin: OriginKey, bytes: Uint8Array): void {
-    if (this.#end.signal.aborted) return;
-    this.isReducing = true;
-    this.#adding = this.#add(origin, bytes);
+    if (this.isActive) {
+      this.isReducing = true;
+      this.#adding = this.#add(origin, bytes);
+    } else if (++this.#roundsAlone === 2 && this.#init.outerStep !== null) {
+      // One such round may only be the run's last.
+      const message = 'a peer has left or joined, so the updates are now averaged without the outer optimizer';
+      this.#init.warn('OUTER_OPTIMIZER_STOPPED', message);
+    }
+  }
+
+  throwIfFailed(): void {
+    if (this.#failure !== null) throw this.#failure;
   }
 
   /**
@@ -170,28 +193,38 @@ export class Collective implements Feeds {
     const { delta, frame } = reader.read(origin, bytes, clock.nowMs());
     try {
       const share: Contribution = { origin, samples: frame.samples };
-      const addends = {
-        channels: this.#channels,
-        peers: this.#peers,
-        turn: this.#turn++,
-        own: delta.values,
-        share,
-        signal,
-      };
-      const { total, shares } = await allReduceAlgorithms[this.#init.sum](addends);
-      this.#init.outerStep?.(total);
+      const { sum, layout, outerStep } = this.#init;
+      const range = partitionRange(frame.partition, frame.partitions, layout.size);
+      const own = sum === 'gather' ? addInRange(new Int32Array(range.high - range.low), delta, range) : delta.values;
+      const input = { channels: this.#channels, peers: this.#peers, turn: this.#turn++, own, share, signal };
+      const { total, shares } =
+        sum === 'gather' ? await this.#sumFrames(input, bytes, range) : await allReduceAlgorithms[sum](input);
+      outerStep?.(total, range);
       // This peer has already applied its own update.
-      subtractFrom(total, delta.values);
+      subtractFrom(total, own);
       validateSum(total, shares, this.#peers);
+      // The logged updates no longer add up to the shared weights, so a peer that lacks this round needs a snapshot.
+      if (outerStep !== null) inbox.forgetOwn(origin);
       for (const [origin, sumFrame] of framesOfSum(shares.slice(1), total, frame, inbox.arrived)) {
         inbox.acceptUnlogged(origin, sumFrame);
       }
     } catch (error) {
       if (!isFailure(error)) throw error;
+      if (error.code === 'CONFIG_INVALID') this.#failure = error;
       this.#release();
     }
     this.isReducing = false;
     inbox.arrivals.notify();
+  }
+
+  /** Gathers the frames of all peers, and sums their updates. Throws MESSAGE_INVALID and STREAM_CLOSED. */
+  async #sumFrames(input: AllReduceInput, frame: Uint8Array, range: Range): Promise<AllReduceResult> {
+    const { clock, reader } = this.#components;
+    const total = input.own.slice();
+    const others = await allGather(input, frame);
+    for (const { share, bytes } of others)
+      addInRange(total, reader.read(share.origin, bytes, clock.nowMs()).delta, range);
+    return { total, shares: [input.share, ...others.map(({ share }) => share)] };
   }
 
   /**
@@ -249,4 +282,14 @@ function validateSum(sum: Int32Array, shares: readonly Contribution[], peers: re
     throw invalid('shares', 'must contain exactly one entry per peer');
   }
   if (!isWithin(sum)) throw invalid('values', 'are out of bounds');
+}
+
+/** Adds a delta to the sum of a range, and returns that. Throws MESSAGE_INVALID if the delta is not within the range. */
+function addInRange(sum: Int32Array, delta: Delta, range: Range): Int32Array {
+  const { positions, offset, values } = delta;
+  const { low, high } = extentOf(delta);
+  if (values.length > 0 && (low < range.low || high > range.high))
+    throw invalidUpdate('payload', 'is for another partition than this round');
+  for (let i = 0; i < values.length; i++) sum[offset - range.low + (positions?.[i] ?? i)]! += values[i]!;
+  return sum;
 }

@@ -1,11 +1,10 @@
-import type { Contribution } from '../../../protocols/reduce/messages.ts';
-import type { Frame } from '../../../protocols/updates/frame.ts';
-import { denseInt32Codec } from '../../../src/codecs/dense.ts';
-import { fixedPointValuesCodec, writeValues } from '../../../src/codecs/fixed-point-values.ts';
-import type { OriginKey } from '../../../src/sum/origin.ts';
-import type { VersionVector } from '../../../src/sum/version-vector.ts';
-import { bytesOfEntries } from '../../../src/support/bytes.ts';
-import type { FrameTimes } from '../../progress/delay-meter.ts';
+import type { Contribution } from '../../protocols/reduce/messages.ts';
+import type { Frame } from '../../protocols/updates/frame.ts';
+import { denseInt32Codec } from '../../src/codecs/dense.ts';
+import { fixedPointValuesCodec, writeValues } from '../../src/codecs/fixed-point-values.ts';
+import type { OriginKey } from '../../src/sum/origin.ts';
+import type { VersionVector } from '../../src/sum/version-vector.ts';
+import { bytesOfEntries } from '../../src/support/bytes.ts';
 
 type FrameHeader = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 'residualMs'>;
 
@@ -21,14 +20,15 @@ export function denseFrame(change: Int32Array, header: FrameHeader): Frame {
 export function* framesOfSum(
   shares: readonly Contribution[],
   sum: Int32Array,
-  { publishedAtMs, residualMs }: FrameTimes,
+  { publishedAtMs, residualMs, partition, partitions }: Frame,
   arrived: VersionVector,
 ): Generator<[OriginKey, Frame]> {
   const empty = writeValues(new Uint32Array(0), new Int32Array(0), { low: 0, high: sum.length });
   for (const [index, { origin, samples }] of shares.entries()) {
     const from = arrived.get(origin);
     const header = { from, to: from + 1, samples, publishedAtMs, residualMs };
-    yield [origin, index === 0 ? denseFrame(sum, header) : wholeModelFrame(fixedPointValuesCodec.id, empty, header)];
+    const frame = index === 0 ? denseFrame(sum, header) : wholeModelFrame(fixedPointValuesCodec.id, empty, header);
+    yield [origin, { ...frame, partition, partitions }];
   }
 }
 
