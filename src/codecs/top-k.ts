@@ -23,6 +23,7 @@ export function topK(values: Float32Array, k: number): Uint32Array {
   if (!(k >= 0)) throw new RangeError(`topK needs a number of entries, but got ${k}`);
   const entries = values instanceof Float32Array ? values : Float32Array.from(values);
   const size = entries.length;
+  if (entries.includes(Number.NaN)) throw new RangeError(`topK got NaN at index ${entries.findIndex(Number.isNaN)}`);
   if (exact.selector === null || exact.size < size) exact = { size, selector: new TopKSelector(size, 1) };
   return exact.selector!.select(entries, { low: 0, high: size }, Math.ceil(k), { below: () => 0 }, null).slice();
 }

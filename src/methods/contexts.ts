@@ -10,6 +10,17 @@ export interface MethodSettings extends GivenParameters {
   readonly code?: MethodCode | undefined;
 }
 
+/** The prototype of `context.parameters`. A misspelled name would otherwise turn into NaN. */
+const undeclared = new Proxy(
+  {},
+  {
+    get(target, name, parameters) {
+      if (typeof name === 'symbol' || name in target || name === 'toJSON') return Reflect.get(target, name);
+      throw new ReferenceError(`${name} is not among the parameters { ${Object.keys(parameters).join(', ')} }`);
+    },
+  },
+);
+
 /** @param random Defaults to a generator that is the same on all peers. */
 export function tensorContext(
   method: MethodDefinition,
@@ -17,7 +28,8 @@ export function tensorContext(
   { name, shape }: TensorSpec,
   random: Random = seededRandom(settings.seed ?? 0).fork(method.name),
 ): TensorContext {
-  return { name, shape, parameters: parameterValues(settings, method.parameters), random: random.fork(name) };
+  const parameters = Object.setPrototypeOf(parameterValues(settings, method.parameters), undeclared);
+  return { name, shape, parameters, random: random.fork(name) };
 }
 
 export function withState<State>(

@@ -55,7 +55,7 @@ test('two values per tensor cost one bit per entry, and pruned entries are not s
 
 test.each([
   [0, /threw SyntaxError.*own-methods\.ts:11$/],
-  [1, /returned 9407 values instead of 9408.*own-methods\.ts:25$/],
+  [1, /returned 9407 values instead of 9408.*own-methods\.ts:27$/],
   [2, /returned the value NaN at index 2/],
   [3, /returned the index 9408, which is not an integer from 0 to 9407/],
   [4, /returned the index 3 twice/],
@@ -64,6 +64,8 @@ test.each([
   [7, /returned undefined instead of an array/],
   [8, /write \{ indices \}/],
   [9, /returned a promise/],
+  [11, /misspelled is not among the parameters \{ mistake \}.*own-methods\.ts:22$/],
+  [12, /topK got NaN at index 5.*own-methods\.ts:23$/],
 ])('mistake %i of a strategy is explained', async (mistake, expected) => {
   const { message } = await encoded({ strategy: wrongStrategy, parameters: { mistake } }).catch((error) => error);
   expect(message).toMatch(/for the tensor \S+\/kernel, compress of the strategy mistaken/);
@@ -72,10 +74,10 @@ test.each([
 
 test('the mistakes of a pruner and a quantizer are explained', async () => {
   await expect(compressed({ pruner: wrongPruner, parameters: { mistake: 10 } })).rejects.toThrow(
-    /kernel, score of the pruner mistaken returned the negative score -1 at index 0.*own-methods\.ts:25/,
+    /kernel, score of the pruner mistaken returned the negative score -1 at index 0.*own-methods\.ts:27/,
   );
   await expect(compressed({ quantizer: wrongQuantizer })).rejects.toThrow(
-    /kernel, codebook of the quantizer mistaken returned \d+ distinct values instead of 1 to 8.*own-methods\.ts:30/,
+    /kernel, codebook of the quantizer mistaken returned \d+ distinct values instead of 1 to 8.*own-methods\.ts:32/,
   );
 });
 

@@ -7,7 +7,7 @@ import {
   topK,
 } from 'murmuration';
 
-const mistakes: ((values: Float32Array) => unknown)[] = [
+const mistakes: ((values: Float32Array, parameters: Record<string, number>) => unknown)[] = [
   () => JSON.parse('{'),
   (values) => values.subarray(1),
   (values) => values.fill(Number.NaN, 2, 3),
@@ -19,11 +19,13 @@ const mistakes: ((values: Float32Array) => unknown)[] = [
   (values) => topK(values, 2),
   async (values) => values,
   (values) => values.fill(-1),
+  (values, { misspelled }) => values.fill(misspelled!),
+  (values) => ({ indices: topK(values.fill(Number.NaN, 5), 2) }),
 ];
 const parameters = { mistake: { default: 0, min: 0, max: mistakes.length - 1, isInteger: true } };
 
 const err = (values: Float32Array, { parameters }: TensorContext<'mistake'>) =>
-  mistakes[parameters.mistake]!(values) as Float32Array;
+  mistakes[parameters.mistake]!(values, parameters) as Float32Array;
 
 export const wrongStrategy = defineStrategy({ name: 'mistaken', parameters, compress: err });
 export const wrongPruner = definePruner({ name: 'mistaken', parameters, score: err });

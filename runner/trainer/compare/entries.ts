@@ -13,7 +13,7 @@ import { type ScenarioOverrides, scenarioWithEpochs } from '../scenario-of.ts';
 import { type Contestant, ONE_MACHINE } from './contestants.ts';
 
 /** The start of an override for one system, as in `ako:exchange.partitions=8`. */
-export const SCOPE = /^([\w-]+):/;
+export const SCOPE = /^(?:custom:)?([\w-]+):/;
 
 export interface EntryConditions {
   readonly mode: 'simulated' | 'real' | 'hosts';

@@ -134,11 +134,11 @@ const exitsOf = (events: readonly Record<string, unknown>[]) =>
   events.filter(({ type }) => type === 'peer-exited').map(({ index, code }) => [index, code]);
 
 describe('a run of stand-in peers', () => {
-  test('that reach the target leaves its five files, a summary and nothing running', async () => {
+  test('that reach the target leaves its files, a summary and nothing running', async () => {
     const { ending, summary, control, folder, events, shown } = await run('happy');
     expect(ending).toEqual({ kind: 'finished' });
     const curves = expect.stringMatching(/^events\.out\.tfevents\./);
-    const files = ['events.jsonl', curves, 'manifest.json', 'report.html', 'summary.json'];
+    const files = ['events.jsonl', curves, 'inputs.json', 'manifest.json', 'report.html', 'summary.json'];
     expect((await readdir(folder)).sort()).toEqual(files);
     expect(JSON.parse(await readFile(join(folder, 'summary.json'), 'utf8'))).toEqual(summary);
     expect(summary).toMatchObject({
