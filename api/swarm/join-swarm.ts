@@ -185,6 +185,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         allTensors: () => listTensors({ model, tensors }),
         warn: log.warning,
         optimizer: () => optimizer ?? optimizerOf(model),
+        learningRate: () => Number(model?.optimizer?.getConfig?.()['learningRate']),
       },
       joined,
     );

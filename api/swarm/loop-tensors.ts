@@ -14,7 +14,7 @@ export interface LayersModelLike {
     readonly weights: readonly LayerWeight[];
     readonly trainableWeights: readonly LayerWeight[];
   }[];
-  readonly optimizer?: { getClassName(): string };
+  readonly optimizer?: { getClassName(): string; getConfig?(): Readonly<Record<string, unknown>> };
   stopTraining?: boolean;
 }
 

@@ -27,6 +27,8 @@ interface SwarmParts {
   /** The trainable tensors, in the order of the transfers. */
   readonly weightNames: readonly string[];
   readonly optimizer: () => 'linear' | 'adaptive';
+  /** Returns NaN if the optimizer is out of reach. */
+  readonly learningRate: () => number;
   readonly maxSteps: number;
   readonly keepsBest: boolean;
   readonly compresses: boolean;
@@ -65,6 +67,7 @@ export class Swarm {
   readonly #warnings = new Set<string>();
   #steps: number;
   #unsyncedSteps = 0;
+  #learningRate = 0;
   #next: SyncPlan;
   #progress = 0;
   /** The swarm's progress at the last sync. Null without `maxSteps`. */
@@ -131,9 +134,10 @@ export class Swarm {
   /**
    * Call this after each optimizer step. Every few steps it syncs, which overwrites the weights.
    *
+   * @param options With `tensors`, pass the `learningRate` if it rises abruptly, or the steps may be discarded as bad ones.
    * @throws MurmurError with the code CONFIG_INVALID, TRAINING_DIVERGED or PEER_FAILED
    */
-  async step(): Promise<void> {
+  async step(options?: { readonly learningRate?: number }): Promise<void> {
     const { transfer, overwrites, client, isSimulated, model, weightNames } = this.#open();
     if (isSimulated) {
       await this.#leavingOnError(async () => {
@@ -151,6 +155,7 @@ export class Swarm {
     if (steps > 1 && !isDue && !collects) return;
     await this.#syncing(async () => {
       const weights = await this.#checkedWeights();
+      if (isDue) await this.#reportRate(options?.learningRate ?? this.#parts.learningRate());
       if (isDue) await overwrites.around(weights, () => this.#sync(weights));
       else if (collects) await transfer.collect(weights);
     });
@@ -258,6 +263,12 @@ export class Swarm {
       unregister(this);
     });
     return this.#closed;
+  }
+
+  async #reportRate(learningRate: number): Promise<void> {
+    if (!Number.isFinite(learningRate) || learningRate < 0 || learningRate === this.#learningRate) return;
+    this.#learningRate = learningRate;
+    await this.#parts.client.request({ op: 'rate', learningRate });
   }
 
   async #sync(weights: readonly LoopTensor[]): Promise<void> {

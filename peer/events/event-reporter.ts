@@ -111,8 +111,9 @@ export class EventReporter {
   otherData(member: Member, difference: string): void {
     const problem = `${describeMember(member)} splits other data than this peer: ${difference}`;
     const hint =
-      'seed random splits, sort file lists and sets of labels, or do not split data that is private to a peer';
-    this.warn('SPLIT_DATA_DIFFERS', `${problem}; ${hint}`);
+      'seed random splits and samplers alike, sort file lists and sets of labels, or do not split data that is private to a peer';
+    const harmless = 'if only the augmentation is seeded differently on each peer, ignore this warning';
+    this.warn('SPLIT_DATA_DIFFERS', `${problem}; ${hint}; ${harmless}`);
   }
 
   /** Warns that another peer's steps are `ratio` times as large as this peer's. */

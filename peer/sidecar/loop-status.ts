@@ -19,6 +19,7 @@ export class LoopStatusBoard {
   isDone = false;
   /** Set while this peer finishes together with the others. */
   final: LoopStatus['final'] = null;
+  loadPhase: LoopStatus['loadPhase'];
   readonly batchSize: number | null;
   /** Null for a loop that counts only its own steps. */
   readonly schedule: LoopSchedule | null;
@@ -50,6 +51,7 @@ export class LoopStatusBoard {
       batchSize,
       schedule: schedule?.terms ?? null,
       idle: schedule?.stalls.idle,
+      loadPhase: this.loadPhase,
       data: this.#data && { samples: this.#data.samples, fields: this.#data.fields },
     };
   }

@@ -39,6 +39,7 @@ import { LoopSchedule } from './loop-schedule.ts';
 import { LoopStatusBoard } from './loop-status.ts';
 import type { ModelLayout } from './model-layout.ts';
 import { LoopState } from './storage/loop-state.ts';
+import { LoadedWeights } from './syncing/loaded-weights.ts';
 import { LoopCompression } from './syncing/loop-compression.ts';
 import { LoopPriority } from './syncing/loop-priority.ts';
 import { LoopSync, syncDepthOf } from './syncing/loop-sync.ts';
@@ -107,6 +108,7 @@ export interface SidecarParts {
   readonly tensors: SharedTensors;
   readonly weights: LoopWeights;
   readonly sync: LoopSync;
+  readonly loaded: LoadedWeights;
   readonly status: LoopStatusBoard;
   readonly probe: LoopProbe | null;
   readonly variates: ControlVariates | null;
@@ -293,6 +295,7 @@ export function createSidecarParts(
     tensors,
     weights,
     sync,
+    loaded: new LoadedWeights({ engine, clock, host, weights, partitions, status }, config),
     status,
     probe,
     variates,

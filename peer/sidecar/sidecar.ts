@@ -20,6 +20,7 @@ import { type StartSource, startLoop } from './joining/loop-startup.ts';
 import type { BestModel, SharedTensors } from './joining/shared-tensors.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import { createSidecarParts, type SidecarComponents, type SidecarInit, type SidecarParts } from './sidecar-parts.ts';
+import type { LoadedWeights } from './syncing/loaded-weights.ts';
 import type { LoopSync } from './syncing/loop-sync.ts';
 
 const CHECKPOINT_POLL_MS = 1_000;
@@ -48,6 +49,7 @@ export class Sidecar {
   readonly tensors: SharedTensors;
   readonly weights: LoopWeights;
   readonly sync: LoopSync;
+  readonly loaded: LoadedWeights;
   readonly status: LoopStatusBoard;
   /** Null if peers trust each other. */
   readonly probe: LoopProbe | null;
@@ -77,6 +79,7 @@ export class Sidecar {
     this.tensors = parts.tensors;
     this.weights = parts.weights;
     this.sync = parts.sync;
+    this.loaded = parts.loaded;
     this.status = parts.status;
     this.probe = parts.probe;
     this.variates = parts.variates;
@@ -185,6 +188,16 @@ export class Sidecar {
       ...(this.sync.skew > 0 && { skew: this.sync.skew }),
       ...(weight !== undefined && { weight }),
     });
+  }
+
+  /** See `LoadedWeights.begin`. */
+  beginLoad(steps: number): void {
+    this.#supervise(this.loaded.begin(steps, this.#stop.signal));
+  }
+
+  /** See `LoadedWeights.poll`. */
+  pollLoad(steps: number | null): Promise<boolean> {
+    return this.#guarded(this.loaded.poll(steps));
   }
 
   /** See `LoopEvaluation.begin`. */

@@ -19,6 +19,7 @@ export type PeerState = (typeof peerStates)[number];
 const AVERAGES = 1;
 const COMPRESSED = 2;
 const LOADED_MODEL = 4;
+const LOAD_PHASES = { loaded: 8, ready: 16 };
 
 /** Digests of the parts of a model that are not in the shared sum. See `SharedTensors.finalDigests`. */
 export interface FinalDigests {
@@ -86,6 +87,8 @@ export interface LoopStatus {
   readonly idle?: IdleSteps | undefined;
   /** Omitted unless the loop has split its data. */
   readonly data?: DataSketch | undefined;
+  /** Set while the peers average weights that their loops have loaded. See `LoadedWeights`. */
+  readonly loadPhase?: keyof typeof LOAD_PHASES | undefined;
 }
 
 /** A replica is `common` while all peers train the same one. A `private` one publishes nothing. */
@@ -159,7 +162,7 @@ const loopField = z
     z
       .int()
       .min(0)
-      .max(AVERAGES | COMPRESSED | LOADED_MODEL),
+      .max(AVERAGES | COMPRESSED | LOADED_MODEL | LOAD_PHASES.ready),
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
@@ -169,6 +172,7 @@ const loopField = z
   ])
   .transform(([done, sketch, digests, flags, stepSize, batchSize, schedule, best = null, idle, data]): LoopStatus => {
     const floats = sketch === null ? null : new Float32Array(Uint8Array.from(Buffer.from(sketch, 'hex')).buffer);
+    const loadPhase = (['loaded', 'ready'] as const).find((phase) => flags & LOAD_PHASES[phase]);
     return {
       isDone: done === 1,
       sketch: floats && [...floats],
@@ -189,6 +193,7 @@ const loopField = z
       schedule,
       ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
       ...(data && { data }),
+      ...(loadPhase && { loadPhase }),
     };
   });
 const schema = z.tuple([
@@ -265,11 +270,15 @@ export function encodeStatus(status: Status): Uint8Array {
   ]);
 }
 
-function encodeLoop({ isDone, sketch, final, stepSize, batchSize, schedule, idle, data }: LoopStatus): unknown[] {
+function encodeLoop(loop: LoopStatus): unknown[] {
+  const { isDone, sketch, final, stepSize, batchSize, schedule, idle, data, loadPhase } = loop;
   const floats = sketch && Buffer.from(Float32Array.from(sketch).buffer);
   const { averages = false, isCompressed = false } = final ?? {};
   const flags =
-    (averages ? AVERAGES : 0) | (isCompressed ? COMPRESSED : 0) | (final?.hasLoadedModel ? LOADED_MODEL : 0);
+    (averages ? AVERAGES : 0) |
+    (isCompressed ? COMPRESSED : 0) |
+    (final?.hasLoadedModel ? LOADED_MODEL : 0) |
+    (loadPhase ? LOAD_PHASES[loadPhase] : 0);
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
   const optional = [
     final?.best ? [final.best.loss, final.best.sites] : null,

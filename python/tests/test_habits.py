@@ -48,7 +48,7 @@ class Augmented(Dataset):
 def test_peers_compare_the_data_that_they_split(loader_of, difference, caplog, monkeypatch):
     # The sketch seeds the global generators, which these peers share.
     sketches = {}
-    monkeypatch.setattr("murmuration._torch.swarm.sketch_of", lambda data: sketches[id(data)])
+    monkeypatch.setattr("murmuration._torch.data_check.sketch_of", lambda data: sketches[id(data)])
     loaders = [split(loader_of(shard), shard, 2, 0) for shard in range(2)]
     sketches.update({id(each): sketch_of(each) for each in loaders})
     swarms = in_threads(lambda loader, place: murmuration.join(mlp(), loader=loader, **place), loaders, places(2))

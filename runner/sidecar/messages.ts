@@ -17,7 +17,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 14;
+export const SIDECAR_PROTOCOL_VERSION = 15;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -71,7 +71,7 @@ export const requestSchema = z.discriminatedUnion('op', [
   }),
   z.strictObject({
     op: z.literal('upload'),
-    region: z.enum(['start', 'constants', 'weights', 'declined', 'buffers', 'variates', 'replica']),
+    region: z.enum(['start', 'constants', 'weights', 'declined', 'buffers', 'variates', 'replica', 'loaded']),
     ...chunk,
     stepSize,
     /** Those of the order that `variates` answers. */
@@ -105,6 +105,10 @@ export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('join') }),
   z.strictObject({ op: z.literal('step'), steps: count, learningRate: z.number().nullable().optional() }),
   z.strictObject({ op: z.literal('sync'), ...synced }),
+  z.strictObject({ op: z.literal('rate'), learningRate: z.number().min(0) }),
+  /** See `LoadedWeights`. */
+  z.strictObject({ op: z.literal('load'), steps: count }),
+  z.strictObject({ op: z.literal('settle'), steps: count.nullable() }),
   z.strictObject({ op: z.literal('map'), stage, part: z.enum(['weights', 'indices', 'values']), path: z.string() }),
   z.strictObject({
     op: z.literal('exchange'),
@@ -247,6 +251,10 @@ export interface Responses {
     /** `size` is that of the `variates` region to download, if there is a correction. */
     readonly variates: VariateOrders & { readonly size: number };
   };
+  readonly rate: object;
+  readonly load: object;
+  /** `next` is null until the loop may sync again. */
+  readonly settle: { readonly next: SyncPlan | null };
   readonly map: object;
   readonly exchange: Responses['sync'] & { readonly collected: Collected };
   /** `next` is null after the last request. */

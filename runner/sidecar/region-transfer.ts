@@ -22,9 +22,10 @@ export class RegionTransfer {
   }
 
   async upload({ region, slot, offset, count, stepSize = null, ranks }: RequestOf<'upload'>): Promise<void> {
-    const { sync, weights, variates, evaluation } = this.#sidecar;
+    const { sync, weights, variates, evaluation, loaded } = this.#sidecar;
     const values = this.read(slot, count);
     if (region === 'weights') await sync.run(sync.upload(values, offset, stepSize));
+    else if (region === 'loaded') loaded.upload(values, offset);
     else if (region === 'declined') weights.takeBack(values, offset);
     else if (region === 'variates') variates!.upload(values, offset, ranks!);
     else if (region === 'replica') evaluation.region(region).set(bytesOf(values), values.BYTES_PER_ELEMENT * offset);

@@ -114,6 +114,16 @@ export class Session {
         return {};
       case 'sync':
         return this.#synced(await sidecar.sync.commit(request));
+      case 'rate':
+        sidecar.sync.rate.current = request.learningRate;
+        return {};
+      case 'load':
+        sidecar.beginLoad(request.steps);
+        return {};
+      case 'settle':
+        return {
+          next: (await sidecar.pollLoad(request.steps)) ? sidecar.sync.plan : null,
+        } satisfies Responses['settle'];
       case 'probe':
         return { next: await sidecar.probe!.next(request.losses), batches: PROBE_BATCHES } satisfies Responses['probe'];
       case 'log':

@@ -89,7 +89,7 @@ test.each([
   [() => scenarioWith({ exchange: { strategy: wrongPruner } }), 'create it with defineStrategy'],
   [() => scenarioWith({ exchange: { strategy: signs, untrusted: true } }), 'not supported by the signs strategy'],
   [() => scenarioWith({ compression: { pruner: wrongPruner, parameters: { mistak: 1 } } }), 'did you mean mistake?'],
-  [() => scenarioWith({ compression: { pruner: wrongPruner, parameters: { mistake: 99 } } }), 'from 0 to 10'],
+  [() => scenarioWith({ compression: { pruner: wrongPruner, parameters: { mistake: 99 } } }), 'from 0 to 12'],
 ])('a wrong definition is refused (%#)', (define, expected) => {
   expect(define).toThrow(expected);
 });

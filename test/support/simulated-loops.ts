@@ -115,7 +115,16 @@ export class SimulatedLoop {
   orders: VariateOrders = {};
   #largestStep = 0;
   #unsyncedSteps = 0;
-  #next: SyncPlan = { steps: 1, partition: null, collectSteps: 1, later: [], allowsRows: false, patience: 1 };
+  #next: SyncPlan = {
+    steps: 1,
+    partition: null,
+    collectSteps: 1,
+    later: [],
+    allowsRows: false,
+    allowsLoads: false,
+    passSteps: 1,
+    patience: 1,
+  };
 
   constructor(world: LoopWorld, name: string, init: LoopInit) {
     const { peers, shard, size = 64, headSize = 0, initial = shard, precision = 'float32' } = init;

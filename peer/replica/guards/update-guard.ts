@@ -32,7 +32,7 @@ const LOSS_SMOOTHING = 0.9;
 
 /** Without a probe, a step is discarded if it exceeds the recent peak by this factor. The peak decays with each check. */
 const STEP_SPIKE_FACTOR = 10;
-const STEP_PEAK_DECAY = 0.99;
+export const STEP_PEAK_DECAY = 0.99;
 /** One accepted step can raise the peak by at most this factor, so that a harmless spike does not hide the next. */
 const STEP_PEAK_GROWTH = 2;
 /** A peer's own update may not push a weight beyond this. The headroom is for concurrent updates from other peers. */
@@ -87,6 +87,11 @@ export class UpdateGuard {
 
   get hasSeenStep(): boolean {
     return this.#peakStep !== null;
+  }
+
+  /** Raises the recent peak of the step sizes by the factor by which the learning rate has grown. */
+  expectGrowth(factor: number): void {
+    if (this.#peakStep !== null) this.#peakStep *= factor;
   }
 
   /** Whether a step of this size would be far larger than the recent ones. */

@@ -62,6 +62,13 @@ export class JumpDetector {
     for (const [name, steps] of this.#longest) this.#known.set(name, Math.max(this.#known.get(name) ?? 0, steps / 2));
   }
 
+  /** Scales the recent changes by the factor by which the learning rate has grown. */
+  expectGrowth(factor: number): void {
+    const scaled = ({ largest, perStep }: Change) => ({ largest: factor * largest, perStep: factor * perStep });
+    this.#recent = this.#recent.map(scaled);
+    this.#current = scaled(this.#current);
+  }
+
   /** Returns the parts of a chunk that have jumped in `steps` steps. */
   jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number): Range[] {
     const isLast = this.#isLast;

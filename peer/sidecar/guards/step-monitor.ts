@@ -78,8 +78,12 @@ export class StepMonitor {
     return this.#measured === null && !this.#guards.unmeasured.hasSeenStep;
   }
 
-  /** @param measured The largest optimizer step since the last sync. See `relativeStep`. */
-  beginSync(measured: number | null): void {
+  /**
+   * @param measured The largest optimizer step since the last sync. See `relativeStep`.
+   * @param growth See `RateGrowth.take`.
+   */
+  beginSync(measured: number | null, growth: number): void {
+    for (const guard of Object.values(this.#guards)) guard.expectGrowth(growth);
     this.#measured = measured;
     this.#followsRejection = this.#rejection !== null;
     this.#rejection = this.#isRejectionPartial ? this.#rejection : null;

@@ -16,6 +16,7 @@ import type { FinalAverage } from '../finishing/final-average.ts';
 import { JumpDetector } from '../guards/jump-detector.ts';
 import type { LoopProbe } from '../guards/loop-probe.ts';
 import type { PaceWarnings } from '../guards/pace-warnings.ts';
+import { RateGrowth } from '../guards/rate-growth.ts';
 import type { StepMonitor } from '../guards/step-monitor.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
 import type { ModelTensor } from '../model-layout.ts';
@@ -78,6 +79,10 @@ export interface SyncPlan extends NextSync {
   readonly patience: number;
   /** Whether the partition may be limited to its `ChangedRows`. */
   readonly allowsRows: boolean;
+  /** Whether the loop should report weights that it has loaded. See `LoadedWeights`. */
+  readonly allowsLoads: boolean;
+  /** The steps in which the loop syncs all partitions once. */
+  readonly passSteps: number;
 }
 
 /**
@@ -87,6 +92,7 @@ export interface SyncPlan extends NextSync {
 export class LoopSync {
   readonly rule: LearningRule;
   readonly timer: SyncTimer;
+  readonly rate = new RateGrowth();
   /** The latest loss that the loop has logged, for the progress events. */
   loss = 0;
   readonly #components: LoopSyncComponents;
@@ -119,9 +125,9 @@ export class LoopSync {
   }
 
   get plan(): SyncPlan {
-    const { rounds, planner } = this.#components.engine;
+    const { engine, isAccelerated, status, weights, probe } = this.#components;
+    const { rounds, planner } = engine;
     const { localSteps, passRounds } = rounds.plan;
-    const { isAccelerated, status, weights } = this.#components;
     // Non-IID shards need the planned passes. On the CPU, so do tables and a run of known length. Any other loop waits
     // only once a partition is due again.
     const isPunctual =
@@ -130,6 +136,9 @@ export class LoopSync {
       ...this.#partitions.next,
       allowsRows:
         weights.compressor === null && this.#passes >= DENSE_PASSES.first && this.#passes % DENSE_PASSES.every !== 0,
+      // A compressed replica differs from the shared weights for good, and an untrusted peer may not replace them.
+      allowsLoads: weights.compressor === null && probe === null && engine.node.split.contributing() > 1,
+      passSteps: localSteps * passRounds,
       patience: localSteps * (isPunctual ? syncDepthOf(isAccelerated) : passRounds),
     };
   }
@@ -303,7 +312,9 @@ export class LoopSync {
   #beginSync(stepSize: number | null): void {
     this.#newJumps = [];
     this.timer.begin();
-    this.#components.monitor.beginSync(stepSize);
+    const growth = this.rate.take();
+    this.#jumps.expectGrowth(growth);
+    this.#components.monitor.beginSync(stepSize, growth);
   }
 
   #transferring(task: SlicedTask): SlicedTask {

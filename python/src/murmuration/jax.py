@@ -16,7 +16,7 @@ import fnmatch
 import functools
 import os
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Literal, SupportsFloat, TypeVar
 
 import jax
 import jax.numpy as jnp
@@ -116,9 +116,13 @@ class Swarm(ArraySwarm, Generic[Params]):
     def ema(self, ema: Any) -> None:
         self._tree.trees[_EMA] = ema
 
-    def step(self, params: Params) -> Params:
-        """Takes the weights after an optimizer step, and returns those to go on with. Call it outside of `jax.jit`."""
-        self.params = params
+    def step(self, params: Params, *, learning_rate: SupportsFloat | None = None) -> Params:
+        """Takes the weights after an optimizer step, and returns those to go on with. Call it outside of `jax.jit`.
+
+        Args:
+            learning_rate: The rate of that step. Pass it if it rises abruptly, or the steps may be discarded as bad.
+        """
+        self.params, self._tree.rate = params, learning_rate
         self._step()
         return self.params
 
@@ -141,6 +145,7 @@ class _Tree:
 
     def __init__(self, params: Any, is_linear: bool, frozen: Sequence[str], buffers: Sequence[str]) -> None:
         self.is_linear = is_linear
+        self.rate: SupportsFloat | None = None
         self.trees: dict[str, Any] = {"": jax.tree.map(_on_device, params), _EMA: None}
         """By the prefix of their keys."""
         self._patterns: dict[Role, Sequence[str]] = {"frozen": frozen, "buffer": [*buffers, "batch_stats.*"]}
@@ -175,6 +180,9 @@ class _Tree:
 
     def evaluating(self) -> contextlib.AbstractContextManager[tuple[Any, ...]]:
         return contextlib.nullcontext((self.trees[""],))
+
+    def learning_rate(self) -> float | None:
+        return None if self.rate is None else float(self.rate)
 
     def clear_momentum(self) -> None:
         """The optimizer's state is out of reach. The peer discards the steps that its momentum spoils."""

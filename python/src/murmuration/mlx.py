@@ -162,6 +162,10 @@ class _Module:
         finally:
             self.model.train(is_training)
 
+    def learning_rate(self) -> float | None:
+        rates = (each.state.get("learning_rate") for each in self.optimizers)
+        return max((float(rate) for rate in rates if rate is not None), default=None)
+
     def clear_momentum(self) -> None:
         for each in self.optimizers:
             _clear(each.state, "v" if isinstance(each, (optimizers.SGD, optimizers.Muon)) else "m")

@@ -79,6 +79,9 @@ class Model(Protocol):
     def evaluating(self) -> AbstractContextManager[tuple[Any, ...]]:
         """See `Evaluating`."""
 
+    def learning_rate(self) -> float | None:
+        """Returns None if it is not known."""
+
     def clear_momentum(self) -> None: ...
 
     def seed(self, seed: int) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -137,8 +138,13 @@ class ArrayWeights:
     def synchronize(self) -> None:
         self._monitor.wait()
 
-    def learning_rate(self) -> None:
-        return None
+    def learning_rate(self, waits: bool) -> float | None:
+        rate = self._model.learning_rate()
+        return rate if rate is not None and math.isfinite(rate) else None
+
+    def take_load(self) -> bool:
+        """These clients see the weights only after a step."""
+        return False
 
     def take_step_size(self) -> float | None:
         step_size = self._monitor.take()

@@ -90,6 +90,7 @@ class Evaluation:
         self._is_interrupted = False
         self._signals.enter_context(on_sigterm(self.interrupt))
         self.end()
+        self._syncs.settle()
         self._weights.refresh(self._keep_best is not None)
         self._lent, self._changing = self._syncs.lead(lambda peer: peer.upload_replica(self._keep_best is not None))
         has_model: bool = self._request("meet", timeout=timeout)["hasModel"]

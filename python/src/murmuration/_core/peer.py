@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ from .weights import Region, Weights
 
 # Time for a sync that is running in the background to end, when the peer leaves.
 SYNC_TIMEOUT_SECONDS = 3
+RATE_TOLERANCE = 0.1
 
 
 @dataclass(frozen=True)
@@ -39,6 +41,7 @@ class Peer:
         self._probe = probe
         self._order: list[str] = []
         self._has_synced = False
+        self._rate = 0.0
         self._stream: Stream | None = None
 
     @property
@@ -89,6 +92,18 @@ class Peer:
         if response["probes"] and self._probe is not None:
             self._test_updates(self._probe)
         return response
+
+    def report_rate(self) -> None:
+        """Tells the peer the learning rate before a sync, unless it has hardly changed."""
+        rate = self._weights.learning_rate(waits=False)
+        if rate is not None and rate >= 0 and not math.isclose(rate, self._rate, rel_tol=RATE_TOLERANCE):
+            self._rate = rate
+            self.stream.post("rate", learningRate=rate)
+
+    def load(self, steps: int) -> dict[str, Any]:
+        """Hands over weights that the loop has loaded. The stream must be idle."""
+        self._transfer.upload("loaded", self.trainable())
+        return self.sidecar.request("load", steps=steps)
 
     def first_gradient(self) -> Callable[[], list[float]]:
         """See `Weights.first_gradient`. Later syncs get nothing."""

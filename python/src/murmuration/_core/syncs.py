@@ -27,6 +27,8 @@ class Syncs:
         """The total size of the partitions whose syncs have begun."""
         self.has_jobs = False
         self._is_simulated = False
+        # The value of `unsynced_steps` at a load that the peers have yet to settle.
+        self._load_step: int | None = None
         self._waited_seconds = 0.0
         # The ranks and the factors of a mean gradient that the device is still computing.
         self._announcement: tuple[list[int], bytearray] | None = None
@@ -46,7 +48,7 @@ class Syncs:
         if self._is_simulated:
             # The simulator may be timing this step.
             self._weights.synchronize()
-            rate = self._weights.learning_rate()
+            rate = self._weights.learning_rate(waits=True)
             self.lead(lambda peer: peer.sidecar.request("step", steps=steps, learningRate=rate))
         self.unsynced_steps += steps
         self._announce_if_ready()
@@ -55,6 +57,10 @@ class Syncs:
         collects = is_streamed and self.unsynced_steps % self.plan["collectSteps"] == 0
         if is_due or collects or self.has_jobs or self.unsynced_steps == steps:
             self._weights.check(is_last=False, waits=is_due and not is_streamed)
+        if is_due and self.peer is not None:
+            self.peer.report_rate()
+        if (is_due or collects or self.has_jobs or self._load_step is not None) and self._follow_load(waits=False):
+            return
         if self.has_jobs or (is_streamed and (is_due or collects)):
             self._stream(steps)
         if self.plan["partition"] is None and self.unsynced_steps >= self.plan["steps"]:
@@ -64,14 +70,20 @@ class Syncs:
         """Syncs the latest steps now, unless the model is streamed."""
         if self.plan["partition"] is None and self.unsynced_steps > 0:
             self._weights.check(is_last=False, waits=True)
-            self._sync()
+            if not self._follow_load(waits=False):
+                self._sync()
+
+    def settle(self) -> None:
+        """Waits until the shared weights reflect those that the loop has loaded before its last step."""
+        self._follow_load(waits=True)
 
     def finish(self, timeout: float | None, best: BestModel | None) -> dict[str, Any]:
         weights = self._weights
         # The loop may have loaded its final weights, which the stream must not change.
-        for response in self.lead(lambda peer: peer.stream.decline()):
-            self._conclude(response)
+        self._decline()
         weights.check(is_last=True, waits=True)
+        if self._load_step is not None:
+            self._has_settled(waits=True)
         weights.stopwatch.catch_up()
         steps, step_size, blocked = self.unsynced_steps, weights.take_step_size(), weights.stopwatch.take()
         with weights.changing(is_last=True):
@@ -79,6 +91,31 @@ class Syncs:
             weights.spread(result["buffers"])
         self.unsynced_steps = 0
         return result
+
+    def _follow_load(self, waits: bool) -> bool:
+        """Handles weights that the loop has loaded. Returns True if that has taken the place of the planned sync."""
+        was_loading = self._load_step is not None
+        while self._load_step is None or self._has_settled(waits):
+            if not self._site.lead(lambda: self._weights.take_load() and bool(self.plan["allowsLoads"])):
+                if was_loading and self.unsynced_steps > 0:
+                    self._sync()
+                return was_loading
+            self._decline()
+            self.lead(lambda peer: peer.load(self.unsynced_steps))
+            self._load_step, was_loading = self.unsynced_steps, True
+        return True
+
+    def _has_settled(self, waits: bool) -> bool:
+        steps = None if waits else self.unsynced_steps - (self._load_step or 0)
+        plan = self.lead(lambda peer: peer.request_when_idle("settle", steps=steps))["next"]
+        if plan is not None:
+            self.plan, self._load_step = plan, None
+        return plan is not None
+
+    def _decline(self) -> None:
+        for response in self.lead(lambda peer: peer.stream.decline()):
+            self._conclude(response)
+        self.streaming_steps, self.has_jobs = 0, False
 
     def _sync(self) -> None:
         weights = self._weights

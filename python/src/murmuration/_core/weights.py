@@ -158,8 +158,11 @@ class Weights(Protocol):
     def synchronize(self) -> None:
         """Waits until the device has completed the last step."""
 
-    def learning_rate(self) -> float | None:
-        """Returns the largest learning rate of the last step, or None if it is not known."""
+    def learning_rate(self, waits: bool) -> float | None:
+        """Returns the largest learning rate of the last step, or None if it is not known. It may be on a device."""
+
+    def take_load(self) -> bool:
+        """Returns whether the loop has loaded other weights since the last call. Only the leader calls this."""
 
     def take_step_size(self) -> float | None:
         """Returns the largest step since the last sync, relative to the weights, or None if it is not known."""

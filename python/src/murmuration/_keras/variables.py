@@ -86,6 +86,9 @@ class Variables:
     def evaluating(self) -> contextlib.AbstractContextManager[tuple[()]]:
         return contextlib.nullcontext(())
 
+    def learning_rate(self) -> float | None:
+        return float(self.optimizer.learning_rate)
+
     def clear_momentum(self) -> None:
         for each in self.optimizer.variables:
             if each.name.endswith("_momentum"):

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import collections
+import dataclasses
+import itertools
+import numbers
 import zlib
-from collections.abc import Iterator, Mapping, Sized
+from collections.abc import Iterator, Mapping, Sequence, Sized
 from typing import Any
 
 import numpy as np
@@ -16,9 +20,12 @@ from .split import inner_loader
 SAMPLES = 16
 # A field counts as randomly augmented unless it is the same in this many reads of each sample.
 READS = 3
-MAX_FIELDS = 6
+# A status message has one more field, for the order of the sampler.
+MAX_FIELDS = 5
+MAX_PARTS = 1024
+MAX_DEPTH = 8
 MAX_VALUES = 4096
-MAX_NAME_LENGTH = 64
+MAX_NAME_LENGTH = 120
 
 
 def sketch_of(data: Any) -> dict[str, Any] | None:
@@ -32,8 +39,30 @@ def sketch_of(data: Any) -> dict[str, Any] | None:
     except Exception:
         # The data set may expect other keys than integers, such as the batches of its own sampler.
         return None
-    names = list(sketches)[:MAX_FIELDS]
-    return {"samples": len(dataset), "names": names, "fields": [sketches[name] for name in names]}
+    if len(sketches) > MAX_FIELDS:
+        rest = {name: sketches.pop(name) for name in list(sketches)[MAX_FIELDS - 1 :]}
+        known = {name: each for name, each in rest.items() if each is not None}
+        sketches[f"one of {', '.join(known)}"] = np.sum([[0, 0], *known.values()], axis=0).tolist()
+    names = [name[:MAX_NAME_LENGTH] for name in sketches]
+    return {"samples": len(dataset), "names": names, "fields": list(sketches.values())}
+
+
+def sketch_of_order(indices: Sequence[Any]) -> list[int]:
+    """Summarizes the first indices or batches of a sampler."""
+    return _project(np.concatenate([np.zeros(0), *(_numbers(part) for _, part in _parts_of(indices, ""))]))
+
+
+class Rows:
+    """The samples of arrays that are split together."""
+
+    def __init__(self, arrays: Sequence[Any]) -> None:
+        self._arrays = arrays
+
+    def __len__(self) -> int:
+        return len(self._arrays[0])
+
+    def __getitem__(self, index: int) -> tuple[Any, ...]:
+        return tuple(getattr(each, "iloc", each)[index] for each in self._arrays)
 
 
 def _sketch_indices(dataset: Any, loader: Any) -> dict[str, list[int] | None]:
@@ -47,10 +76,9 @@ def _sketch_samples(dataset: Any, loader: Any) -> dict[str, list[int] | None]:
     count = min(SAMPLES, len(dataset))
     samples = _read(dataset, [index * len(dataset) // count for index in range(count)] * READS, loader)
     sketches: dict[str, list[int] | None] = {}
-    for name in samples[0]:
-        reads = [
-            np.concatenate([each[name] for each in samples[at : at + count]]) for at in range(0, len(samples), count)
-        ]
+    for name in dict.fromkeys(name for each in samples[:count] for name in each):
+        values = [each.get(name, np.zeros(0)) for each in samples]
+        reads = [np.concatenate(values[at : at + count]) for at in range(0, len(samples), count)]
         is_random = not all(np.array_equal(each, reads[0]) for each in reads)
         sketches[name] = None if is_random else _project(reads[0])
     return sketches
@@ -74,18 +102,45 @@ def _read(dataset: Any, indices: list[int], loader: Any) -> list[dict[str, Any]]
 
 
 def _fields_of(sample: Any) -> dict[str, Any]:
-    return {name[:MAX_NAME_LENGTH]: _numbers(value) for name, value in _named_parts(sample)}
+    fields = collections.defaultdict(list)
+    for name, part in itertools.islice(_named_parts(sample), MAX_PARTS):
+        fields[name].append(_numbers(part))
+    return {name: np.concatenate(parts) for name, parts in fields.items()}
 
 
 def _named_parts(sample: Any) -> Iterator[tuple[str, Any]]:
-    if isinstance(sample, Mapping):
-        yield from ((f"field {key!r}", sample[key]) for key in sorted(sample, key=str))
-    elif isinstance(sample, tuple) and len(sample) == 2:
-        yield from zip(("the inputs", "the labels"), sample)
-    elif isinstance(sample, tuple):
-        yield from ((f"field {index}", each) for index, each in enumerate(sample))
+    if isinstance(sample, (tuple, list)) and not (isinstance(sample, list) and _is_flat(sample)):
+        names = ("the inputs", "the labels") if len(sample) == 2 else (f"field {at}" for at in itertools.count())
+        for name, each in zip(names, sample):
+            yield from _parts_of(each, name)
     else:
-        yield "the samples", sample
+        yield from ((name or "the samples", part) for name, part in _parts_of(sample, ""))
+
+
+def _parts_of(value: Any, name: str, depth: int = MAX_DEPTH) -> Iterator[tuple[str, Any]]:
+    """Yields the leaves of a nested value. The items of a list have one name, because their number may vary."""
+    if depth > 0 and isinstance(value, (tuple, list)) and not _is_flat(value):
+        for each in value:
+            yield from _parts_of(each, name, depth - 1)
+    elif depth > 0 and (items := _items_of(value)):
+        for key in sorted(items, key=str):
+            yield from _parts_of(items[key], f"field {key!r}" + (name and f" of {name}"), depth - 1)
+    else:
+        yield name, value
+
+
+def _items_of(value: Any) -> Mapping[Any, Any]:
+    if isinstance(value, Mapping):
+        return value
+    if dataclasses.is_dataclass(value):
+        return {each.name: getattr(value, each.name) for each in dataclasses.fields(value)}
+    is_array = hasattr(value, "__array__") or hasattr(value, "__array_interface__")
+    attributes = {} if is_array else getattr(value, "__dict__", {})
+    return {key: each for key, each in attributes.items() if not key.startswith("_")}
+
+
+def _is_flat(values: Sequence[Any]) -> bool:
+    return all(isinstance(each, numbers.Number) for each in values)
 
 
 def _numbers(value: Any) -> Any:

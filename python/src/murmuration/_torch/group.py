@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime
 import functools
 import os
 import socket
@@ -38,12 +39,7 @@ class Group:
     def among(cls, sites: Sequence[Sequence[int]]) -> Group:
         """Divides the ranks into sites, and returns that of this rank. All ranks call this."""
         group = cls()
-        for ranks in sites:
-            on_device = dist.new_group(list(ranks)) if len(ranks) > 1 else None
-            is_gloo = on_device is None or "gloo" in dist.get_backend()
-            on_host = on_device if is_gloo else dist.new_group(list(ranks), backend="gloo")
-            if dist.get_rank() in ranks:
-                group._use(ranks, on_device, on_host)
+        group._use(*_own_site(dist.group.WORLD, tuple(map(tuple, sites))))
         return group
 
     def _use(self, ranks: Sequence[int], on_device: Any, on_host: Any) -> None:
@@ -135,7 +131,26 @@ def host_group(world: Any) -> Any:
         return world
     if sys.platform == "linux":
         _require_reachable_hosts()
-    return dist.new_group(backend="gloo")
+    return dist.new_group(backend="gloo", timeout=script_timeout())
+
+
+@functools.lru_cache(maxsize=1)
+def _own_site(world: Any, sites: tuple[tuple[int, ...], ...]) -> tuple[tuple[int, ...], Any, Any]:
+    """Returns the ranks of this rank's site, and its groups for the device and for the host."""
+    timeout, is_gloo = script_timeout(), "gloo" in dist.get_backend()
+    for ranks in sites:
+        on_device = dist.new_group(list(ranks), timeout) if len(ranks) > 1 else None
+        on_host = on_device if on_device is None or is_gloo else dist.new_group(list(ranks), timeout, "gloo")
+        if dist.get_rank() in ranks:
+            own = ranks, on_device, on_host
+    return own
+
+
+def script_timeout() -> datetime.timedelta:
+    """Returns the timeout that the script has given its process group. A new group does not inherit that."""
+    world: Any = dist.group.WORLD
+    options = (getattr(world._get_backend(device), "options", None) for device in world._device_types)
+    return max((each._timeout for each in options if each is not None), default=dist.constants.default_pg_timeout)
 
 
 def machine_id() -> str:

@@ -178,7 +178,7 @@ def join(
     if loader is not None:
         batches = length_of(loader)
         split_loader(loader, swarm.shard, swarm.peers, seed or 0)
-        swarm._check_data(loader)
+        swarm._check_data(loader, loader)
         if 0 < length_of(loader) < batches and max_steps is None:
             found = schedulers_of(optimizers) if scheduler is None else schedulers
             swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm._warn)

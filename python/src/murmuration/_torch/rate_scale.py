@@ -7,7 +7,7 @@ import math
 import sys
 import threading
 import traceback
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import Any
 
 import torch
@@ -31,7 +31,7 @@ class RateScale:
     """
 
     def __init__(self, model: nn.Module, optimizers: Sequence[Optimizer], group: Group) -> None:
-        self._model, self._optimizers, self._group = model, optimizers, group
+        self._optimizers, self._group = optimizers, group
         self._sgd = next((each for each in optimizers if isinstance(each, torch.optim.SGD)), None)
         self._is_measured = self._sgd is not None and group.is_leader
         self._has_batch_norm = any(isinstance(each, nn.modules.batchnorm._BatchNorm) for each in model.modules())
@@ -41,15 +41,18 @@ class RateScale:
         self._factors = dict(self._answers)
         self._steps = dict.fromkeys(optimizers, 0)
         self._rates: dict[Optimizer, list[Any]] = {}
-        self._forwards = 0
+        self._backwards = 0
         self._loss: Tensor | None = None
-        self._norms: dict[int, Tensor] = {}
+        self._norms: dict[Hashable, Tensor] = {}
         self._means: Tensor | None = None
         self._effective_rate = 0.0
 
     def start(self, swarm: Swarm) -> None:
         self._swarm = swarm
-        hooks = [self._model.register_forward_pre_hook(self._count_forward)] if self._is_measured else []
+        measured = parameters_of(self._sgd) if self._sgd is not None and self._is_measured else []
+        last = [each for each in measured if each.requires_grad][-1:]
+        # Unlike the hooks of a module, those of a tensor are neither copied nor pickled.
+        hooks = [each.register_post_accumulate_grad_hook(self._count_backward) for each in last]  # type: ignore[no-untyped-call]
         for each in self._optimizers:
             hooks += [each.register_step_pre_hook(self._before_step), each.register_step_post_hook(self._restore)]
         for hook in hooks:
@@ -65,12 +68,12 @@ class RateScale:
         losses = [losses] if torch.is_tensor(losses) else losses
         self._loss = losses[0].detach().float().sum() if len(losses) == 1 and losses[0].numel() == 1 else None
 
-    def record_gradients(self, bucket: int, gradients: Tensor) -> None:
+    def record_gradients(self, bucket: Hashable, gradients: Tensor) -> None:
         if self._is_measured:
             self._norms[bucket] = torch.linalg.vector_norm(gradients, dtype=torch.float32)
 
-    def _count_forward(self, *_: object) -> None:
-        self._forwards += torch.is_grad_enabled()
+    def _count_backward(self, _: Tensor) -> None:
+        self._backwards += 1
 
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _before_step(self, optimizer: Optimizer, *_: object) -> None:
@@ -91,8 +94,8 @@ class RateScale:
             group["lr"] = rate
 
     def _measure(self, optimizer: Optimizer) -> None:
-        loss, norms, forwards = self._loss, self._norms, self._forwards
-        self._loss, self._norms, self._forwards = None, {}, 0
+        loss, norms, backwards = self._loss, self._norms, self._backwards
+        self._loss, self._norms, self._backwards = None, {}, 0
         gradients = [
             each.grad for each in parameters_of(optimizer) if each.grad is not None and not each.grad.is_sparse
         ]
@@ -100,7 +103,7 @@ class RateScale:
             return
         clipped = torch.stack([each.float() for each in torch._foreach_norm(gradients)]).norm()
         clipped = clipped / (1 if (scale := getattr(optimizer, "grad_scale", None)) is None else scale)
-        values = torch.stack([max(1, forwards) * loss, torch.stack(list(norms.values())).norm() * clipped])
+        values = torch.stack([max(1, backwards) * loss, torch.stack(list(norms.values())).norm() * clipped])
         means = values if self._means is None else self._means.lerp(values, SMOOTHING)
         self._means = means.where(
             values.isfinite().all(), means.nan_to_num(0, 0, 0) if self._means is None else self._means

@@ -16,6 +16,7 @@ from .._core.seeds import seed_python
 
 # A custom sampler runs this far ahead, so that switching the random state costs little.
 BLOCK_INDICES = 1024
+COMPARED_INDICES = 32
 
 
 class ShardSampler(Sampler[Any]):
@@ -37,6 +38,8 @@ class ShardSampler(Sampler[Any]):
         self._epoch = 0
         self._inner_epoch = 0
         self._is_epoch_set = False
+        self.first_indices: list[Any] | None = None
+        """The beginning of the order that all peers must draw in their first epoch, once this peer has drawn it."""
 
     def __len__(self) -> int:
         units, rest = divmod(len(self.sampler), self._unit)
@@ -58,11 +61,18 @@ class ShardSampler(Sampler[Any]):
 
     def _share(self, epoch: int) -> Iterator[Any]:
         units = length_of(self.sampler) // self._unit
-        for position, index in enumerate(_shared_order(self.sampler, self._seed, epoch)):
+        for position, index in enumerate(self._order(epoch)):
             unit = position // self._unit
             # Rotating the complete units among themselves keeps the length of each share.
             if ((unit - epoch) % units if unit < units else unit) % self._peers == self._shard:
                 yield index
+
+    def _order(self, epoch: int) -> Iterator[Any]:
+        order = _shared_order(self.sampler, self._seed, epoch)
+        first = list(itertools.islice(order, COMPARED_INDICES))
+        if epoch == 0 and self.first_indices is None:
+            self.first_indices = first
+        return itertools.chain(first, order)
 
 
 class CyclingShardSampler(ShardSampler):
@@ -88,7 +98,7 @@ class CyclingShardSampler(ShardSampler):
 
     def _share(self, epoch: int) -> Iterator[Any]:
         # An incomplete unit would shift all that follow it.
-        order = itertools.islice(_shared_order(self.sampler, self._seed, epoch), len(self) - len(self) % self._unit)
+        order = itertools.islice(self._order(epoch), len(self) - len(self) % self._unit)
         own = (self._shard + epoch) % self._peers
         return (index for position, index in enumerate(order) if position // self._unit % self._peers == own)
 

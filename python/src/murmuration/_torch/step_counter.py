@@ -83,9 +83,7 @@ class StepCounter:
             if not parameters and not self._model.owns_any(parameters_of(optimizer)):
                 return
             steps = self._consider(optimizer, parameters)
-        # The lengths of Newton steps vary too much to tell a bad one by its length.
-        if not isinstance(optimizer, torch.optim.LBFGS):
-            self.step_size.after_step()
+        self.step_size.after_step(optimizer)
         self._recent_kinds.add(_is_linear(optimizer))
         self._on_optimizer(optimizer)
         if steps > 0 and not self.is_manual:

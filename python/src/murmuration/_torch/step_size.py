@@ -6,8 +6,10 @@ from collections.abc import Sequence
 
 import torch
 from torch import Tensor
+from torch.optim import Optimizer
 
 from .._core.samples import MEASURED_TENSORS, MEASURED_VALUES, MIN_WEIGHT_SCALE, spread
+from .load_detector import LoadDetector
 from .model_tensor import ModelTensor
 from .samples import positions
 from .tracked_model import TrackedModel
@@ -18,6 +20,7 @@ class StepSize:
     """Samples a few tensors around each step. It never waits for the device."""
 
     def __init__(self, model: TrackedModel, is_enabled: bool) -> None:
+        self.loads = LoadDetector(model)
         self._is_enabled = is_enabled
         self._model = model
         self._trainable: Sequence[ModelTensor] = ()
@@ -26,21 +29,29 @@ class StepSize:
         self._largest: Tensor | None = None
 
     def before_step(self) -> None:
-        self._before = self._sample() if self._is_enabled else None
+        if self._is_enabled:
+            self._before = self._sample()
+            self.loads.before_step(self._before)
 
-    def after_step(self) -> None:
+    def after_step(self, optimizer: Optimizer) -> None:
         before, self._before = self._before, None
         if before is None:
             return
         weights = before.norm(dim=1).clamp_min_(MIN_WEIGHT_SCALE * MEASURED_VALUES**0.5)
+        after = self._sample()
+        norms = (after - before).norm(dim=1)
+        self.loads.after_step(after, norms)
+        # The lengths of Newton steps vary too much to tell a bad one by its length.
+        if isinstance(optimizer, torch.optim.LBFGS):
+            return
         # The peer finds weights that are not finite by itself, and names their tensor.
-        size = ((self._sample() - before).norm(dim=1) / weights).nan_to_num_(0).max()
+        size = (norms / weights).nan_to_num_(0).max()
         self._largest = size if self._largest is None else torch.maximum(self._largest, size)
 
-    def start(self) -> None:
-        """Copies the sampled positions to the device now, because that waits for it."""
+    def after_sync(self) -> None:
+        """Call whenever the swarm has changed the weights, beginning with the join."""
         if self._is_enabled:
-            self._sample()
+            self.loads.remember(self._sample())
 
     def take(self) -> Tensor | None:
         """Returns the largest step since the last call, relative to the weights, or None if no optimizer took one."""

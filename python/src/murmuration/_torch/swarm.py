@@ -17,7 +17,8 @@ from .._core.peer import BestModel
 from .._core.share import Splitter
 from . import departures, model_file
 from .averages import MovingAverage
-from .data_sketch import sketch_of
+from .data_check import DataCheck
+from .data_sketch import Rows
 from .gradient_hook import GradientHook
 from .group import Group
 from .private_noise import PrivateNoise, shared_noise_error
@@ -54,7 +55,7 @@ class Swarm(Membership):
         self._module = model
         self._gradients: GradientHook | None = None
         self._schedule_check: ScheduleCheck | None = None
-        self._has_checked_data = False
+        self._data_check: DataCheck | None = None
         self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
         if probe is not None and self._model.is_sharded:
             problem = "needs a rank that can run the whole model, so it does not work with a sharded one"
@@ -93,7 +94,7 @@ class Swarm(Membership):
             seed: The seed of the shuffle, which must be the same on all peers.
         """
         share = self._splitter.split(data, more, seed)
-        self._check_data(data)
+        self._check_data(Rows([data, *more]) if isinstance(share, tuple) else data, share)
         return share
 
     def step(self) -> None:
@@ -115,23 +116,29 @@ class Swarm(Membership):
         model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
         self._after_saving(path)
 
-    def _check_data(self, data: Any) -> None:
-        """Lets the peers compare the first data that they split."""
-        if self._has_checked_data or self.peers == 1 or self._syncs.peer is None or self._ended.is_set():
+    def _check_data(self, data: Any, share: Any) -> None:
+        peer = self._syncs.peer
+        if self._data_check is not None or self.peers == 1 or peer is None or self._ended.is_set():
             return
-        self._has_checked_data = True
-        if (sketch := sketch_of(data)) is not None:
+
+        def post(sketch: dict[str, Any]) -> None:
             with self._requesting():
-                self._syncs.peer.stream.post("data", **sketch)
+                peer.stream.post("data", **sketch)
+
+        self._data_check = DataCheck(data, share, post)
 
     def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
         if self._summary is None and self._schedule_check is not None:
             self._schedule_check.at_end()
+        if self._data_check is not None and not self._ended.is_set():
+            self._data_check.update()
         return super()._finish(timeout, best)
 
     def _after_optimizer(self, optimizer: Optimizer) -> None:
         if self._schedule_check is not None:
             self._schedule_check.after_step(optimizer)
+        if self._data_check is not None:
+            self._data_check.update()
         if optimizer not in self._weights.copies.optimizers:
             with self._requesting():
                 self._require_scorable(optimizer)

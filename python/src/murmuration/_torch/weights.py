@@ -98,7 +98,6 @@ class TorchWeights:
         self._indices = {name: index for index, name in enumerate(order)}
         self.layout.spread(list(self._model.tensors))
         self.layout.remember()
-        self.step_size.start()
         if not self._model.is_sharded and not any(each.tensor.is_complex() for each in self._model.trainable):
             self.variates = ControlVariates([each.tensor for each in self._model.named(order)])
 
@@ -116,6 +115,7 @@ class TorchWeights:
     def changing(self, is_last: bool) -> Iterator[None]:
         with self.copies.averaged() if is_last else self._overwrites.syncing(), self.copies.following():
             yield
+        self.step_size.after_sync()
 
     def spread(self, names: Sequence[str]) -> None:
         self.layout.spread([*dict.fromkeys([*self._trainable.names, *names])])
@@ -146,9 +146,14 @@ class TorchWeights:
         if self.is_accelerated:
             synchronize(self._model.device)
 
-    def learning_rate(self) -> float | None:
+    def learning_rate(self, waits: bool) -> float | None:
         rates = [group.get("lr") for each in self.copies.optimizers for group in each.param_groups]
-        return max((float(rate) for rate in rates if rate is not None and math.isfinite(rate)), default=None)
+        readable = (rate for rate in rates if rate is not None and (waits or getattr(rate, "is_cpu", True)))
+        return max((float(rate) for rate in readable if math.isfinite(rate)), default=None)
+
+    def take_load(self) -> bool:
+        has_loaded, self.step_size.loads.has_loaded = self.step_size.loads.has_loaded, False
+        return has_loaded
 
     def take_step_size(self) -> float | None:
         step_size = self.step_size.take()

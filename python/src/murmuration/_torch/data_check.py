@@ -1,0 +1,37 @@
+"""Lets the peers compare the first data that they split, and the order in which its sampler deals it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from .data_sketch import sketch_of, sketch_of_order
+from .sampler import ShardSampler
+from .split import inner_loader
+
+ORDER = "the order of its sampler (so the shares overlap, and miss some samples)"
+
+
+class DataCheck:
+    def __init__(self, data: Any, share: Any, post: Callable[[dict[str, Any]], None]) -> None:
+        self._post = post
+        self._sketch = sketch_of(data)
+        self._sampler = _shard_sampler_in(inner_loader(share))
+        self._send(None)
+
+    def update(self) -> None:
+        """Adds the order once the loop has drawn it. Drawing it here could use up the sampler."""
+        if self._sampler is not None and (indices := self._sampler.first_indices) is not None:
+            self._sampler = None
+            self._send(sketch_of_order(indices))
+
+    def _send(self, order: list[int] | None) -> None:
+        if (sketch := self._sketch) is not None:
+            self._post({**sketch, "names": [ORDER, *sketch["names"]], "fields": [order, *sketch["fields"]]})
+
+
+def _shard_sampler_in(part: Any) -> ShardSampler | None:
+    while part is not None and not isinstance(part, ShardSampler):
+        batches = getattr(part, "batch_sampler", None)
+        part = getattr(part, "sampler", None) if batches is None else batches
+    return part
