@@ -1,6 +1,5 @@
 """`join_ddp`, which replaces the all-reduce of a DDP job."""
 
-import contextlib
 import logging.handlers
 import os
 
@@ -12,38 +11,13 @@ from torch.distributed.algorithms.ddp_comm_hooks import default_hooks
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
+from ddp_support import in_group, weights_of
 from murmuration import MurmurationError
 from murmuration._core import live_swarms
-from murmuration._torch import ddp
-from support import assert_agree, in_process, loss_of, mlp, sgd, train, whole_and_streamed
+from support import assert_agree, loss_of, mlp, sgd, train, whole_and_streamed
 
 
-def run_rank(send, rank, size, store, function, *arguments):
-    dist.init_process_group("gloo", init_method=store.as_uri(), rank=rank, world_size=size)
-    send(function(rank, *arguments))
-
-
-@pytest.fixture
-def in_group(tmp_path):
-    def run(size, function, *arguments):
-        with contextlib.ExitStack() as stack:
-            store = tmp_path / "store"
-            ranks = [
-                stack.enter_context(in_process(run_rank, k, size, store, function, *arguments)) for k in range(size)
-            ]
-            return [receive() for _, receive in ranks]
-
-    return run
-
-
-def weights_of(model):
-    return [each.tolist() for each in model.parameters()]
-
-
-def train_and_finish(rank, ranks_per_machine):
-    if ranks_per_machine > 1:
-        ddp.machine_id = lambda: str(rank // ranks_per_machine)
-        os.environ["MASTER_ADDR"] = "127.0.0.1"
+def train_and_finish(rank):
     model = DistributedDataParallel(mlp(seed=rank))
     optimizer = sgd(model, lr=0.01)
     before = loss_of(model.module, 0).item()
@@ -57,8 +31,8 @@ def train_and_finish(rank, ranks_per_machine):
 
 
 @whole_and_streamed
-def test_each_rank_of_one_machine_is_a_peer(in_group):
-    places, replicas, summaries, finals = zip(*in_group(2, train_and_finish, 1), strict=True)
+def test_each_rank_of_one_machine_is_a_peer():
+    places, replicas, summaries, finals = zip(*in_group(2, train_and_finish), strict=True)
     assert places == ((0, 2, True, 2), (1, 2, False, 2))
     assert replicas[0] != replicas[1]
     assert finals[0] == finals[1]
@@ -67,12 +41,43 @@ def test_each_rank_of_one_machine_is_a_peer(in_group):
 
 
 @pytest.mark.usefixtures("pinned_plan")
-def test_the_ranks_of_a_machine_are_one_peer(in_group):
-    places, replicas, summaries, finals = zip(*in_group(4, train_and_finish, 2), strict=True)
+def test_the_ranks_of_a_machine_are_one_peer():
+    places, replicas, summaries, finals = zip(*in_group(4, train_and_finish, machines=(0, 0, 1, 1)), strict=True)
     assert places == ((0, 2, True, 4), (0, 2, False, 4), (1, 2, False, 4), (1, 2, False, 4))
     assert replicas[0] == replicas[1] != replicas[2] == replicas[3]
     assert all(each == finals[0] for each in finals)
     assert_agree(summaries)
+
+
+def join_over_ipv6(rank):
+    os.environ["MASTER_ADDR"] = "::1"
+    model = DistributedDataParallel(mlp())
+    swarm = murmuration.join_ddp(model, optimizer := sgd(model))
+    train(model, optimizer, 10, shard=rank)
+    return swarm.addresses, swarm.finish()["complete"]
+
+
+def test_a_cluster_without_ipv4():
+    for addresses, is_complete in in_group(2, join_over_ipv6, machines=(0, 1)):
+        assert is_complete
+        assert all(each.startswith("/ip6/") for each in addresses)
+
+
+def ratio_of_changes(rank):
+    model = DistributedDataParallel(nn.Linear(1, 2))
+    start = model.module.bias.detach().clone()
+    swarm = murmuration.join_ddp(model, optimizer := sgd(model, lr=0.001))
+    for _ in range(100):
+        optimizer.zero_grad()
+        (model(torch.zeros(1)) @ torch.tensor([4.0, 1.0] if rank == 2 else [1.0, 4.0])).backward()
+        optimizer.step()
+    swarm.finish()
+    first, second = (model.module.bias - start).tolist()
+    return first / second
+
+
+def test_machines_count_by_their_ranks():
+    assert in_group(3, ratio_of_changes, machines=(0, 0, 1))[0] == pytest.approx(6 / 9, abs=0.1)
 
 
 def rate_factor(rank, create_optimizer, rate, has_batch_norm, loss_scale):
@@ -96,7 +101,7 @@ def rate_factors(rank):
     return [rate_factor(rank, *each) for each in cases]
 
 
-def test_the_learning_rate_is_that_of_the_combined_batch(in_group):
+def test_the_learning_rate_is_that_of_the_combined_batch():
     assert in_group(2, rate_factors)[0] == pytest.approx([2**0.25, 1, 2**-0.5, 0.5])
 
 
@@ -113,7 +118,7 @@ def end_without_finish(rank):
     return [(each.levelname, each.getMessage()) for each in records.buffer]
 
 
-def test_without_finish_rank_0_reports_its_distance_from_the_shared_model(in_group):
+def test_without_finish_rank_0_reports_its_distance_from_the_shared_model():
     first, second = in_group(2, end_without_finish)
     assert sum("the replica of rank 0 differs from the shared model by" in text for _, text in first) == 1
     assert not any("replica of rank 0" in text for _, text in second)
@@ -131,12 +136,23 @@ def refusals(_):
     # DDP refuses to wrap this layer on a CPU.
     synced.module.append(nn.SyncBatchNorm(1))
     messages = [message_of(each) for each in (mlp(), hooked, synced)]
-    os.environ["MURMUR_SIMULATOR"] = "1"
-    return [*messages, message_of(synced)]
+    with torch._dynamo.config.patch(optimize_ddp="python_reducer"):
+        messages.append(message_of(DistributedDataParallel(mlp())))
+    for name in "MURMUR_PEERS", "MURMUR_SIMULATOR":
+        os.environ[name] = "2"
+        messages.append(message_of(synced))
+    return messages
 
 
-def test_what_cannot_work_is_refused_with_the_fix(in_group):
-    fixes = ["wrap it first", "remove that hook", "use plain batch norm", "start the script with torchrun"]
+def test_what_cannot_work_is_refused_with_the_fix():
+    fixes = [
+        "wrap it first",
+        "remove that hook",
+        "use plain batch norm",
+        "optimize_ddp",
+        "unset it",
+        "start the script with torchrun",
+    ]
     for message, fix in zip(in_group(2, refusals)[0], fixes, strict=True):
         assert fix in message
 
@@ -145,5 +161,5 @@ def join_alone(_):
     return murmuration.join(DistributedDataParallel(mlp())).finish()["warnings"]
 
 
-def test_a_lone_group_that_calls_join_is_warned(in_group):
+def test_a_lone_group_that_calls_join_is_warned():
     assert "GROUP_ALONE" in in_group(2, join_alone)[0]

@@ -1,8 +1,10 @@
 """Habits of training scripts that are harmless on one machine, but not in a swarm."""
 
+import dataclasses
 import os
 import subprocess
 import sys
+import types
 
 import numpy as np
 import pytest
@@ -15,7 +17,7 @@ from murmuration._torch.data_sketch import sketch_of
 from murmuration._torch.schedule_check import ScheduleCheck
 from murmuration._torch.schedulers import schedulers_of
 from murmuration._torch.split import split
-from support import ROOT, TIMEOUT, finish_all, in_threads, mlp, places, sgd, train
+from support import ROOT, TIMEOUT, finish_all, in_threads, in_two_processes, mlp, places, sgd, train
 
 POINTS = torch.randn(64, 8, generator=torch.Generator().manual_seed(0))
 LABELS = torch.arange(64) % 10
@@ -167,3 +169,50 @@ def test_copies_share_their_hash_seed_and_are_warned_before_they_save_to_one_fol
         "once in the log, and once in the summary"
     )
     assert not list(tmp_path.glob(".murmuration*"))
+
+
+@dataclasses.dataclass
+class Example:
+    inputs: torch.Tensor
+    label: torch.Tensor
+
+
+@pytest.mark.parametrize(
+    "sample_of",
+    [
+        lambda point, label: [point, label],
+        lambda point, label: (point, {"boxes": torch.ones(1, 4), "labels": label}),
+        lambda point, label: (point, [{"category": int(label)}] * (1 + int(point[0] > 0))),
+        Example,
+        lambda point, label: types.SimpleNamespace(x=point, y=label),
+        lambda point, label: {**dict.fromkeys("abcdefg", point), "target": label},
+    ],
+)
+def test_the_sketch_covers_nested_samples(sample_of):
+    first, same, other = (
+        sketch_of([sample_of(*each) for each in zip(POINTS, (LABELS + shift) % 10)]) for shift in (0, 0, 1)
+    )
+    assert first == same
+    assert max(np.abs(np.subtract(*pair)).max() for pair in zip(first["fields"], other["fields"])) > 10
+
+
+class Buckets:
+    def __init__(self, seed):
+        self.seed = seed
+
+    def __iter__(self):
+        return iter(np.random.default_rng(self.seed).permutation(np.arange(64).reshape(16, 4)).tolist())
+
+
+def split_and_finish(send, place, form):
+    swarm = murmuration.join(mlp(), **place)
+    if form == "arrays":
+        swarm.split(POINTS, (LABELS + swarm.shard) % 10)
+    else:
+        list(swarm.split(DataLoader(DATA, batch_sampler=Buckets(0 if form == "seeded sampler" else None))))
+    send("SPLIT_DATA_DIFFERS" in swarm.finish()["warnings"])
+
+
+@pytest.mark.parametrize(("form", "warns"), [("arrays", True), ("unseeded sampler", True), ("seeded sampler", False)])
+def test_peers_compare_arrays_and_the_order_of_a_sampler(form, warns):
+    assert in_two_processes(split_and_finish, form) == (warns, warns)

@@ -57,6 +57,14 @@ export async function writeInputs(folder: RunFolder, { settings, paths, ...rest 
   await folder.write(INPUTS_FILE, `${JSON.stringify(inputs)}\n`);
 }
 
+/** Replaces one of a run's files of settings, and its fingerprint. */
+export async function replaceSettings(folder: RunFolder, name: string, json: object): Promise<void> {
+  await folder.writeJson(name, json);
+  const inputs = readInputs(folder.path)!;
+  const settings = { ...inputs.settings, [name]: dataFingerprint(folder.file(name)) };
+  await folder.write(INPUTS_FILE, `${JSON.stringify({ ...inputs, settings })}\n`);
+}
+
 /** Returns null for the folder of a release that recorded none. Throws CONFIG_INVALID. */
 export function readInputs(folder: string): RunInputs | null {
   const json = readSettings(folder, INPUTS_FILE);

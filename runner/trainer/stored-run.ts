@@ -32,8 +32,7 @@ export async function storeRun(
   for (const [name, content] of methodsFiles(manifest)) await folder.write(name, content);
   const manifestFile = await folder.writeJson(MANIFEST_FILE, manifestJson(manifest));
   if (simulation !== null) await folder.writeJson(SIMULATION_FILE, simulation);
-  // The simulator replaces a measured step time in its file.
-  const settings = [MANIFEST_FILE, ...(simulation?.step.ms === 'measured' ? [] : [SIMULATION_FILE])];
+  const settings = [MANIFEST_FILE, SIMULATION_FILE];
   await writeInputs(folder, { processes, settings, paths: dataPathsOf(manifest) });
   return manifestFile;
 }

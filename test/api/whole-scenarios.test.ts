@@ -152,7 +152,7 @@ test('real peers say which parts of a simulation they ignore, and each peer has 
   const lines = printedLines(summary);
   expect(lines[0]).toEqual([
     'warning',
-    expect.stringMatching(/ignore simulation.step, simulation.faults; .*--mode simulated/),
+    expect.stringMatching(/simulation.step, simulation.faults have no effect .*--mode simulated/),
   ]);
   expect(lines.slice(-2)).toEqual([
     ['data of peer 0', expect.stringMatching(/^450 samples, 75.00 % \(class\d: \d+, /)],

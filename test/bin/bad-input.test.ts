@@ -85,7 +85,7 @@ describe('murmur run refuses', () => {
     ['a scenario that contains itself', ['circle.mjs'], /seed: expected an integer.*got object; set it/],
     ['a scenario with a huge integer', ['large.mjs'], /seed: expected an integer.*got bigint; set it/],
     ['a scenario with NaN', ['no-number.mjs'], /peers: expected an integer.*got null; set it/],
-    ['a folder for a scenario', ['empty'], /is neither a built-in scenario nor a file/],
+    ['a folder for a scenario', ['empty'], /is neither a scenario nor the folder of a run/],
     ['an unknown backend', ['small.mjs', '--backend', 'abacus'], /--backend: expected one of .*wasm.*got "abacus"/],
     [
       'a data set that is not there',
@@ -122,7 +122,7 @@ describe('murmur peer refuses', () => {
     ['text.json', /--run: text.json is not JSON; pass the manifest.json/],
     [
       'version.json',
-      /--run: version.json has format version 1, but this murmur reads version 2; run murmur plan again/,
+      /--run: version.json has format version 1, but this murmur reads versions 2 and 3; run murmur plan again/,
     ],
   ])('the manifest %s', (file, message) => expectRefusal(['peer', '--run', file, ...listen], message));
 

@@ -12,7 +12,7 @@ async function documentedFiles(mode: string): Promise<string[]> {
   const page = await readFile(new URL('../../docs/reference/files.md', import.meta.url), 'utf8');
   const section = page.split('## Run files')[1]!.split('## ')[0]!;
   return [...section.matchAll(/^\| `(.+?)` \| (.+?) \|/gm)]
-    .filter(([, , runs]) => runs === 'all' || runs === mode)
+    .filter(([, , runs]) => ['all', 'on this machine', 'built-in trainer', mode].includes(runs!))
     .flatMap(([, name]) => (name!.includes('K') ? SHARDS.map((shard) => name!.replace('K', shard)) : [name!]));
 }
 

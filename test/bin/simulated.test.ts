@@ -101,7 +101,7 @@ test('a simulated run writes identical files for the same seed, and different on
 test('a simulated run has one time to target: in its summary, in its JSON and in a report from its logs', async () => {
   await workplace.write('troubled.mjs', troubled);
   const { summary, text } = await run('troubled.mjs', 'timed');
-  const files = ['events.jsonl', 'inputs.json', 'manifest.json'].map((name) => workplace.write(name, text(name)));
+  const files = ['events.jsonl', 'manifest.json'].map((name) => workplace.write(name, text(name)));
   const [events, manifest] = await Promise.all(files);
   const reported = await workplace.run('report', events!, '--run', manifest!, '--json', '--out', 'again');
   const { timeToTargetSeconds, samplesToTarget, bytes } = summary;

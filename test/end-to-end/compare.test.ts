@@ -39,10 +39,12 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
 
   const second = await compare(2);
   const lines = runLines(second.stderr);
-  expect(lines.filter((line) => line.includes('reused from an earlier run')).map((line) => line.slice(0, 15))).toEqual([
-    'partial, seed 1',
-    'dense, seed 1, ',
-  ]);
+  expect(
+    lines
+      .filter((line) => line.includes('reused from an earlier run'))
+      .map((line) => line.slice(0, 15))
+      .sort(),
+  ).toEqual(['dense, seed 1, ', 'partial, seed 1']);
   expect(lines).toHaveLength(4);
   expect(second.stderr).toMatch(/one length is too few .* run: murmur compare (?!.*--lengths)/);
 

@@ -7,6 +7,7 @@ const entry = new URL('../../dist/api/swarm.js', import.meta.url).href;
 export function noisyLoop({ afterStep = '', condition = 'swarm.steps < 100' } = {}): string {
   return `
 import fs from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
 import { joinSwarm } from '${entry}';
 
 fs.appendFileSync('pids', process.pid + '\\n');

@@ -115,6 +115,8 @@ export class SimulatedLoop {
   orders: VariateOrders = {};
   #largestStep = 0;
   #unsyncedSteps = 0;
+  /** The steps since a load that the peers have yet to settle. */
+  #stepsSinceLoad: number | null = null;
   #next: SyncPlan = {
     steps: 1,
     partition: null,
@@ -232,7 +234,9 @@ export class SimulatedLoop {
       this.buffer[0]!++;
       this.#takenSteps++;
       while (this.#pending[0] !== undefined && this.#pending[0].due <= this.#takenSteps) this.#applyPending();
-      if (++this.#unsyncedSteps >= this.#next.steps && this.#maySync) await this.#sync();
+      this.#unsyncedSteps++;
+      if (this.#stepsSinceLoad !== null) await this.#settle(++this.#stepsSinceLoad);
+      else if (this.#unsyncedSteps >= this.#next.steps && this.#maySync) await this.#sync();
       else if (this.#next.partition !== null && this.#unsyncedSteps % this.#next.collectSteps === 0) {
         if (!this.#isAccelerated) this.#collect();
         else if (this.#pending.length === 0) this.#postpone(null);
@@ -240,9 +244,18 @@ export class SimulatedLoop {
     }
   }
 
+  /** Loads other weights. No sync may be pending. */
+  load(weights: Float32Array): void {
+    this.weights.set(weights);
+    this.sidecar.loaded.upload(weights, 0);
+    this.sidecar.beginLoad(this.#unsyncedSteps);
+    this.#stepsSinceLoad = 0;
+  }
+
   /** Trains for some more steps, finishes, and exits. */
   async finish(steps = 0, timeoutMs: number | null = null): Promise<SidecarResult> {
     await this.train(steps);
+    if (this.#stepsSinceLoad !== null) await this.#settle(null);
     const { best } = await this.sidecar.end(this.#unsyncedSteps, this.#untrained);
     for (const { correction, entries } of this.#pending) {
       if (correction !== null) this.sidecar.weights.takeBack(correction.change, correction.offset);
@@ -314,6 +327,13 @@ export class SimulatedLoop {
     if (uploaded) this.#postpone(this.#restore(uploaded, partition.low));
     this.#next = sync.plan;
     if (this.#costs !== undefined) await this.#charge(this.#costs);
+  }
+
+  async #settle(steps: number | null): Promise<void> {
+    if (!(await this.sidecar.pollLoad(steps))) return;
+    this.#stepsSinceLoad = null;
+    this.#next = this.sidecar.sync.plan;
+    if (steps !== null) await this.#sync();
   }
 
   async #charge(streamCosts: StreamCosts): Promise<void> {

@@ -6,6 +6,7 @@ import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import type { RunEvent } from '../../events/event-sink.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
+import { replaceSettings } from '../../local/run-inputs.ts';
 import { skippedFaultsText } from '../../results/summary/simulation-lines.ts';
 import { faultsOf } from '../../simulator/faults.ts';
 import { virtualLinks } from '../../simulator/virtual-links.ts';
@@ -60,7 +61,7 @@ async function simulate(
   const trainers = await loadTrainers(manifest, threads);
   try {
     if (ms === 'measured')
-      await folder.writeJson(SIMULATION_FILE, { ...simulation, step: { ...simulation.step, ms: stepMs } });
+      await replaceSettings(folder, SIMULATION_FILE, { ...simulation, step: { ...simulation.step, ms: stepMs } });
     const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
     const startMs = time.nowMs();
     const skipped = new Set(simulation.faults);

@@ -181,3 +181,19 @@ scenario(
     expect(healthy!.error).toBeLessThan(0.01);
   },
 );
+
+for (const measuresSteps of [true, false]) {
+  scenario(`a step that grows with the learning rate is kept; steps are measured: ${measuresSteps}`, async (world) => {
+    const loops = await world.joinAll(2, () => ({ measuresSteps, initial: 0 }));
+    const trainAt = (rate: number, reported: (shard: number) => number) =>
+      Promise.all(
+        loops.map((loop, shard) => {
+          loop.sidecar.sync.rate.current = reported(shard);
+          return loop.train(20, noisyStep(loop, rate));
+        }),
+      );
+    await trainAt(5e-3, () => 5e-3);
+    await trainAt(0.5, (shard) => (shard === 0 ? 0.5 : 5e-3));
+    expect(loops.map((loop) => loop.warnings.includes('UPDATE_DISCARDED'))).toEqual([false, true]);
+  });
+}

@@ -76,13 +76,14 @@ class StepCounter:
             self._recent_kinds.clear()
         return "linear" if self._is_linear else "adaptive"
 
+    def before_step(self, optimizer: Optimizer) -> None:
+        if self._updates_model(optimizer):
+            self.step_size.before_step()
+
     def after_step(self, optimizer: Optimizer) -> None:
-        steps = 1
-        if optimizer is not self._counted:
-            parameters = self._model.parameter_ids.intersection(map(id, parameters_of(optimizer)))
-            if not parameters and not self._model.owns_any(parameters_of(optimizer)):
-                return
-            steps = self._consider(optimizer, parameters)
+        if not self._updates_model(optimizer):
+            return
+        steps = 1 if optimizer is self._counted else self._consider(optimizer)
         self.step_size.after_step(optimizer)
         self._recent_kinds.add(_is_linear(optimizer))
         self._on_optimizer(optimizer)
@@ -91,8 +92,15 @@ class StepCounter:
             self.has_counted = True
             self._on_steps(steps)
 
-    def _consider(self, optimizer: Optimizer, parameters: frozenset[int]) -> int:
+    def _updates_model(self, optimizer: Optimizer) -> bool:
+        if optimizer is self._counted:
+            return True
+        parameters = parameters_of(optimizer)
+        return not self._model.parameter_ids.isdisjoint(map(id, parameters)) or self._model.owns_any(parameters)
+
+    def _consider(self, optimizer: Optimizer) -> int:
         """Returns the number of steps to count for an optimizer that is not the counted one, and may switch to it."""
+        parameters = self._model.parameter_ids.intersection(map(id, parameters_of(optimizer)))
         self._uncounted[parameters] += 1
         if self._counted is not None:
             is_replacement = not parameters or not parameters.isdisjoint(map(id, parameters_of(self._counted)))
@@ -140,7 +148,7 @@ def _dispatch_before(optimizer: Optimizer, *_: object) -> None:
     departures.before_step(optimizer)
     if _listeners and not _is_nested() and not is_capturing():
         for listener in tuple(_listeners):
-            listener.step_size.before_step()
+            listener.before_step(optimizer)
 
 
 def _dispatch(optimizer: Optimizer, *_: object) -> None:
