@@ -195,8 +195,11 @@ def task_of(script):
     """Returns the inputs, the labels, and the two parts of the model."""
     if script.width == 0:
         samples = script.steps * BATCH_SIZE * len(script.machines)
-        table, head = nn.Embedding(samples, 10), nn.Linear(10, 10, bias=False)
-        nn.init.zeros_(table.weight), nn.init.eye_(head.weight)
+        table, head = nn.Embedding(samples, 10), nn.Linear(10, 10)
+        nn.init.zeros_(table.weight), nn.init.zeros_(head.bias)
+        # A head that scales the logits would hide rows that are missing.
+        nn.init.eye_(head.weight).requires_grad_(False)
+        head.bias.requires_grad_("two models" in script.habits)
         return torch.arange(samples), torch.randint(10, (samples,)), [table, head]
     inputs, width = torch.randn(6144, 16), script.width
     labels = ((inputs @ torch.randn(16, 32)).tanh() @ torch.randn(32, 10)).argmax(1)

@@ -36,6 +36,11 @@ def test_the_campaign_finds_a_planted_bug():
     assert min(shares_of(script, is_planted=True).values()) < MIN_SHARE <= min(shares_of(script).values())
 
 
+def test_finish_keeps_the_latest_rows_of_a_table():
+    script = Script(width=0, habits=frozenset(["two models"]), actions=((59, "finish"), (139, "finish")))
+    assert min(shares_of(script).values()) >= MIN_SHARE
+
+
 def count_steps_during_a_stall(rank, folder):
     model, optimizer, _ = joined()
     for step in range(100):

@@ -252,3 +252,20 @@ test('a streamed step reads only a partition of a tf.Variable, and brings the ch
   await Promise.all(swarms.map((swarm) => swarm.finish()));
   expect(tf.all(tf.equal(variables[0]!, variables[1]!)).dataSync()[0]).toBe(1);
 });
+
+test('a step that grows with the learning rate is no bad step', async () => {
+  const tensors = [0, 1].map(() => ({ w: new Float32Array(64) }));
+  const swarms = await pair({ tensors: tensors[0] }, { tensors: tensors[1] });
+  const summaries = await Promise.all(
+    swarms.map(async (swarm, shard) => {
+      const { w } = tensors[shard]!;
+      for (let step = 0; step < 80; step++) {
+        const learningRate = step < 40 ? 1e-5 : 0.5;
+        w.set(w.map((value, i) => value + learningRate * (1 + (i % (2 + shard)) - value)));
+        await swarm.step({ learningRate });
+      }
+      return swarm.finish();
+    }),
+  );
+  expect(summaries.flatMap(({ warnings }) => warnings)).not.toContain('UPDATE_DISCARDED');
+});

@@ -96,7 +96,7 @@ export class TailAverage {
   *apply(): SlicedTask {
     const { residual, unit } = this.#components.host.replica;
     const { strength } = this.#currentWindow();
-    // What only one peer trains does not swing.
+    // What only one peer trains does not oscillate, nor does a table, whose latest rows the mean would take back.
     const shares = this.#layout.tensors.map((_, tensor) => strength * this.#components.rule.overlapOf(tensor));
     const swing = yield* this.#remainingSwing();
     for (const { fraction, delta } of this.#updates()) {

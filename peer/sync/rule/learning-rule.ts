@@ -185,9 +185,10 @@ export class LearningRule {
     return entries === 0 ? null : sum / entries;
   }
 
-  /** Returns a tensor's overlap, from 0 to 1: how much the other peers update the rows that this peer trains. */
+  /** Returns how much the other peers update the rows that this peer trains, from 0 to 1. It is 0 for a sparse table. */
   overlapOf(tensor: number): number {
-    return this.#tensors[tensor]!.state.measures.overlap;
+    const { isTable, overlap } = this.#tensors[tensor]!.state.measures;
+    return isTable ? 0 : overlap;
   }
 
   /** Whether the tensor at a position is trained by all peers and is not a sparse table. */

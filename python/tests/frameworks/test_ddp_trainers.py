@@ -29,6 +29,7 @@ def with_transformers(folder, on_end):
     model, samples = tiny_gpt2(), [{"input_ids": [index] * 8, "labels": [index] * 8} for index in range(64)]
     args = TrainingArguments(folder, use_cpu=True, max_steps=8, per_device_train_batch_size=2, save_strategy="no")
     block_with("TrainerCallback", trainer=Trainer(model, args, train_dataset=samples, callbacks=[Ending]))
+    return model
 
 
 def with_lightning(_, on_end):
@@ -43,12 +44,11 @@ def with_lightning(_, on_end):
         def configure_optimizers(self):
             return torch.optim.Adam(self.parameters())
 
-        def on_train_end(self):
-            on_end(self)
-
+    ending = lightning.pytorch.callbacks.LambdaCallback(on_train_end=lambda _, module: on_end(module))
     quiet = {"logger": False, "enable_checkpointing": False, "enable_progress_bar": False}
-    trainer = lightning.Trainer(accelerator="cpu", devices=2, strategy="ddp", max_epochs=1, **quiet)
-    block_with("LambdaCallback", trainer=trainer, module=Regression(), loader=DataLoader(range(16)))
+    trainer = lightning.Trainer(accelerator="cpu", devices=2, strategy="ddp", max_epochs=1, callbacks=[ending], **quiet)
+    block_with("lightning.Callback", trainer=trainer, module=(module := Regression()), loader=DataLoader(range(16)))
+    return module
 
 
 def run_rank(rank, fit, folder):
@@ -59,10 +59,10 @@ def run_rank(rank, fit, folder):
 
     def on_end(model):
         (swarm,) = live_swarms._live
-        results.extend([weights_of(model), swarm.finish()["steps"], weights_of(model)])
+        results.extend([weights_of(model), swarm.steps])
 
-    fit(folder, on_end)
-    return results
+    model = fit(folder, on_end)
+    return [*results, weights_of(model)]
 
 
 @pytest.mark.parametrize("fit", [with_transformers, with_lightning])

@@ -82,7 +82,9 @@ def _handle_of(current: Callable[[], Swarm], wrappers: Sequence[DistributedDataP
     owner, process = threading.current_thread(), os.getpid()
 
     def leave() -> None:
-        current()._leave("the script has dropped its model")
+        if not (swarm := current())._has_left:
+            swarm._before_exit()
+            swarm._leave("the script has dropped its model")
 
     def on_dropped() -> None:
         # The garbage collector may run in a worker of a data loader, or in a thread that the departure waits for.

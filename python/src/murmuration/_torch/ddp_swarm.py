@@ -38,6 +38,10 @@ class DdpSwarm(Swarm):
     def _before_exit(self) -> None:
         if self._start is None or self._syncs.peer is None:
             return
+        # A script that has loaded its best weights does not want the shared model.
+        self._weights.step_size.before_step()
+        if self._weights.take_load():
+            return
         shared = _Sample(self._syncs.peer.trainable().size)
         self._syncs.peer.read_shared(shared)
         distance = (self._sample_replica() - shared.values).norm() / (shared.values - self._start).norm()
