@@ -97,6 +97,19 @@ def test_the_job_trains_on_together_after_finish(machines):
     assert first[0][3] != first[1][3]
 
 
+def end_at_different_steps(rank):
+    model, optimizer, swarm = joined()
+    for epoch in range(2):
+        train(model, optimizer, 10 + 150 * (rank == epoch), shard=rank)
+        assert swarm.finish()["complete"]
+    return weights_of(model)
+
+
+def test_a_rank_that_finishes_first_holds_up_no_other():
+    first, second = in_group(2, end_at_different_steps)
+    assert first == second
+
+
 def drop_models(rank):
     def sidecars():
         gc.collect()

@@ -16,7 +16,7 @@ from .ddp_checks import require_even_inputs
 from .ddp_places import place_of
 from .ddp_swarm import DdpSwarm
 from .group import Group
-from .lockstep import Lockstep
+from .lockstep import lockstep_of
 from .rate_scale import RateScale
 
 
@@ -40,7 +40,7 @@ class DdpJob:
         # As under DDP, every rank counts alike.
         batch_size = self._group.size if len(set(map(len, sites))) > 1 else None
         self._options = {**options, "peers": len(sites), "shard": self._shard, "batch_size": batch_size}
-        self._lockstep = Lockstep()
+        self._lockstep = lockstep_of(dist.group.WORLD)
         self._scale = RateScale(model, optimizers, self._group)
         self._join(step=None)
 
@@ -68,8 +68,9 @@ class DdpJob:
         return reduced.then(record)
 
     def _join(self, step: int | None) -> None:
+        self._lockstep.start()
         with place_of(self._shard, self._is_local) as place:
             options = options_of(**self._options, **place, step=step)
             self.swarm = DdpSwarm(self._model, self._optimizers, options, True, None, None, self._group)
-        self.swarm.begin()
+        self.swarm.begin(self._lockstep)
         self._scale.start(self.swarm)

@@ -12,7 +12,7 @@ from .._core.membership import Summary
 from .._core.peer import BestModel
 from .._core.weights import Region
 from .group import script_timeout
-from .lockstep import RANK_ENDED, is_closed_connection
+from .lockstep import RANK_ENDED, Lockstep, is_closed_connection
 from .swarm import Swarm
 
 # The distance from the shared model is estimated from every this many weights.
@@ -22,15 +22,22 @@ SAMPLE_STRIDE = 101
 class DdpSwarm(Swarm):
     """A DDP script has no reason to call `finish`, so ending without it is no mistake."""
 
-    def begin(self) -> None:
+    def begin(self, lockstep: Lockstep) -> None:
+        self._lockstep = lockstep
         self._start = self._sample_replica() if self.is_main else None
         self._timeout = script_timeout().total_seconds()
         self._cleanup.callback(_explain_closed_connection)
+
+    def leave(self) -> None:
+        if not self._has_left:
+            self._lockstep.release()
+        super().leave()
 
     def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
         if not self._ended.is_set():
             # The end of `model.join()` loads the last rank's weights on the others.
             with self._requesting():
+                self._lockstep.release()
                 self._weights.step_size.before_step()
                 self._syncs.settle()
         return super()._finish(self._timeout if timeout is None else timeout, best)
