@@ -18,14 +18,14 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 4.5 },
 ];
 /**
- * The speed-up of sixteen peers divided by that of four (`MEASURED`), in a `short` and in a `long` run. See
- * benchmarks/README.md.
+ * Ratios of speed-ups, from "Many peers" in benchmarks/README.md. `ofLength` compares a long run of four peers with a short
+ * one (`MEASURED`). `short` and `long` compare sixteen peers with four, in runs of the same length.
  */
-const OF_MANY_PEERS = [
-  { bits: 0.045, short: 1, long: 2.1 },
-  { bits: 0.3, short: 1.6, long: 2.6 },
+const RATIOS = [
+  { bits: 0.045, ofLength: 1.6, short: 1, long: 1 },
+  { bits: 0.3, ofLength: 1.2, short: 1.6, long: 2.2 },
 ];
-/** The steps per peer in the runs of `OF_MANY_PEERS`. A run of unknown length counts as long. */
+/** The steps per peer in the runs of `RATIOS`. A run of unknown length counts as long. */
 const RUN_STEPS = { short: 600, long: 2400 };
 /** Larger swarms get the same estimated speed-up as a swarm of this size. */
 export const MANY_PEERS = 16;
@@ -124,17 +124,25 @@ export function describeEstimate({
 /**
  * Returns the speed-up that the benchmarks predict at `bits`, or null if `bits` is below the measured range. The
  * speed-up follows one power law in the number of peers up to four peers, and another from four to sixteen. Below four
- * peers, it is capped at the number of peers. Above four peers, it also grows with the length of the run.
+ * peers, it is capped at the number of peers. It also grows with the length of the run, but for that reason never beyond four with four peers.
  */
 function speedUpAt(bits: number, { receivers, maxSteps }: EstimateConditions): SpeedUpRange | null {
   if (!(bits >= MEASURED[0]!.bits)) return null;
   const peers = receivers + 1;
   const { short, long } = RUN_STEPS;
   const length = Math.log(Math.min(long, Math.max(short, maxSteps ?? long)) / short) / Math.log(long / short);
-  const ofMany = lerp(interpolate(OF_MANY_PEERS, 'short', bits), interpolate(OF_MANY_PEERS, 'long', bits), length);
+  const ofMany = lerp(interpolate(RATIOS, 'short', bits), interpolate(RATIOS, 'long', bits), length);
+  // No long run was measured below the range of `RATIOS`, so the gain fades there.
+  const ofLength = lerp(
+    1,
+    interpolate([{ bits: MEASURED[0]!.bits, ofLength: 1 }, ...RATIOS], 'ofLength', bits),
+    length,
+  );
   const growth = Math.log(Math.min(peers, MANY_PEERS) / MEASURED_PEERS) / Math.log(MANY_PEERS / MEASURED_PEERS);
   const at = (end: keyof SpeedUpRange) => {
-    const ofFour = interpolate(MEASURED, end, bits);
+    const ofShort = interpolate(MEASURED, end, bits);
+    // The lowest figure is Muon's, which hardly gains from a longer run.
+    const ofFour = end === 'lowest' ? ofShort : Math.max(ofShort, Math.min(MEASURED_PEERS, ofShort * ofLength));
     return peers < MEASURED_PEERS ? Math.min(peers, ofFour ** sensitivityOf({ receivers })) : ofFour * ofMany ** growth;
   };
   return { lowest: at('lowest'), mean: at('mean'), highest: at('highest') };

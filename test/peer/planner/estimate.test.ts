@@ -19,10 +19,16 @@ test('two peers are promised at most twice the speed', () => {
   expect(speedUpOf(1_000, 2)!.highest).toBeLessThanOrEqual(2);
 });
 
-test('more than four peers gain in a long run or on a faster link, and nothing is promised beyond sixteen', () => {
-  expect(speedUpOf(20, 16, 600)!.mean).toBeLessThan(1.2 * speedUpOf(20)!.mean);
-  expect(speedUpOf(20, 16, 2400)!.mean).toBeGreaterThan(1.3 * speedUpOf(20)!.mean);
-  expect(speedUpOf(150, 16, 600)!.mean).toBeGreaterThan(1.3 * speedUpOf(150)!.mean);
+test('a long run gains with any number of peers', () => {
+  for (const peers of [4, 16])
+    expect(speedUpOf(20, peers, 2400)!.mean).toBeGreaterThan(1.3 * speedUpOf(20, peers, 600)!.mean);
+});
+
+test('more than four peers gain only on a faster link, and nothing is promised beyond sixteen', () => {
+  for (const steps of [600, 2400]) {
+    expect(speedUpOf(20, 16, steps)!.mean).toBeLessThan(1.1 * speedUpOf(20, 4, steps)!.mean);
+    expect(speedUpOf(150, 16, steps)!.mean).toBeGreaterThan(1.3 * speedUpOf(150, 4, steps)!.mean);
+  }
   expect(speedUpOf(1_000, 64)).toEqual(speedUpOf(1_000, 16));
 });
 
@@ -37,7 +43,7 @@ test("the ranges are those of the manual's table, without the classes that are s
   expect(rows).toHaveLength(7);
   for (const [column, bits] of [0.3, 0.045, 0.014].entries()) {
     const speedUps = rows.map((row) => Number.parseFloat(row.split('|')[4 + column]!));
-    expect(speedUpOf((1.0001 * bits * 124) / 0.3)).toEqual({
+    expect(speedUpOf((1.0001 * bits * 124) / 0.3, 4, 600)).toEqual({
       mean: expect.closeTo(speedUps.reduce((product, each) => product * each) ** (1 / speedUps.length), 1),
       lowest: expect.closeTo(Math.min(...speedUps)),
       highest: expect.closeTo(Math.max(...speedUps)),
