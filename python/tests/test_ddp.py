@@ -2,6 +2,7 @@
 
 import logging.handlers
 import os
+import time
 
 import pytest
 import torch
@@ -67,9 +68,11 @@ def ratio_of_changes(rank):
     model = DistributedDataParallel(nn.Linear(1, 2))
     start = model.module.bias.detach().clone()
     swarm = murmuration.join_ddp(model, optimizer := sgd(model, lr=0.001))
-    for _ in range(100):
+    # The first and the last sync are plain averages, so the run needs many others.
+    for _ in range(300):
+        time.sleep(0.005)
         optimizer.zero_grad()
-        (model(torch.zeros(1)) @ torch.tensor([4.0, 1.0] if rank == 2 else [1.0, 4.0])).backward()
+        (1000 + model(torch.zeros(1)) @ torch.tensor([2.0, 1.0] if rank == 2 else [1.0, 2.0])).backward()
         optimizer.step()
     swarm.finish()
     first, second = (model.module.bias - start).tolist()
@@ -77,7 +80,7 @@ def ratio_of_changes(rank):
 
 
 def test_machines_count_by_their_ranks():
-    assert in_group(3, ratio_of_changes, machines=(0, 0, 1))[0] == pytest.approx(6 / 9, abs=0.1)
+    assert in_group(3, ratio_of_changes, machines=(0, 0, 1))[0] == pytest.approx(4 / 5, abs=0.1)
 
 
 def rate_factor(rank, create_optimizer, rate, has_batch_norm, loss_scale):

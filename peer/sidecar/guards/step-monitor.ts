@@ -36,6 +36,8 @@ const GROWTH_FACTOR = 1.5;
 const MIN_WEIGHT_SCALE = 0.05;
 /** If the first partition shows no step, steps are assumed to be at most this fraction of the weights until one is seen. */
 const ASSUMED_STEP_SHARE = 0.1;
+/** No learning rate justifies a sudden step of this multiple of the weights. */
+const RUINOUS_STEP = 6;
 
 /** Keeps the steps of an own loop from ruining the swarm's model. */
 export class StepMonitor {
@@ -83,7 +85,7 @@ export class StepMonitor {
    * @param growth See `RateGrowth.take`.
    */
   beginSync(measured: number | null, growth: number): void {
-    for (const guard of Object.values(this.#guards)) guard.expectGrowth(growth);
+    if ((measured ?? 0) < RUINOUS_STEP) for (const guard of Object.values(this.#guards)) guard.expectGrowth(growth);
     this.#measured = measured;
     this.#followsRejection = this.#rejection !== null;
     this.#rejection = this.#isRejectionPartial ? this.#rejection : null;

@@ -7,7 +7,7 @@ from support import streamed
 
 pytestmark = [pytest.mark.own_process, streamed]
 
-RATES = [1e-5] * 24 + [0.5] * 8
+RATES = [1e-5] * 24 + [0.05] * 8
 WIDTH = 64
 
 
@@ -27,7 +27,7 @@ def with_pytorch():
 def with_jax():
     import murmuration.jax
 
-    swarm = murmuration.jax.join({"kernel": np.zeros((WIDTH, WIDTH), np.float32)}, optimizer="linear")
+    swarm = murmuration.jax.join({"kernel": np.full((WIDTH, WIDTH), 0.1, np.float32)}, optimizer="linear")
     for rate in RATES:
         swarm.step({"kernel": swarm.params["kernel"] - rate}, learning_rate=rate)
     return swarm.finish()

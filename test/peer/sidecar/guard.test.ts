@@ -184,7 +184,7 @@ scenario(
 
 for (const measuresSteps of [true, false]) {
   scenario(`a step that grows with the learning rate is kept; steps are measured: ${measuresSteps}`, async (world) => {
-    const loops = await world.joinAll(2, () => ({ measuresSteps, initial: 0 }));
+    const loops = await world.joinAll(2, () => ({ measuresSteps, initial: 0.1 }));
     const trainAt = (rate: number, reported: (shard: number) => number) =>
       Promise.all(
         loops.map((loop, shard) => {
