@@ -130,7 +130,7 @@ export async function eventsIn(folder: string, journals: readonly string[]): Pro
   ];
 }
 
-function tryKill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): boolean {
+export function tryKill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): boolean {
   try {
     return process.kill(pid, signal);
   } catch {

@@ -8,7 +8,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { openLaunch } from '../../runner/workloads/open-launch.ts';
 import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { BuiltMurmur, until } from './built-murmur.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster, tryKill } from './cluster.ts';
 import { noisyLoop } from './noisy-loop.ts';
 import { RUNS, sshCommand } from './sshd.ts';
 import { Workplace } from './workplace.ts';
@@ -189,7 +189,8 @@ describeOnHosts('murmur launch of a script', () => {
       .processesOn('second')
       .filter(({ command }) => /agent\.mjs|^node my loop|sidecar/.test(command));
     renameSync(workplace.path(`second/${RUNS}`), workplace.path('second/wiped'));
-    for (const { pid } of agents) process.kill(pid, 'SIGKILL');
+    // The script and its sidecar may exit as soon as their parent is dead.
+    for (const { pid } of agents) tryKill(pid, 'SIGKILL');
     await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
     cutOff(cluster.hosts, 'second');
     await until(() => /\[1\] step.*\[1\] arguments.*lost root@10.0.0.3/s.test(running.stderr));
