@@ -37,7 +37,7 @@ const isolated = [
   'test/contract/{compute,layer}.test.ts',
   'test/runner/trainer/run-scenario.test.ts',
   'test/simulation/planted-bugs/*.test.ts',
-  'test/src/kernels/float-vectors.test.ts',
+  'test/src/kernels/{elementwise,float-vectors}.test.ts',
   'test/trainer/compute/{backend*,device-*,kernel-set,native-*,tensorflow-*,wasm-kernels,webgpu/*}.test.ts',
   'test/trainer/learner/*device*.test.ts',
 ];
