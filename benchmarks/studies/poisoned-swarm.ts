@@ -2,7 +2,7 @@ import type { CreateLearner } from '../../peer/learner/learner.ts';
 import type { BatchLosses, LossProbe } from '../../peer/replica/guards/loss-probe.ts';
 import { partial, topKEntries } from '../../peer/strategies/partial.ts';
 import { strategies } from '../../peer/strategies/registry.ts';
-import type { Strategy } from '../../peer/strategies/strategy.ts';
+import type { PinnedStrategy } from '../../peer/strategies/strategy.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
 import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';
@@ -110,7 +110,7 @@ function definitionOf(
 }
 
 /** Returns an encoder for peers that train honestly but send manipulated updates. */
-function poisoner({ attack, since, samples, peers, seed }: PoisonedSwarm): Strategy['encode'] {
+function poisoner({ attack, since, samples, peers, seed }: PoisonedSwarm): PinnedStrategy['encode'] {
   const random = seededRandom(seed).fork('poison');
   return (part) => {
     const {

@@ -7,7 +7,7 @@ import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
 import type { PeerReport } from '../events/events.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { loadStrategy } from '../strategies/registry.ts';
-import { isPlanned, isSynchronous } from '../strategies/strategy.ts';
+import { isSynchronous } from '../strategies/strategy.ts';
 import { CompressionSchedule } from './compression-schedule.ts';
 import { DefaultRounds } from './default-rounds.ts';
 import { EvaluationPlan } from './evaluation-plan.ts';
@@ -64,7 +64,7 @@ export class Peer {
         compressionStart: compression.earlyStart ?? undefined,
       }),
     };
-    const rounds = isPlanned(strategy, exchange)
+    const rounds = strategy.isPlanned
       ? new DefaultRounds(components, common)
       : new PinnedRounds(components, common, strategy);
     const { engine } = rounds;

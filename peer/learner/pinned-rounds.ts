@@ -13,7 +13,7 @@ import { ResidualSelector } from '../replica/residual-selector.ts';
 import { clipUpdate, type EncodedUpdate, type UpdatePart } from '../replica/update-frames.ts';
 import type { Coordinator } from '../strategies/coordinator.ts';
 import { PlainRule } from '../strategies/plain-rule.ts';
-import { measuresLink, type Strategy } from '../strategies/strategy.ts';
+import { measuresLink, type PinnedStrategy } from '../strategies/strategy.ts';
 import { PartitionCursor } from '../sync/partition-cursor.ts';
 import type { HostedLearner } from './hosted-learner.ts';
 import type { Upload } from './learner-runner.ts';
@@ -35,7 +35,7 @@ export class PinnedRounds implements Rounds {
   readonly #learner: HostedLearner;
   readonly #clock: Clock;
   readonly #init: RoundsInit;
-  readonly #strategy: Strategy;
+  readonly #strategy: PinnedStrategy;
   readonly #rule: PlainRule;
   readonly #age = new ResidualAge();
   /** Null unless the number of partitions follows the link. */
@@ -50,7 +50,7 @@ export class PinnedRounds implements Rounds {
   /** The last update, until the learner has masked its momentum. */
   #masked: Delta | undefined;
 
-  constructor({ learner, ...components }: PeerComponents, init: RoundsInit, strategy: Strategy) {
+  constructor({ learner, ...components }: PeerComponents, init: RoundsInit, strategy: PinnedStrategy) {
     const { host, pause } = learner;
     const { config } = init;
     this.#learner = learner;

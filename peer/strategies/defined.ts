@@ -17,10 +17,10 @@ import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { CodedDelta } from '../replica/update-frames.ts';
 import { allEntries } from './all-entries.ts';
 import { type OuterStep, reducingBy } from './collective.ts';
-import type { PlannedPart, Strategy } from './strategy.ts';
+import type { PinnedStrategy, PlannedPart } from './strategy.ts';
 
 /** The result holds the state of `compress`, so each peer needs its own if the definition has that function. */
-export function strategyFrom(definition: StrategyDefinition): Strategy {
+export function strategyFrom(definition: StrategyDefinition): PinnedStrategy {
   const { localSteps = 1, partitions = 1, parameters, compress, outerOptimizer } = definition;
   const { synchronous = outerOptimizer !== undefined } = definition;
   // Without an outer optimizer, compressed updates need not be summed by round, and take the usual feeds.
@@ -28,7 +28,6 @@ export function strategyFrom(definition: StrategyDefinition): Strategy {
   const compressor = compress && new Compressor(definition);
   return {
     isShared: true,
-    isAdjustable: false,
     isCollective,
     settable: [
       'localSteps',

@@ -5,8 +5,8 @@ import { defaultExchange, type ExchangeConfig, isGossip } from '../../src/config
 import { isCustomName } from '../../src/methods/defined-methods.ts';
 import type { GivenParameters } from '../../src/methods/parameters.ts';
 import { parameterValues, requireKnownParameters, requireParameterRanges } from '../../src/methods/parameters.ts';
-import { allStrategies, strategyOf } from './registry.ts';
-import { isPlanned, PLAN_FIELDS } from './strategy.ts';
+import { allStrategies, strategyNamed, strategyOf } from './registry.ts';
+import { PLAN_FIELDS } from './strategy.ts';
 
 /** The exchange settings as a user gives them. */
 export type GivenExchange = Pick<ExchangeConfig, 'strategy'> & {
@@ -15,7 +15,7 @@ export type GivenExchange = Pick<ExchangeConfig, 'strategy'> & {
 
 /** Fills in the strategy's defaults, and applies the settings that it overrides. Throws CONFIG_INVALID. */
 export function resolveExchange({ parameters, untrusted, ...given }: GivenExchange): ExchangeConfig {
-  const strategy = strategyOf(given);
+  const strategy = strategyNamed(given.strategy);
   const defined = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   const changed = changedParameters({ strategy: given.strategy, parameters });
   // Optional fields are omitted if they have their defaults, which keeps manifest digests stable.
@@ -33,7 +33,7 @@ export function resolveExchange({ parameters, untrusted, ...given }: GivenExchan
 /** Returns the parameters that differ from their defaults. Only the code of a user's strategy has those. */
 function changedParameters(given: GivenParameters & { readonly strategy: string }): [string, number][] {
   if (isCustomName(given.strategy)) return Object.entries(given.parameters ?? {});
-  const { parameters: declared } = strategyOf(given);
+  const { parameters: declared } = strategyNamed(given.strategy);
   requireKnownParameters('exchange', given, 'strategy', [...allStrategies().values()]);
   requireParameterRanges('exchange', given, declared);
   const defaults = parameterValues({}, declared);
@@ -43,11 +43,11 @@ function changedParameters(given: GivenParameters & { readonly strategy: string 
 /** Returns the settings that have an effect on a run, with the values of all parameters. */
 export function usedExchangeSettings(exchange: ExchangeConfig, peers: number): GivenExchange {
   const strategy = strategyOf(exchange);
-  const isDefault = isPlanned(strategy, exchange);
+  const hasFormerName = strategy !== strategyNamed(exchange.strategy);
   const followsLink = strategy.followsLink && exchange.control === 'auto';
   const fields: (keyof ExchangeConfig)[] = [
-    ...(isDefault && strategy.fixed.control === undefined ? (['control', 'partitions'] as const) : []),
-    ...(isDefault ? (['budgetBytesPerSecond'] as const) : strategy.settable),
+    ...(hasFormerName ? (['control', 'partitions'] as const) : []),
+    ...(strategy.isPlanned ? (['budgetBytesPerSecond'] as const) : strategy.settable),
     ...(strategy.fixed.topology === undefined ? (['topology'] as const) : []),
     ...(isGossip({ peers, exchange }) ? (['feeds'] as const) : []),
     'latticeBits',
@@ -66,7 +66,7 @@ export function ignoredExchangeSettings(given: GivenExchange, peers: number): st
   const exchange = resolveExchange(given);
   const strategy = strategyOf(exchange);
   const used = usedExchangeSettings(exchange, peers);
-  const fixed = isPlanned(strategy, exchange) ? { control: 'auto' } : { control: 'fixed', ...strategy.fixed };
+  const fixed = strategy.isPlanned ? { control: 'auto' } : { control: 'fixed', ...strategy.fixed };
   const asWithout: GivenExchange = { strategy: given.strategy, budgetBytesPerSecond: null, ...(fixed as object) };
   const fields = (['control', 'budgetBytesPerSecond', ...PLAN_FIELDS, 'topology', 'feeds'] as const).filter(
     (field) => given[field] !== undefined && !(field in used) && !isDeepStrictEqual(given[field], asWithout[field]),

@@ -2,15 +2,15 @@ import { adaptiveSignsCodec } from '../../src/codecs/adaptive-signs.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import { isGossip, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { CodedDelta } from '../replica/update-frames.ts';
-import { PLAN_FIELDS, type PlannedPart, type Strategy } from './strategy.ts';
+import { type PinnedStrategy, PLAN_FIELDS, type PlannedPart } from './strategy.ts';
 
 /** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
 const MAX_ADAPTIVE_ENTRIES = 10_000;
 
 /** Partial gradient exchange: after a few local steps, a peer publishes the top-k entries of one partition. */
-export const partial: Strategy = {
+export const partial: PinnedStrategy = {
   isShared: true,
-  isAdjustable: true,
+  allowsUntrusted: true,
   settable: PLAN_FIELDS,
   fixed: {},
   settings: (config) => {

@@ -2,6 +2,7 @@ import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.
 import { definedMethods, isCustomName } from '../../src/methods/defined-methods.ts';
 import { loadMethod } from '../../src/methods/method-code.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
+import { adaptive } from './adaptive.ts';
 import { adPsgd, conSgd, divShare, dynSgd } from './baselines/asynchronous.ts';
 import { ako, dense, none } from './baselines/dense.ts';
 import { dgc, sparseLoCo } from './baselines/sparse.ts';
@@ -10,13 +11,6 @@ import { strategyFrom } from './defined.ts';
 import { partial } from './partial.ts';
 import type { Strategy } from './strategy.ts';
 import { trellis } from './trellis.ts';
-
-/** The default strategy. `control: 'auto'` selects the exchange of peer/sync. The other fields only keep manifest digests stable. */
-const adaptive: Strategy = {
-  ...partial,
-  settable: [],
-  fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 8 },
-};
 
 const entries = [
   ['adaptive', adaptive],
@@ -44,13 +38,19 @@ export type StrategyName = (typeof entries)[number][0];
 /** Stands for a user's strategy wherever a manifest is only read. */
 const unloaded = strategyFrom({ name: 'custom' });
 
+/** Returns the strategy with a name, to read its settings. Throws CONFIG_INVALID if the name is unknown. */
+export function strategyNamed(name: string): Strategy {
+  if (isCustomName(name)) return unloaded;
+  return strategies.get(name) ?? lookUpRegistered(allStrategies(), name, 'exchange.strategy');
+}
+
 /**
- * Returns the strategy that `exchange.strategy` names, to read its settings. Throws CONFIG_INVALID if the name is
- * unknown.
+ * Returns the strategy that a run uses. `partial` or `trellis` with `control: 'auto'` is the former way to select
+ * `adaptive`. Manifests keep that form, because it is part of their digests.
  */
-export function strategyOf({ strategy }: Pick<ExchangeConfig, 'strategy'>): Strategy {
-  if (isCustomName(strategy)) return unloaded;
-  return strategies.get(strategy) ?? lookUpRegistered(allStrategies(), strategy, 'exchange.strategy');
+export function strategyOf({ strategy, control }: Pick<ExchangeConfig, 'strategy' | 'control'>): Strategy {
+  const named = strategyNamed(strategy);
+  return control === 'auto' && (named === partial || named === trellis) ? adaptive : named;
 }
 
 /** Returns the built-in strategies, and those that scripts have defined. */

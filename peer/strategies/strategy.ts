@@ -34,22 +34,18 @@ export const PLAN_FIELDS = [
 ] as const satisfies readonly (keyof ExchangeConfig)[];
 export type PlanField = (typeof PLAN_FIELDS)[number];
 
-/** Defines what the peers of a run exchange, and when. All strategies use the same learner, replica and network. */
-export interface Strategy {
+/** Defines what the peers of a run exchange, and when. All strategies use the same learner, accumulator and network. */
+export type Strategy = PlannedStrategy | PinnedStrategy;
+
+interface StrategyTraits {
   /** Whether updates are sent to other peers. */
   readonly isShared: boolean;
   /** Whether each peer trains entirely on its own, so that its weights never affect another peer. */
   readonly isIsolated?: boolean;
-  /** Whether the steps of all peers are added to one model, so that they may be averaged. Defaults to `isShared`. */
-  readonly addsUp?: boolean;
   /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
   readonly isCollective?: boolean;
-  /** Overrides `exchange.lookahead`. */
-  readonly lookahead?: ExchangeConfig['lookahead'];
-  /** Selects and encodes values from a partition of the residual, which it leaves unchanged. */
-  encode(part: PlannedPart): CodedDelta;
-  /** Whether `exchange.control: auto` replaces the strategy's pinned plan with the default exchange. */
-  readonly isAdjustable: boolean;
+  /** Whether the strategy works with `exchange.untrusted`. */
+  readonly allowsUntrusted?: boolean;
   /** The settings of a pinned plan that have an effect on this strategy. */
   readonly settable: readonly PlanField[];
   /** Replaces the general defaults of such settings. */
@@ -60,17 +56,28 @@ export interface Strategy {
   readonly parameters?: DeclaredParameters;
   /** Whether the number of partitions follows the measured link, unless it is set. Such a run has `control: 'auto'`. */
   readonly followsLink?: boolean;
+}
+
+/** A strategy whose rounds the planner chooses. */
+export interface PlannedStrategy extends StrategyTraits {
+  readonly isPlanned: true;
+}
+
+/** A strategy that chooses its own rounds, and encodes its own updates. */
+export interface PinnedStrategy extends StrategyTraits {
+  readonly isPlanned?: false;
+  /** Whether the steps of all peers are added to one model, so that they may be averaged. Defaults to `isShared`. */
+  readonly addsUp?: boolean;
+  /** Overrides `exchange.lookahead`. */
+  readonly lookahead?: ExchangeConfig['lookahead'];
+  /** Selects and encodes values from a partition of the residual, which it leaves unchanged. */
+  encode(part: PlannedPart): CodedDelta;
   /** Returns the pinned plan. */
   settings(config: SwarmConfig): PinnedPlan;
   /** Set this if the strategy exchanges weights with its own protocol. */
   readonly createCoordinator?: CreateCoordinator;
   /** Set this if the peers do not learn of each other's progress from updates. */
   readonly createSwarmClock?: (members: Members, config: SwarmConfig) => SwarmClock;
-}
-
-/** Whether a run uses the default exchange, whose rounds are planned from the measured link. */
-export function isPlanned({ isAdjustable }: Strategy, { control }: ExchangeConfig): boolean {
-  return isAdjustable && control === 'auto';
 }
 
 /** Whether a baseline takes its number of partitions from the measured link. */
@@ -85,5 +92,5 @@ export function isSynchronous(strategy: Strategy, exchange: ExchangeConfig): boo
 
 /** Returns the upload budget in bytes per second, or null for none. A pinned plan cannot adapt to one, and ignores it. */
 export function uploadBudgetOf(exchange: ExchangeConfig, strategy: Strategy): number | null {
-  return isPlanned(strategy, exchange) ? exchange.budgetBytesPerSecond : null;
+  return strategy.isPlanned ? exchange.budgetBytesPerSecond : null;
 }

@@ -2,12 +2,12 @@ import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
 import { TRELLIS_CODEC_ID, trellisCodec } from '../../src/codecs/trellis-codec.ts';
 import { sparseSignBits } from '../../src/entropy-coding/entropy.ts';
 import { partial, topKEntries } from './partial.ts';
-import type { Strategy } from './strategy.ts';
+import type { PinnedStrategy } from './strategy.ts';
 
 /**
  * Like `partial`, but each update is a trellis-coded sketch of the whole partition, the same size as a top-k update.
  */
-export const trellis: Strategy = {
+export const trellis: PinnedStrategy = {
   ...partial,
   encode(part) {
     const { config, replica, range, density, mask } = part;

@@ -112,7 +112,7 @@ export interface PeerMetrics {
   readonly finalScores: Map<string, number>;
   fileBytes: number | null;
   readonly history: Series<ProgressPoint>;
-  /** The settings chosen by the planner. Empty unless `exchange.control` is `auto`. */
+  /** The settings chosen by the planner. Empty for a pinned plan. */
   readonly settings: Series<ExchangeSetting & { readonly atMs: number }>;
 }
 

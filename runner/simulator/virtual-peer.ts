@@ -6,7 +6,6 @@ import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
 import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
-import { isPlanned } from '../../peer/strategies/strategy.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { decodeStatus } from '../../protocols/status/messages.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
@@ -173,7 +172,7 @@ export class VirtualPeer {
       replicaBytes: bytes.length,
     });
     const timed = onVirtualTime(() => trainers.createLearner(shard.number, clock), clock, machine);
-    const send = isPlanned(strategyOf(config.exchange), config.exchange)
+    const send = strategyOf(config.exchange).isPlanned
       ? withCodingTime(timed, codingTime, () => ({
           estimate: this.#peer?.engine.planner.estimate ?? null,
           peersInReach: this.#peer?.engine.node.members.contributing() ?? 1,

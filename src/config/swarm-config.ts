@@ -22,9 +22,9 @@ const count = z.number().int().positive().max(1e12);
 export const exchangeSchema = z.strictObject({
   /** Name of the strategy that peers use to exchange updates. */
   strategy: z.string().min(1).max(64),
-  /** `auto` selects the default exchange, which ignores the settings from `localSteps` to `staleness`. */
+  /** Whether the plan follows the measured link. The strategy sets this. See `strategyOf` for manifests that set it. */
   control: z.enum(['fixed', 'auto']),
-  /** Average upload limit per peer across all protocols if `control` is `auto`. Null means the link's capacity. */
+  /** Average upload limit per peer across all protocols, with `adaptive`. Null means the link's capacity. */
   budgetBytesPerSecond: z.number().min(MIN_BUDGET_BYTES_PER_SECOND).max(1e12).nullable(),
   /** H: number of minibatches per round. */
   localSteps: z.number().int().min(1).max(10_000),

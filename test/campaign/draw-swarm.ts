@@ -1,4 +1,4 @@
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { defaultExchange } from '../../src/config/swarm-config.ts';
 import { ENTRY_OVERHEAD_BYTES } from '../../src/sum/update-log.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
@@ -118,8 +118,8 @@ function defaultExchangeWith(fields: Partial<Manifest['exchange']>): Manifest['e
     ...fields,
     strategy,
     localSteps: 1,
-    ...strategyOf({ strategy }).defaults,
-    ...strategyOf({ strategy }).fixed,
+    ...strategyNamed(strategy).defaults,
+    ...strategyNamed(strategy).fixed,
   };
 }
 

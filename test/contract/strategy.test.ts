@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Replica } from '../../peer/replica/replica.ts';
 import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
-import { strategies, strategyOf } from '../../peer/strategies/registry.ts';
+import { strategies } from '../../peer/strategies/registry.ts';
 import { updateCodecById } from '../../src/codecs/update-codecs.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
@@ -10,7 +10,7 @@ import { seededRandom } from '../../src/support/random.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { layoutOf } from '../support/layouts.ts';
-import { pinnedManifest } from '../support/manifest.ts';
+import { pinnedManifest, pinnedStrategyOf } from '../support/manifest.ts';
 
 const unit = 2 ** -24;
 const origin = 'a/0000000000000001';
@@ -26,7 +26,7 @@ function peerOf(exchange: Partial<Manifest['exchange']>, shard = 0, seed = 1) {
   const manifest = pinnedManifest({ exchange });
   const selector = new ResidualSelector(replica, random.fork('own'), manifest.exchange);
   const config = { ...swarmConfigOf(manifest), layout };
-  const strategy = strategyOf(manifest.exchange);
+  const strategy = pinnedStrategyOf(manifest);
   const encode = (round: number, swarmSamples = 1e6, mask: Uint8Array | null = null) => {
     const { partitions, density } = strategy.settings(config)(swarmSamples);
     const range = partitionRange((round + shard) % partitions, partitions, layout.size);
@@ -50,7 +50,9 @@ const exchanges = fc.record({
   lookahead: fc.constantFrom('auto' as const, 'recent' as const, 2),
 });
 
-describe.each([...strategies])('strategy contract: %s', (name, strategy) => {
+const pinned = [...strategies].flatMap(([name, strategy]) => (strategy.isPlanned ? [] : [[name, strategy] as const]));
+
+describe.each(pinned)('strategy contract: %s', (name, strategy) => {
   test('an update stays inside its partition, and equals what its bytes decode to', () => {
     fc.assert(
       fc.property(exchanges, fc.nat({ max: 5 }), fc.nat(), (exchange, phase, seed) => {

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { Replica } from '../../peer/replica/replica.ts';
 import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
 import { loadStrategy } from '../../peer/strategies/registry.ts';
+import type { PinnedStrategy } from '../../peer/strategies/strategy.ts';
 import { manifestJson, parseManifest } from '../../runner/trainer/manifest-file.ts';
 import { prepareScenario } from '../../runner/trainer/prepared-run.ts';
 import { readRunFile } from '../../runner/trainer/run-files.ts';
@@ -36,7 +37,7 @@ async function encoded(exchange: object, mask: Uint8Array | null = null) {
   replica.accumulate(noise(size), 0.1);
   const selector = new ResidualSelector(replica, seededRandom(1), config.exchange);
   const part = { config, replica, selector, shard: 0, range: { low: 0, high: size }, density: 1, mask };
-  return { size, ...loadStrategy(config).encode(part) };
+  return { size, ...(loadStrategy(config) as PinnedStrategy).encode(part) };
 }
 
 async function compressed(compression: object) {

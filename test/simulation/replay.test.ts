@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type StrategyName, strategies, strategyOf } from '../../peer/strategies/registry.ts';
+import { type StrategyName, strategies, strategyNamed } from '../../peer/strategies/registry.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
@@ -39,7 +39,7 @@ test.each([...strategies.keys()])(
   '%s trains, and all peers finish with equal shared weights',
   { tags: 'slow' },
   async (strategy) => {
-    const { defaults, fixed, isShared } = strategyOf({ strategy });
+    const { defaults, fixed, isShared } = strategyNamed(strategy);
     const { reports, replicas, events } = await swarm({
       exchange: { ...fourPeers.exchange, ...defaults, ...fixed, strategy: strategy as StrategyName },
     });

@@ -1,5 +1,5 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
 import { manifestOf } from '../../scenarios/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -27,7 +27,7 @@ export const fourPeers = {
 /** Returns a manifest with its pinned plan, and the same with the default exchange, each under a name for test titles. */
 export function withBothExchanges(pinned: Manifest): [string, Manifest][] {
   const strategy = 'adaptive';
-  const { defaults, fixed } = strategyOf({ strategy });
+  const { defaults, fixed } = strategyNamed(strategy);
   const exchange = { ...pinned.exchange, strategy, ...defaults, ...fixed };
   return [
     ['a pinned plan', pinned],

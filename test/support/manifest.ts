@@ -1,4 +1,4 @@
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../trainer/manifest.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
@@ -19,7 +19,7 @@ type Sections = { [S in keyof Manifest]?: Manifest[S] extends object ? Partial<M
 /** A valid manifest of a small run with the default exchange, with fields of some sections replaced. */
 export function testManifest(replaced: Sections = {}): Manifest {
   const strategy = replaced.exchange?.strategy ?? 'adaptive';
-  const fixed = strategy === 'adaptive' ? strategyOf({ strategy }).fixed : {};
+  const fixed = strategy === 'adaptive' ? strategyNamed(strategy).fixed : {};
   return pinnedManifest({ ...replaced, exchange: { strategy, ...fixed, ...replaced.exchange } });
 }
 
@@ -60,4 +60,11 @@ export function pinnedManifest(replaced: Sections = {}): Manifest {
     return [name, typeof former === 'object' && former !== null ? { ...former, ...(value as object) } : value];
   });
   return manifestSchema.parse({ ...manifest, ...Object.fromEntries(sections) });
+}
+
+/** Returns the strategy that `exchange.strategy` names, which must have a pinned plan. */
+export function pinnedStrategyOf({ exchange }: Pick<Manifest, 'exchange'>) {
+  const strategy = strategyNamed(exchange.strategy);
+  if (strategy.isPlanned) throw new Error(`${exchange.strategy} has no pinned plan`);
+  return strategy;
 }

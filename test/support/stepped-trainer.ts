@@ -5,11 +5,11 @@ import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
 import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { PlainRule } from '../../peer/strategies/plain-rule.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { checkpointHead } from './checkpoints.ts';
+import { pinnedStrategyOf } from './manifest.ts';
 
 export const originOf = (shard: number) => `peer-${shard}/000000000000000${shard}`;
 export const clock = new VirtualClock(1_790_000_000_000);
@@ -44,7 +44,7 @@ export class SteppedTrainer extends HostedLearner {
   async round(swarmSamples = 0): Promise<{ loss: number; frame: ArrivedFrame }> {
     const config = this.#config;
     const { replica } = this.host;
-    const strategy = strategyOf(config.exchange);
+    const strategy = pinnedStrategyOf(config);
     const { localSteps, partitions, density } = strategy.settings(config)(swarmSamples);
     const compressionProgress = swarmSamples / config.limits.samples;
     const { loss, upload } = await this.call('train', {

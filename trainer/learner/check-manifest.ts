@@ -1,5 +1,5 @@
 import { MAX_WATCHED } from '../../peer/replica/guards/poisoning-detector.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
 import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -36,10 +36,10 @@ export function requireKnownParts({
   for (const name of [compression.quantizer].flat()) quantizerOf(name);
   for (const name of [compression.regularizer].flat()) regularizerOf(name);
   for (const name of [compression.coder].flat()) codersNamed(name);
-  const { isAdjustable } = strategyOf(exchange);
+  const { allowsUntrusted } = strategyNamed(exchange.strategy);
   if (!exchange.untrusted) return;
   const field = 'exchange.untrusted';
-  if (!isAdjustable) {
+  if (!allowsUntrusted) {
     const hint = 'set exchange.strategy to adaptive, partial or trellis';
     const problem = `is not supported by the ${exchange.strategy} strategy`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });

@@ -1,5 +1,4 @@
 import { strategyOf } from '../../peer/strategies/registry.ts';
-import { isPlanned } from '../../peer/strategies/strategy.ts';
 import { budgetOf, hostOnlyMethod } from '../compression/model/budget.ts';
 import { type Compute, hasDeviceMemory, isGpu } from '../compute/compute.ts';
 import type { Manifest } from '../manifest.ts';
@@ -39,7 +38,7 @@ function prefersDevice({ compute, isOnDevice }: Device, { exchange, training, mo
   const isSupported = compute.differentiate !== undefined && optimizerOf(training).onDevice !== undefined;
   return (
     (isOnDevice || isGpu(compute.backend) || (hasDeviceMemory(compute.backend) && work >= MIN_DEVICE_WORK)) &&
-    isPlanned(strategyOf(exchange), exchange) &&
+    strategyOf(exchange).isPlanned === true &&
     isSupported
   );
 }

@@ -1,5 +1,4 @@
 import { strategyOf } from '../../peer/strategies/registry.ts';
-import { isPlanned } from '../../peer/strategies/strategy.ts';
 import { trainableLayout } from '../../src/config/variable-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
@@ -55,7 +54,7 @@ export function requireHostMemory({ model, exchange }: Manifest, peers: number, 
   const { size } = trainableLayout(modelSpecOf(model.topology).layout);
   // The copies of a small model are not what limits a swarm, and simulated peers share most of them.
   if (size <= MAX_PINNED_PARAMETERS) return;
-  if (!isPlanned(strategyOf(exchange), exchange)) {
+  if (!strategyOf(exchange).isPlanned) {
     const problem = `pinned plans and baselines take at most ${formatCount(MAX_PINNED_PARAMETERS)} parameters`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'exchange', problem, hint: 'use the default exchange' });
   }

@@ -2,13 +2,12 @@ import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { MAX_PARTITIONS } from '../../../src/config/swarm-config.ts';
 import { fixedPointValues } from '../../../src/sum/fixed-point.ts';
 import { allEntries } from '../all-entries.ts';
-import type { Strategy } from '../strategy.ts';
+import type { PinnedStrategy } from '../strategy.ts';
 import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
 
 /** Synchronous SGD without compression: every peer sends every step to every other peer in float32. */
-export const dense: Strategy = {
+export const dense: PinnedStrategy = {
   isShared: true,
-  isAdjustable: false,
   settable: ['contribution'],
   fixed: { control: 'fixed', localSteps: 1, partitions: 1, density: 1, warmup: [], staleness: 1 },
   settings: () => () => ({ localSteps: 1, partitions: 1, density: 1 }),
@@ -20,9 +19,8 @@ export const dense: Strategy = {
  * Ako: after every step, a peer sends one whole partition of its accumulated steps. By default, it has the fewest
  * partitions that fit the link (Watcharapichat et al., SoCC 2016).
  */
-export const ako: Strategy = {
+export const ako: PinnedStrategy = {
   isShared: true,
-  isAdjustable: false,
   followsLink: true,
   settable: ['partitions', 'contribution', 'staleness'],
   fixed: { control: 'fixed', localSteps: 1, density: 1, warmup: [], lookahead: 1 },
@@ -37,12 +35,11 @@ export const ako: Strategy = {
 };
 
 /** No communication: each peer applies only its own updates, and so trains its own model. */
-export const none: Strategy = {
+export const none: PinnedStrategy = {
   isShared: false,
   isIsolated: true,
   createCoordinator: withoutUpdates,
   createSwarmClock: (members, config) => new AssumedSwarmClock(members, config),
-  isAdjustable: false,
   settable: ['localSteps'],
   fixed: {},
   settings:

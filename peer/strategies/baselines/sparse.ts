@@ -1,15 +1,14 @@
 import { parameterValues } from '../../../src/methods/parameters.ts';
 import { partial } from '../partial.ts';
-import type { Strategy } from '../strategy.ts';
+import type { PinnedStrategy } from '../strategy.ts';
 
 /** The densities of the warm-up stages, which together take `warmupFraction` of the run. */
 const DGC_WARMUP = [0.25, 0.0625, 0.015625, 0.004];
 const DGC_PARAMETERS = { warmupFraction: { default: 0.05, min: 0, max: 1 } };
 
 /** Deep Gradient Compression: after every step, peers synchronously exchange the top 0.1% of their residuals. */
-export const dgc: Strategy = {
+export const dgc: PinnedStrategy = {
   ...partial,
-  isAdjustable: false,
   settable: ['density', 'contribution'],
   defaults: { density: 0.001 },
   fixed: { control: 'fixed', localSteps: 1, partitions: 1, warmup: [], lookahead: 0, staleness: 1 },
@@ -26,9 +25,8 @@ export const dgc: Strategy = {
 };
 
 /** SparseLoCo: peers take many local steps from the same weights, then synchronously exchange top-k updates. */
-export const sparseLoCo: Strategy = {
+export const sparseLoCo: PinnedStrategy = {
   ...partial,
-  isAdjustable: false,
   settable: ['localSteps', 'density'],
   defaults: { localSteps: 30, density: 64 / 4096 },
   fixed: {

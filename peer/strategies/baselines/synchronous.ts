@@ -3,11 +3,11 @@ import type { StrategyDefinition } from '../../../src/methods/definitions.ts';
 import { allEntries } from '../all-entries.ts';
 import { reducingBy } from '../collective.ts';
 import { strategyFrom } from '../defined.ts';
-import type { Strategy } from '../strategy.ts';
+import type { PinnedStrategy } from '../strategy.ts';
 import { dense } from './dense.ts';
 
 /** Ring all-reduce, as in PyTorch's DistributedDataParallel: peers average their gradients after every step. */
-export const allReduce: Strategy = {
+export const allReduce: PinnedStrategy = {
   ...dense,
   isCollective: true,
   createCoordinator: reducingBy('ring'),
@@ -17,7 +17,7 @@ export const allReduce: Strategy = {
 };
 
 /** Synchronous training with a parameter server. One of the peers acts as the server and also trains. */
-export const parameterServer: Strategy = { ...allReduce, createCoordinator: reducingBy('server') };
+export const parameterServer: PinnedStrategy = { ...allReduce, createCoordinator: reducingBy('server') };
 
 /** Local SGD: each peer trains alone for several steps, and then all peers average their models. */
 export const localSgd = asPublished({ name: 'local-sgd', localSteps: 16, synchronous: true });
@@ -41,7 +41,9 @@ export const diLoCo = asPublished({
 });
 
 /** A baseline has one partition, and the lookahead of its definition. */
-function asPublished<Parameter extends string, State>(definition: StrategyDefinition<Parameter, State>): Strategy {
+function asPublished<Parameter extends string, State>(
+  definition: StrategyDefinition<Parameter, State>,
+): PinnedStrategy {
   const { defaults: { lookahead, ...defaults } = {}, ...strategy } = strategyFrom(definition as StrategyDefinition);
   const fixed = { ...strategy.fixed, partitions: 1 };
   return { ...strategy, settable: ['localSteps', 'contribution'], defaults, fixed, lookahead: lookahead! };

@@ -1,5 +1,4 @@
 import { strategyOf } from '../../../peer/strategies/registry.ts';
-import { isPlanned } from '../../../peer/strategies/strategy.ts';
 import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import type { ReplicaResult, Run } from '../../compare/comparison.ts';
@@ -16,8 +15,7 @@ const MAX_OVERRUN = 1.1;
 
 /** Returns the fewest steps that each peer takes in a run. */
 export function roundSteps({ exchange }: Pick<Manifest, 'exchange'>): number {
-  const strategy = strategyOf(exchange);
-  return isPlanned(strategy, exchange) ? 1 : exchange.localSteps;
+  return strategyOf(exchange).isPlanned ? 1 : exchange.localSteps;
 }
 
 /** @param samplesPerLength The swarm's samples in one unit of `--lengths`. */

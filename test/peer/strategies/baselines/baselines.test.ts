@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import { Replica } from '../../../../peer/replica/replica.ts';
 import { ResidualSelector } from '../../../../peer/replica/residual-selector.ts';
 import { PlainRule } from '../../../../peer/strategies/plain-rule.ts';
-import { strategyOf } from '../../../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../../../peer/strategies/registry.ts';
 import { partitionRange } from '../../../../src/sum/delta.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { swarmConfigOf } from '../../../../trainer/learner/swarm-config-of.ts';
 import { optimizerOf } from '../../../../trainer/optimizers/optimizers.ts';
 import { layoutOf } from '../../../support/layouts.ts';
-import { pinnedManifest } from '../../../support/manifest.ts';
+import { pinnedManifest, pinnedStrategyOf } from '../../../support/manifest.ts';
 import { stepInput } from '../../../support/step-input.ts';
 
 const UNIT = 2 ** -24;
@@ -17,12 +17,12 @@ const RATE = 0.1;
 /** Creates a small peer that applies `gradient` in every round and returns each published update as numbers. */
 function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const layout = layoutOf([{ name: 'kernel', shape: [gradient.length] }]);
-  const { defaults, fixed } = strategyOf({ strategy });
+  const { defaults, fixed } = strategyNamed(strategy);
   const manifest = pinnedManifest({ exchange: { partitions, ...defaults, ...fixed, strategy } });
   const replica = new Replica(new Int32Array(layout.size), { unit: UNIT, origin: 'a/1', hashSeed: 3 });
   const selector = new ResidualSelector(replica, seededRandom(1), manifest.exchange);
   const config = { ...swarmConfigOf(manifest), layout };
-  const { encode, settings, lookahead = manifest.exchange.lookahead } = strategyOf(manifest.exchange);
+  const { encode, settings, lookahead = manifest.exchange.lookahead } = pinnedStrategyOf(manifest);
   const optimizer = optimizerOf(manifest.training).create(layout, manifest.training);
   const rule = new PlainRule(lookahead, replica);
   const setting = settings(config)(manifest.limits.samples);
