@@ -4,11 +4,11 @@
  */
 import '../src/system/polyfill.ts';
 
+export type { LearnerInfo } from '../peer/accumulator/accumulator-client.ts';
+export type { BatchLosses, LossProbe } from '../peer/accumulator/guards/loss-probe.ts';
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { CreateLearner, EvaluationScope, Learner, LearnerScores, LocalRound } from '../peer/learner/learner.ts';
 export type { LocalWeights } from '../peer/learner/local-weights.ts';
-export type { BatchLosses, LossProbe } from '../peer/replica/guards/loss-probe.ts';
-export type { LearnerInfo } from '../peer/replica/replica-client.ts';
 export type { LoopSummary } from '../runner/sidecar/messages.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './swarm/definition.ts';

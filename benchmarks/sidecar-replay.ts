@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
-import { bytesOf, RegionWriter } from '../peer/replica/region.ts';
-import { ReplicaHost } from '../peer/replica/replica-host.ts';
-import type { ArrivedFrame } from '../peer/replica/update-frames.ts';
+import { AccumulatorHost } from '../peer/accumulator/accumulator-host.ts';
+import { bytesOf, RegionWriter } from '../peer/accumulator/region.ts';
+import type { ArrivedFrame } from '../peer/accumulator/update-frames.ts';
 import { modelLayoutOf } from '../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../peer/sidecar/sidecar-config.ts';
 import type { Collected } from '../peer/sync/collect-entries.ts';
@@ -27,7 +27,7 @@ const run = <T>(task: SlicedTask<T>) => runInSlices(task, () => undefined);
 
 /** A sidecar's work on partitions and updates, without a loop or a network. Its steps are noise. */
 export class ReplayedSidecar {
-  readonly host: ReplicaHost;
+  readonly host: AccumulatorHost;
   readonly #encoder: UpdateEncoder;
   readonly #weights: LoopWeights;
   readonly #rule: LearningRule;
@@ -57,7 +57,7 @@ export class ReplayedSidecar {
     const nothing = async () => {};
     const random = seededRandom(name);
     const start = async () => ({ backend: 'replay', shardSamples: 0, testSamples: 0, dataDigest: null });
-    this.host = new ReplicaHost(
+    this.host = new AccumulatorHost(
       { clock: systemClock, createSpool, pool, pause: nothing, client: { start } },
       { config, origin: new Identity(name, () => 1n).origin },
     );
@@ -65,7 +65,7 @@ export class ReplayedSidecar {
     const writer = new RegionWriter(createSpool());
     for (let at = 0; at < layout.size; at += CHUNK_VALUES) writer.append(bytesOf(createChunk()));
     const initial = writer.finish();
-    this.#weights = new LoopWeights({ replica: this.host.replica, pool, start: () => initial }, layout, null);
+    this.#weights = new LoopWeights({ accumulator: this.host.accumulator, pool, start: () => initial }, layout, null);
     this.#rule = new LearningRule(layout, this.#weights);
     this.host.addListener({
       gridsIn: (range) => this.#rule.gridsIn(range),
@@ -136,7 +136,7 @@ export class ReplayedSidecar {
     for (const batch of batchesOf(parts, this.host.width)) {
       const updates = await Promise.all(batch.map((part) => this.#encoder.encode(part, { rate, isStreamed: true })));
       for (const { bytes } of await this.host.publish(updates))
-        frames.push({ origin: this.host.replica.origin, bytes });
+        frames.push({ origin: this.host.accumulator.origin, bytes });
     }
     return frames;
   }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ArrivedFrame } from '../peer/replica/update-frames.ts';
+import type { ArrivedFrame } from '../peer/accumulator/update-frames.ts';
 import { allowHeadroom, tuneGarbageCollection } from '../runner/sidecar/garbage-collection.ts';
 import { startSidecarPool } from '../runner/sidecar/sidecar-pool.ts';
 import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';

@@ -11,7 +11,7 @@ const peerLayers = [
   'events',
   'membership',
   'checkpoint',
-  'replica',
+  'accumulator',
   'progress',
   'feeds',
   'catch-up',

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { bytesOf } from '../../peer/replica/region.ts';
+import { bytesOf } from '../../peer/accumulator/region.ts';
 import { type ModelTensor, shapeText } from '../../peer/sidecar/model-layout.ts';
 import { PROBE_VALUES } from '../../protocols/tensors/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';

@@ -1,4 +1,4 @@
-import { sampleIndex } from '../../peer/replica/guards/step-size.ts';
+import { sampleIndex } from '../../peer/accumulator/guards/step-size.ts';
 import { type LoopTensor, sizeOf } from './loop-tensors.ts';
 
 const SAMPLES = 256;

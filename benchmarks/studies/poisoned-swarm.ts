@@ -1,5 +1,5 @@
+import type { BatchLosses, LossProbe } from '../../peer/accumulator/guards/loss-probe.ts';
 import type { CreateLearner } from '../../peer/learner/learner.ts';
-import type { BatchLosses, LossProbe } from '../../peer/replica/guards/loss-probe.ts';
 import { partial, topKEntries } from '../../peer/strategies/partial.ts';
 import { strategies } from '../../peer/strategies/registry.ts';
 import type { PinnedStrategy } from '../../peer/strategies/strategy.ts';
@@ -115,21 +115,21 @@ function poisoner({ attack, since, samples, peers, seed }: PoisonedSwarm): Pinne
   return (part) => {
     const {
       config: { layout, exchange },
-      replica,
+      accumulator,
     } = part;
     const update = topKEntries(part);
-    if (replica.sum.vector.get(replica.origin) < (since * samples) / (peers * BATCH * exchange.localSteps))
+    if (accumulator.sum.vector.get(accumulator.origin) < (since * samples) / (peers * BATCH * exchange.localSteps))
       return update;
     const { positions, values } = update.delta;
-    const hostile = new Float32Array(replica.size);
+    const hostile = new Float32Array(accumulator.size);
     positions!.forEach((position, i) => {
-      hostile[position] = attacks[attack](values[i]! * replica.unit, random);
+      hostile[position] = attacks[attack](values[i]! * accumulator.unit, random);
     });
-    const context = { layout, range: part.range, unit: replica.unit };
+    const context = { layout, range: part.range, unit: accumulator.unit };
     const coded = signMagnitudeCodec.encode(hostile, positions, context);
     // Publishing subtracts the sent update from the residual. Compensate, as if the honest update had been sent.
     positions!.forEach((position, i) => {
-      replica.residual[position]! += (coded.delta.values[i]! - values[i]!) * replica.unit;
+      accumulator.residual[position]! += (coded.delta.values[i]! - values[i]!) * accumulator.unit;
     });
     return { code: signMagnitudeCodec.id, ...coded };
   };

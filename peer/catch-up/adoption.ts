@@ -2,7 +2,7 @@ import type { FetchedSnapshot } from '../../protocols/snapshot/snapshot-fetch.ts
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import type { Adoption } from '../replica/replica-host.ts';
+import type { Adoption } from '../accumulator/accumulator-host.ts';
 
 type Entries = readonly (readonly [OriginKey, number])[];
 
@@ -57,7 +57,7 @@ export function droppedUpdates({ othersGivenUp, ownDropped }: AdoptionPlan): num
   return othersGivenUp + ownDropped;
 }
 
-/** Converts a plan to instructions for the replica. `next` is the new origin, or null if no updates are dropped. */
+/** Converts a plan to instructions for the accumulator. `next` is the new origin, or null if no updates are dropped. */
 export function adoptionOf({ bytes, vector }: FetchedSnapshot, plan: AdoptionPlan, next: OriginKey | null): Adoption {
   const { replay, putBack, putBackAbove } = plan;
   return { snapshot: bytes, vector, replay, abandoned: next && { above: putBackAbove, updates: putBack, next } };

@@ -13,6 +13,8 @@ import { VersionVector } from '../../src/sum/version-vector.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
+import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
+import type { Drift } from '../accumulator/update-frames.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
@@ -20,8 +22,6 @@ import { whileLive } from '../membership/failure-detector.ts';
 import { byCapacity } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ReplicaHost } from '../replica/replica-host.ts';
-import type { Drift } from '../replica/update-frames.ts';
 import { type AdoptionPlan, adoptionOf, countsOf, droppedUpdates, mayAdopt, planAdoption } from './adoption.ts';
 import { LogGaps } from './log-gaps.ts';
 
@@ -43,7 +43,7 @@ const SHUTDOWN_SPEEDUP = 4;
 export interface CatchUpComponents {
   readonly network: Network;
   readonly clock: Clock;
-  readonly replica: Pick<ReplicaHost, 'adopt'>;
+  readonly accumulator: Pick<AccumulatorHost, 'adopt'>;
   /** Provides the storage for a downloaded snapshot. Defaults to memory. */
   readonly allocate?: SnapshotFetchInit['allocate'];
   readonly identity: Identity;
@@ -65,7 +65,7 @@ export interface CatchUpInit {
 }
 
 interface Fetched {
-  readonly replica: FetchedSnapshot;
+  readonly accumulator: FetchedSnapshot;
   readonly source: PeerName;
   readonly startMs: number;
 }
@@ -192,9 +192,9 @@ export class CatchUp {
     if (this.#diskError !== null) throw this.#diskError;
     const { identity, inbox, log, feeds } = this.#components;
     const fetched = this.#fetched!;
-    const { source, replica } = fetched;
-    const plan = planAdoption({ origin: identity.origin, arrived: inbox.arrived, log }, replica.vector);
-    if (!this.#damaged && !mayAdopt(plan, inbox.arrived, replica.vector)) return this.#done([]);
+    const { source, accumulator } = fetched;
+    const plan = planAdoption({ origin: identity.origin, arrived: inbox.arrived, log }, accumulator.vector);
+    if (!this.#damaged && !mayAdopt(plan, inbox.arrived, accumulator.vector)) return this.#done([]);
     // Hold the feeds, so that no update arrives that the plan does not cover.
     const release = feeds.hold();
     try {
@@ -209,11 +209,11 @@ export class CatchUp {
     }
   }
 
-  async #takeOver({ replica: snapshot, source, startMs }: Fetched, plan: AdoptionPlan): Promise<readonly Drift[]> {
-    const { identity, inbox, feeds, replica, clock, reporter } = this.#components;
+  async #takeOver({ accumulator: snapshot, source, startMs }: Fetched, plan: AdoptionPlan): Promise<readonly Drift[]> {
+    const { identity, inbox, feeds, accumulator, clock, reporter } = this.#components;
     // Other peers ignore a status whose version vector has gone backward, unless it comes from a new origin.
     const next = droppedUpdates(plan) > 0 ? identity.drawOrigin() : null;
-    const drifts = await replica.adopt(adoptionOf(snapshot, plan, next));
+    const drifts = await accumulator.adopt(adoptionOf(snapshot, plan, next));
     inbox.rebase(plan.vector);
     this.#init.onMoved();
     this.#logGaps.clear();
@@ -306,12 +306,12 @@ export class CatchUp {
       this.#onDownloadProgress();
     };
     try {
-      const replica = await fetchSnapshot({ network, clock }, { source, wants, allocate, onProgress, ...limits });
-      if (replica !== null) {
-        this.#fetched = { replica, source, startMs };
+      const accumulator = await fetchSnapshot({ network, clock }, { source, wants, allocate, onProgress, ...limits });
+      if (accumulator !== null) {
+        this.#fetched = { accumulator, source, startMs };
         this.#components.inbox.arrivals.notify();
       }
-      return replica !== null || !this.#logGaps.has(source);
+      return accumulator !== null || !this.#logGaps.has(source);
     } catch (error) {
       if (!isFailure(error)) throw error;
       if (error.code === 'MESSAGE_INVALID') this.#init.onInvalid(source, error.message);

@@ -50,7 +50,7 @@ const headSchema = z.tuple([
   countField,
 ]);
 
-/** The part of a checkpoint that the replica provides. */
+/** The part of a checkpoint that the accumulator provides. */
 export interface CheckpointContent extends Pick<Checkpoint, 'progress' | 'abandoned' | 'returned'> {
   readonly residual: Float32Array;
   readonly optimizer: readonly Float32Array[];

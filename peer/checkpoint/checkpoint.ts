@@ -51,7 +51,7 @@ export const NO_PROGRESS: LearnerProgress = { round: 0, drawn: 0, atMs: 0 };
 export interface Checkpoint {
   readonly head: CheckpointHead;
   readonly progress: LearnerProgress;
-  /** See `ReplicaState`. */
+  /** See `AccumulatorState`. */
   readonly abandoned: readonly (readonly [OriginKey, number])[];
   readonly returned: readonly (readonly [OriginKey, number])[];
   /** Little-endian float32. The optimizer's buffers are concatenated. */

@@ -21,7 +21,7 @@ import {
 const version2Fields = [hexField(HASH_BYTES), countField, countField, countField, samplesField, bytesField] as const;
 const version2Schema = z.tuple(version2Fields);
 const version3Schema = z.tuple([...version2Fields, bytesField]);
-const replicaSchema = z.tuple([
+const accumulatorSchema = z.tuple([
   z.literal(2),
   countField,
   countField,
@@ -39,11 +39,11 @@ export function openTupleCheckpoint(file: ReadableBytes, parameters: number, ver
   const maxBytes = maxCheckpointBytes(parameters);
   if (file.length > maxBytes) throw invalidCheckpoint('length', 'the file is too large for this model');
   const body = file.subarray(MAGIC_BYTES + HASH_BYTES, file.length);
-  const [digest, shard, rounds, samples, samplesOfOthers, replica, json] =
+  const [digest, shard, rounds, samples, samplesOfOthers, accumulator, json] =
     version === 2
       ? decodeTuple('checkpoint', body, version2Schema, maxBytes)
       : decodeTuple('checkpoint', body, version3Schema, maxBytes);
-  const fields = decodeTuple('checkpoint', replica, replicaSchema, maxBytes);
+  const fields = decodeTuple('checkpoint', accumulator, accumulatorSchema, maxBytes);
   const [, round, drawn, atMs, abandoned, returned, residual, optimizer, snapshot] = fields;
   const run = { kind: 'manifest', digest, json: json === undefined ? null : Buffer.from(json).toString() } as const;
   const openSum = ({ start = new Int32Array(), hashSeed }: SnapshotContext) => {

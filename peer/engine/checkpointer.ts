@@ -4,6 +4,7 @@ import { isFailure } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import type { AccumulatorHost, AccumulatorInfo } from '../accumulator/accumulator-host.ts';
 import { type CheckpointHead, invalidCheckpoint, maxCheckpointBytes, type SavedRun } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import { type CheckpointStore, type EncodedCheckpoint, stateError } from '../checkpoint/checkpoint-store.ts';
@@ -11,7 +12,6 @@ import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ReplicaHost, ReplicaInfo } from '../replica/replica-host.ts';
 
 /** The default interval between checkpoints. A crash loses little, because most of a peer's progress is published. */
 export const DEFAULT_CHECKPOINT_SECONDS = 15;
@@ -20,7 +20,7 @@ const MIN_INTERVAL_RATIO = 20;
 
 export interface CheckpointerComponents {
   readonly clock: Clock;
-  readonly replica: Pick<ReplicaHost, 'start' | 'checkpoint'>;
+  readonly accumulator: Pick<AccumulatorHost, 'start' | 'checkpoint'>;
   /** Null if checkpoints are disabled. */
   readonly store: CheckpointStore | null;
   readonly swarm: SwarmClock;
@@ -69,22 +69,22 @@ export class Checkpointer {
     if (store !== null) await withCheckpointPath(store.place, this.#load(store));
   }
 
-  /** Whether the replica will start from a checkpoint. */
+  /** Whether the accumulator will start from a checkpoint. */
   get isRestoring(): boolean {
     return this.#found !== null;
   }
 
   /**
-   * Starts the replica from the loaded checkpoint, or from scratch if there is none. Throws STATE_UNUSABLE if the
-   * checkpoint is for a different model or the peer has restarted too often, and any error from `ReplicaHost.start`.
+   * Starts the accumulator from the loaded checkpoint, or from scratch if there is none. Throws STATE_UNUSABLE if the
+   * checkpoint is for a different model or the peer has restarted too often, and any error from `AccumulatorHost.start`.
    */
-  async startReplica(): Promise<ReplicaInfo> {
-    const { replica, swarm, counters, reporter, store, clock } = this.#components;
+  async startAccumulator(): Promise<AccumulatorInfo> {
+    const { accumulator, swarm, counters, reporter, store, clock } = this.#components;
     const startMs = clock.nowMs();
     const found = this.#found;
     this.#found = null;
-    if (store === null) return replica.start(null);
-    const info = await withCheckpointPath(store.place, replica.start(found?.file ?? null));
+    if (store === null) return accumulator.start(null);
+    const info = await withCheckpointPath(store.place, accumulator.start(found?.file ?? null));
     this.#nextMs = clock.nowMs() + this.#init.everyMs;
     if (found === null) return info;
     checkRestartLimit(info.vector, this.#init.peer, store.place);
@@ -140,13 +140,13 @@ export class Checkpointer {
 
   /** Creates a checkpoint and starts writing it. */
   async #make(store: CheckpointStore): Promise<void> {
-    const { clock, replica, swarm, counters } = this.#components;
+    const { clock, accumulator, swarm, counters } = this.#components;
     const { run, shard, everyMs } = this.#init;
     const startMs = clock.nowMs();
     this.#nextMs = startMs + everyMs;
     this.#isSaved = false;
     const progress = { rounds: counters.rounds, samples: swarm.own, samplesOfOthers: [...swarm.ofOthers()] };
-    const encoding = replica.checkpoint({ ...progress, run: run.describe(), shard: shard.number });
+    const encoding = accumulator.checkpoint({ ...progress, run: run.describe(), shard: shard.number });
     const written = encoding.then(
       (checkpoint) => this.#write(store, checkpoint, progress.rounds, startMs),
       () => {},
@@ -188,7 +188,7 @@ async function withCheckpointPath<T>(place: string, action: Promise<T>): Promise
  * Throws if the peer has reached the limit on origins (one per restart), because other peers would silently drop its
  * updates.
  */
-function checkRestartLimit(vector: ReplicaInfo['vector'], peer: PeerName, place: string): void {
+function checkRestartLimit(vector: AccumulatorInfo['vector'], peer: PeerName, place: string): void {
   const own = vector.filter(([origin]) => peerOf(origin) === peer);
   if (own.length < MAX_INCARNATIONS) return;
   const hint = 'use an empty --state folder to join as a new peer';

@@ -1,6 +1,8 @@
 import type { Status } from '../../protocols/status/messages.ts';
 import { isGossip } from '../../src/config/swarm-config.ts';
 import { peerOf } from '../../src/sum/origin.ts';
+import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
+import type { SumCheck } from '../accumulator/accumulator-snapshots.ts';
 import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
 import type { OwnLoopRun } from '../events/events.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
@@ -8,8 +10,6 @@ import { ForwarderChoice } from '../forwarding/forwarder-choice.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { RoundPlanner, type RoundPlannerInit } from '../planner/round-planner.ts';
 import { SendAllowance } from '../planner/send-allowance.ts';
-import type { ReplicaHost } from '../replica/replica-host.ts';
-import type { SumCheck } from '../replica/replica-snapshots.ts';
 import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS, type RunIdentity } from './checkpointer.ts';
 import { Completion, type FinishOptions, type FinishReason } from './completion.ts';
 import { RoundDriver } from './round-driver.ts';
@@ -18,7 +18,7 @@ import { SwarmNode, type SwarmNodeComponents, type SwarmNodeInit } from './swarm
 import { Uplink } from './uplink.ts';
 
 export interface EngineComponents extends SwarmNodeComponents {
-  readonly replica: ReplicaHost;
+  readonly accumulator: AccumulatorHost;
   /** See `BootstrapComponents`. */
   readonly arePeersStarting?: (() => boolean) | undefined;
   /** Stores the peer's checkpoints. If omitted, no checkpoints are written. */
@@ -38,7 +38,7 @@ export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'state
 
 /**
  * One peer of a swarm, whatever trains on it. A client calls `join`, reports each round of local steps to `rounds`, and
- * ends with `finish` or `leave`. The clock, the network, the disk and the replica are injected, so the same code also runs
+ * ends with `finish` or `leave`. The clock, the network, the disk and the accumulator are injected, so the same code also runs
  * in the simulator. See ARCHITECTURE.md.
  */
 export class Engine {
@@ -54,7 +54,7 @@ export class Engine {
   readonly #choice: ForwarderChoice;
 
   constructor(components: EngineComponents, init: EngineInit) {
-    const { network, clock, replica, checkpoints: store = null, yieldThread: pause } = components;
+    const { network, clock, accumulator, checkpoints: store = null, yieldThread: pause } = components;
     const { config, planning, run, shard, identity, checkpointSeconds = DEFAULT_CHECKPOINT_SECONDS } = init;
     const node = new SwarmNode(components, {
       ...init,
@@ -91,14 +91,17 @@ export class Engine {
       { ...planning, parameters, batchSize: config.batchSize, logBytes, isGossip: exchange.fingerTable !== null },
     );
     const checkpoints = new Checkpointer(
-      { ...metrics, clock, replica, store, reporter, pause },
+      { ...metrics, clock, accumulator, store, reporter, pause },
       { run, peer: identity.peer, shard, parameters, everyMs: 1000 * checkpointSeconds },
     );
     const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
     this.node = node;
     this.planner = planner;
     this.uplink = new Uplink({ node, clock, planner, allowance }, parameters);
-    this.rounds = new RoundDriver({ node, clock, host: replica, planner, uplink: this.uplink, checkpoints }, config);
+    this.rounds = new RoundDriver(
+      { node, clock, host: accumulator, planner, uplink: this.uplink, checkpoints },
+      config,
+    );
     this.#components = components;
     this.#init = init;
     this.checkpoints = checkpoints;
@@ -120,14 +123,14 @@ export class Engine {
   }
 
   /**
-   * Starts the replica, waits for the planned peers, and catches up with them. Throws ADDRESS_UNAVAILABLE, JOIN_FAILED,
-   * MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `ReplicaHost.start`.
+   * Starts the accumulator, waits for the planned peers, and catches up with them. Throws ADDRESS_UNAVAILABLE, JOIN_FAILED,
+   * MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `AccumulatorHost.start`.
    *
    * @param details Extra fields of the `listening` event.
    */
   async join(hooks: StartupHooks, signal: AbortSignal, details?: { readonly run: OwnLoopRun }): Promise<void> {
     const { node } = this;
-    this.#components.replica.addListener({ onCoded: (ms) => this.rounds.coded(ms) });
+    this.#components.accumulator.addListener({ onCoded: (ms) => this.rounds.coded(ms) });
     this.#forwarder.start();
     await node.listen(details);
     await startUp(
@@ -144,12 +147,12 @@ export class Engine {
    * because other peers ignore a backward state change within one origin.
    */
   async renewOrigin(): Promise<void> {
-    const { replica } = this.#components;
+    const { accumulator } = this.#components;
     const { identity, exchange } = this.node;
     const next = identity.drawOrigin();
-    const { bytes: snapshot, vector } = await replica.snapshot();
+    const { bytes: snapshot, vector } = await accumulator.snapshot();
     const abandoned = { above: exchange.published, updates: [], next };
-    await replica.adopt({ snapshot, vector, replay: [], abandoned });
+    await accumulator.adopt({ snapshot, vector, replay: [], abandoned });
     identity.become(next);
   }
 

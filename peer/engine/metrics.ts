@@ -7,6 +7,7 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';
 import { sequencesByPeer } from '../../src/sum/version-vector.ts';
 import type { MemoryUse } from '../../src/system/process-memory.ts';
+import type { SumCheck } from '../accumulator/accumulator-snapshots.ts';
 import type { Footprint, PeerReport, Progress, ReportedScores } from '../events/events.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
@@ -16,7 +17,6 @@ import type { Bottleneck } from '../progress/bottleneck.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { SumCheck } from '../replica/replica-snapshots.ts';
 
 /** The minimum interval between progress events. */
 const PROGRESS_MS = 1_000;

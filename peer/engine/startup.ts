@@ -1,9 +1,9 @@
 import { isGossip, MAX_DIRECT_PEERS, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import type { AccumulatorHost, AccumulatorInfo } from '../accumulator/accumulator-host.ts';
 import { awaitLostSwarm } from '../catch-up/lost-swarm.ts';
 import { Bootstrap } from '../membership/bootstrap.ts';
 import { agreeOnShard, type OwnShard } from '../membership/shard-assignment.ts';
-import type { ReplicaHost, ReplicaInfo } from '../replica/replica-host.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { SwarmNode } from './swarm-node.ts';
 
@@ -11,7 +11,7 @@ export interface StartupComponents {
   readonly node: SwarmNode;
   readonly clock: Clock;
   readonly checkpoints: Checkpointer;
-  readonly replica: ReplicaHost;
+  readonly accumulator: AccumulatorHost;
   /** See `BootstrapComponents`. */
   readonly arePeersStarting?: (() => boolean) | undefined;
 }
@@ -22,7 +22,7 @@ export interface StartupHooks {
   readonly onLoaded?: (isRestoring: boolean) => void;
   /** Called once the peer's shard is known. */
   readonly onSettled?: (shard: number) => void;
-  /** Called once the replica has started. */
+  /** Called once the accumulator has started. */
   readonly onStarted?: () => void;
   /** Called when the peer announces that it is ready to train. */
   readonly onReady?: () => void;
@@ -45,11 +45,11 @@ export interface StartupInit extends StartupHooks {
 }
 
 /**
- * Prepares a peer for its first round. Loads the replica while joining the swarm, waits for the planned peers, and
- * catches up with them. Throws JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `ReplicaHost.start`.
+ * Prepares a peer for its first round. Loads the accumulator while joining the swarm, waits for the planned peers, and
+ * catches up with them. Throws JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `AccumulatorHost.start`.
  */
 export async function startUp(components: StartupComponents, init: StartupInit): Promise<void> {
-  const { node, clock, checkpoints, replica, arePeersStarting } = components;
+  const { node, clock, checkpoints, accumulator, arePeersStarting } = components;
   const { members, connector, exchange, reporter } = node;
   const { network } = node.metrics;
   const { config, shard, signal, absorb } = init;
@@ -66,10 +66,10 @@ export async function startUp(components: StartupComponents, init: StartupInit):
     const agreed = joined.then(() =>
       agreeOnShard({ clock, members }, { self: network.self, planned: config.peers, signal }),
     );
-    [shard.known] = await Promise.all([agreed, replica.prepare?.()]);
+    [shard.known] = await Promise.all([agreed, accumulator.prepare?.()]);
   }
   const [{ backend, shardSamples, classCounts, testSamples }] = await Promise.all([
-    startReplica(components, init),
+    startAccumulator(components, init),
     joined,
   ]);
   const parameters = config.totalParameters;
@@ -101,15 +101,15 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   reporter.emit({ type: 'started', members: members.contributing(), ...counters });
 }
 
-async function startReplica(
+async function startAccumulator(
   { checkpoints, node: { exchange, conflicts, sites, reporter } }: StartupComponents,
   { shard, onSettled, onStarted }: StartupInit,
-): Promise<ReplicaInfo> {
+): Promise<AccumulatorInfo> {
   onSettled?.(shard.number);
   // Without a checkpoint the version vector is empty, so the feeds can open before the data has loaded.
   const { isRestoring } = checkpoints;
   if (!isRestoring) exchange.open([]);
-  const info = await checkpoints.startReplica();
+  const info = await checkpoints.startAccumulator();
   if (isRestoring) exchange.open(info.vector);
   exchange.begin();
   onStarted?.();

@@ -34,7 +34,7 @@ import { type Metrics, memberPaths, statusOf } from './metrics.ts';
 const MEMBER_CHECK_MS = 1_000;
 
 export interface SwarmNodeComponents
-  extends Pick<ExchangeComponents, 'replica' | 'reader' | 'allocate' | 'pause' | 'prepare'> {
+  extends Pick<ExchangeComponents, 'accumulator' | 'reader' | 'allocate' | 'pause' | 'prepare'> {
   readonly network: Network;
   readonly clock: Clock;
   /** Returns the memory use of this process. Omit it if another peer in the same process reports it. */

@@ -1,11 +1,11 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import type { PublishedFrame } from '../accumulator/update-frames.ts';
 import { BitReservoir } from '../planner/bit-reservoir.ts';
 import type { PlannedRound, RoundPlanner } from '../planner/round-planner.ts';
 import type { SendAllowance } from '../planner/send-allowance.ts';
 import { MAX_STREAMED_RATE } from '../planner/stream-plan.ts';
-import type { PublishedFrame } from '../replica/update-frames.ts';
 import type { SwarmNode } from './swarm-node.ts';
 
 /** The interval at which an update that is held back checks its allowance again. */

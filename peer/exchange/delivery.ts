@@ -4,12 +4,12 @@ import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import type { ArrivedFrame } from '../accumulator/update-frames.ts';
 import type { CatchUp } from '../catch-up/catch-up.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ArrivedFrame } from '../replica/update-frames.ts';
 
 /** What the engine needs of `CatchUp`. */
 export type CatchingUp = Pick<CatchUp, keyof CatchUp>;

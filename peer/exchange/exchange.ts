@@ -14,6 +14,8 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
+import type { ArrivedFrame, PublishedFrame } from '../accumulator/update-frames.ts';
 import { CatchUp, type CatchUpComponents } from '../catch-up/catch-up.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import { DirectFeeds } from '../feeds/direct-feeds.ts';
@@ -27,8 +29,6 @@ import { FingerTable } from '../membership/finger-table.ts';
 import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { ReplicaHost } from '../replica/replica-host.ts';
-import type { ArrivedFrame, PublishedFrame } from '../replica/update-frames.ts';
 import type { CatchingUp, Delivery, DeliveryComponents } from './delivery.ts';
 import { DuplicateDetector } from './duplicate-identity.ts';
 
@@ -49,7 +49,7 @@ export function defaultLogBytes({ size }: TensorLayout): number {
 export interface ExchangeComponents {
   readonly network: Network;
   readonly clock: Clock;
-  readonly replica: CatchUpComponents['replica'] & Pick<ReplicaHost, 'snapshot'>;
+  readonly accumulator: CatchUpComponents['accumulator'] & Pick<AccumulatorHost, 'snapshot'>;
   readonly identity: Identity;
   readonly members: Members;
   readonly connector: Connector;
@@ -100,12 +100,12 @@ export class Exchange {
   forwarder: PeerName | null = null;
   readonly #components: ExchangeComponents;
   readonly #delivery: Delivery;
-  readonly #replicaSource: SnapshotSource;
+  readonly #accumulatorSource: SnapshotSource;
   /** Lets the feeds open. They are held until this peer's version vector is known. */
   readonly #releaseFeeds: () => void;
   /** Whether the last snapshot hit a disk error. The requester retries, so only the first one is reported. */
   #isSnapshotUnwritable = false;
-  #replicaRuns = false;
+  #accumulatorRuns = false;
   /** Signs an outgoing frame if the run requires signatures. */
   #signed = (_origin: OriginKey, frame: Uint8Array) => frame;
 
@@ -126,10 +126,10 @@ export class Exchange {
       { network, clock, log },
       { layout, unit, identity, admits: (peer) => admits(peer) || peer === this.forwarder, onInvalid, onRemoteCount },
     );
-    this.#replicaSource = new SnapshotSource(
+    this.#accumulatorSource = new SnapshotSource(
       { network, clock },
       {
-        admits: (peer) => this.#replicaRuns && admits(peer),
+        admits: (peer) => this.#accumulatorRuns && admits(peer),
         snapshot: () => this.#snapshot(),
         samples: () => [[identity.peer, swarm.own], ...swarm.ofOthers()],
         onInvalid,
@@ -188,7 +188,7 @@ export class Exchange {
           onMentioned: onRemoteCount,
           onInvalid,
           onMoved: () => {
-            this.#replicaSource.invalidate();
+            this.#accumulatorSource.invalidate();
             this.source.logChanged();
           },
         },
@@ -198,7 +198,7 @@ export class Exchange {
   /** Registers the protocol handlers. Call it before the network starts. */
   start(): void {
     this.source.start();
-    this.#replicaSource.start();
+    this.#accumulatorSource.start();
     this.#delivery.start?.();
   }
 
@@ -254,7 +254,7 @@ export class Exchange {
     this.feeds.onMissing(origin, sequence);
   }
 
-  /** Starts receiving updates. `vector` is the version vector that the replica starts from. */
+  /** Starts receiving updates. `vector` is the version vector that the accumulator starts from. */
   open(vector: readonly (readonly [OriginKey, number])[]): void {
     const { identity } = this.#components;
     this.inbox.rebase(vector);
@@ -265,15 +265,15 @@ export class Exchange {
     this.#releaseFeeds();
   }
 
-  /** Starts serving snapshots. Call it once the replica has started. */
+  /** Starts serving snapshots. Call it once the accumulator has started. */
   begin(): void {
-    this.#replicaRuns = true;
+    this.#accumulatorRuns = true;
   }
 
   async stop(): Promise<void> {
-    this.#replicaRuns = false;
+    this.#accumulatorRuns = false;
     this.#delivery.stop?.();
-    this.#replicaSource.stop();
+    this.#accumulatorSource.stop();
     this.source.stop();
     await Promise.all([this.catchUp.stop(), this.feeds.stop()]);
   }
@@ -284,11 +284,11 @@ export class Exchange {
     return new GossipFeeds({ ...components, fingerTable: this.fingerTable }, { ...init, admits });
   }
 
-  /** Takes a snapshot for another peer. Throws STREAM_CLOSED if the replica is stopping. */
+  /** Takes a snapshot for another peer. Throws STREAM_CLOSED if the accumulator is stopping. */
   async #snapshot() {
-    const { replica, identity, reporter } = this.#components;
+    const { accumulator, identity, reporter } = this.#components;
     try {
-      const snapshot = await replica.snapshot();
+      const snapshot = await accumulator.snapshot();
       this.#isSnapshotUnwritable = false;
       return snapshot;
     } catch (error) {
@@ -296,7 +296,7 @@ export class Exchange {
         this.#isSnapshotUnwritable = true;
         reporter.warn(error.code, `cannot write a snapshot for a peer that is catching up: ${error.message}`);
       }
-      if (this.#replicaRuns) throw error;
+      if (this.#accumulatorRuns) throw error;
       throw new MurmurError({
         code: 'STREAM_CLOSED',
         peer: identity.peer,

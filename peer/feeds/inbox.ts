@@ -10,8 +10,8 @@ import { VersionVector } from '../../src/sum/version-vector.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import type { ArrivedFrame } from '../accumulator/update-frames.ts';
 import type { FrameTimes } from '../progress/delay-meter.ts';
-import type { ArrivedFrame } from '../replica/update-frames.ts';
 
 export interface InboxComponents {
   readonly clock: Clock;
@@ -25,7 +25,7 @@ export interface InboxInit {
   readonly onArrival: (origin: OriginKey, frame: Frame, bytes: number) => void;
 }
 
-/** A frame that is waiting for the replica. */
+/** A frame that is waiting for the accumulator. */
 interface QueuedFrame {
   readonly entry: LogEntry;
   readonly times: FrameTimes;
@@ -36,14 +36,14 @@ interface QueuedFrame {
 }
 
 /**
- * Validates received frames and queues them in order for the next round, so that the replica never sees a bad frame. A
- * frame is acknowledged only when the replica takes it. A slow replica thus applies backpressure to its own feeds and
+ * Validates received frames and queues them in order for the next round, so that the accumulator never sees a bad frame. A
+ * frame is acknowledged only when the accumulator takes it. A slow accumulator thus applies backpressure to its own feeds and
  * nothing else.
  */
 export class Inbox {
   /** The version vector of all received and published updates. */
   readonly arrived = new VersionVector();
-  /** The version vector of the updates that the replica has taken. */
+  /** The version vector of the updates that the accumulator has taken. */
   readonly taken = new VersionVector();
   readonly arrivals = new Notifier();
   /** The total size of all accepted frames, including this peer's own. */
@@ -118,7 +118,7 @@ export class Inbox {
     this.arrivals.notify();
   }
 
-  /** Logs a frame that this peer's replica has published and already applied. */
+  /** Logs a frame that this peer's accumulator has published and already applied. */
   acceptOwn(origin: OriginKey, sequence: number, bytes: Uint8Array): void {
     this.#keep({ origin, from: sequence - 1, to: sequence, bytes });
     this.taken.advance(origin, sequence);
@@ -130,7 +130,7 @@ export class Inbox {
   }
 
   /**
-   * Resets the inbox and the log to the replica's new version vector, after a restore or an adoption. Queued frames are
+   * Resets the inbox and the log to the accumulator's new version vector, after a restore or an adoption. Queued frames are
    * dropped, since `vector` accounts for them. No feed may be open.
    */
   rebase(vector: readonly (readonly [OriginKey, number])[]): void {

@@ -1,12 +1,12 @@
 import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { inlinePool } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
+import { ResidualAge } from '../accumulator/residual-age.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
 import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import { ResidualAge } from '../replica/residual-age.ts';
 import { ClosingPasses, SLOW_LINK_HINT } from '../sync/closing/closing-passes.ts';
 import { LoopWeights } from '../sync/loop-weights.ts';
 import { PartitionSync } from '../sync/partition-sync.ts';
@@ -38,7 +38,7 @@ export class DefaultRounds implements Rounds {
   constructor({ learner, ...components }: PeerComponents, init: RoundsInit) {
     const { network, clock } = components;
     const { host, pause } = learner;
-    const { replica } = host;
+    const { accumulator } = host;
     const layout = matrixLayoutOf(init.config.layout);
     const config = { ...init.config, exchange: { ...init.config.exchange, partitions: updatesPerPass(layout) } };
     const planning = {
@@ -50,10 +50,10 @@ export class DefaultRounds implements Rounds {
     };
     const status = () => ({ ...init.status(), ...this.#partitions.status });
     const engine = new Engine(
-      { ...components, replica: host, reader: host, yieldThread: pause },
+      { ...components, accumulator: host, reader: host, yieldThread: pause },
       { ...init, config, planning, status },
     );
-    const weights = new LoopWeights({ replica, pool: inlinePool, start: null }, layout, null);
+    const weights = new LoopWeights({ accumulator, pool: inlinePool, start: null }, layout, null);
     const supervise = (task: Promise<void>) => this.#supervise(task);
     const { compression } = init;
     const progress = () => {
@@ -80,7 +80,7 @@ export class DefaultRounds implements Rounds {
     this.#config = config;
     this.#partitions = partitions;
     this.#sync = new LearnerSync({ engine, clock, learner, partitions, transfer, compression }, config);
-    this.#closing = new ClosingPasses({ engine, clock, replica, pause, partitions, pool: inlinePool }, config);
+    this.#closing = new ClosingPasses({ engine, clock, accumulator, pause, partitions, pool: inlinePool }, config);
   }
 
   async join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {

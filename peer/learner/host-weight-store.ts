@@ -1,6 +1,6 @@
 import { scaleAndAddEntries } from '../../src/kernels/scatter.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import { relativeStep, sampleEntries } from '../replica/guards/step-size.ts';
+import { relativeStep, sampleEntries } from '../accumulator/guards/step-size.ts';
 import type { Learner } from './learner.ts';
 import type { RowSample, StoredWeights, WeightChanges, WeightStore } from './weight-store.ts';
 

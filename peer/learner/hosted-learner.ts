@@ -6,14 +6,14 @@ import { isFailure } from '../../src/support/errors.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import { copyOfBytes } from '../../src/support/spool.ts';
+import type { AccumulatorClient, LearnerInfo } from '../accumulator/accumulator-client.ts';
+import { AccumulatorHost, type AccumulatorHostComponents } from '../accumulator/accumulator-host.ts';
+import type { ClientState } from '../accumulator/accumulator-snapshots.ts';
+import type { BatchLosses, LossProbe } from '../accumulator/guards/loss-probe.ts';
+import { createPoisoningDetector } from '../accumulator/guards/poisoning-detector.ts';
+import { UpdateGuard } from '../accumulator/guards/update-guard.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint.ts';
 import type { RoundConditions } from '../engine/round-driver.ts';
-import type { BatchLosses, LossProbe } from '../replica/guards/loss-probe.ts';
-import { createPoisoningDetector } from '../replica/guards/poisoning-detector.ts';
-import { UpdateGuard } from '../replica/guards/update-guard.ts';
-import type { LearnerInfo, ReplicaClient } from '../replica/replica-client.ts';
-import { ReplicaHost, type ReplicaHostComponents } from '../replica/replica-host.ts';
-import type { ClientState } from '../replica/replica-snapshots.ts';
 import { BestWeights } from './best-weights.ts';
 import type { EvaluationScope, LearnerSetup } from './learner.ts';
 import type { LearnerMethod, ResultOf, SendCall } from './learner-calls.ts';
@@ -30,8 +30,8 @@ export interface SavedModel {
 }
 
 export interface HostedLearnerComponents
-  extends Pick<ReplicaHostComponents, 'clock' | 'reader' | 'createReplica' | 'onPublished' | 'pause'>,
-    Pick<ReplicaClient, 'prepare'> {
+  extends Pick<AccumulatorHostComponents, 'clock' | 'reader' | 'createAccumulator' | 'onPublished' | 'pause'>,
+    Pick<AccumulatorClient, 'prepare'> {
   readonly send: SendCall;
   /** Stores the contents of a model file. If omitted, the model is not saved. */
   readonly storeModel?: (bytes: Uint8Array) => Promise<SavedModel>;
@@ -41,9 +41,9 @@ export interface HostedLearnerInit extends Pick<LearnerSetup, 'config' | 'start'
   readonly origin: OriginKey;
 }
 
-/** A learner as its peer sees it: its replica, which stays on the network thread, and calls to wherever it runs. */
+/** A learner as its peer sees it: its accumulator, which stays on the network thread, and calls to wherever it runs. */
 export class HostedLearner {
-  readonly host: ReplicaHost;
+  readonly host: AccumulatorHost;
   readonly pause: () => Promise<void>;
   /** While the peer fine-tunes in private, its residual counts as part of its model. */
   phase: { readonly isPrivate: boolean } = { isPrivate: false };
@@ -56,27 +56,27 @@ export class HostedLearner {
   #refreshedIn = -1;
 
   constructor(components: HostedLearnerComponents, init: HostedLearnerInit) {
-    const client: ReplicaClient = {
+    const client: AccumulatorClient = {
       prepare: async () => components.prepare?.(),
       start: (checkpoint) => this.#start(checkpoint),
       state: () => this.#state(),
     };
-    this.host = new ReplicaHost(
+    this.host = new AccumulatorHost(
       { ...components, client, pool: inlinePool, createSpool: () => new MemorySpool() },
       init,
     );
     this.pause = components.pause;
     this.#components = components;
     this.#config = init.config;
-    this.#best = new BestWeights(this.host.replica.sum);
+    this.#best = new BestWeights(this.host.accumulator.sum);
   }
 
-  /** Available once the replica has started. */
+  /** Available once the accumulator has started. */
   get traits(): LearnerTraits {
     return this.#started!.traits;
   }
 
-  /** Available once the replica has started. */
+  /** Available once the accumulator has started. */
   get guard(): UpdateGuard {
     return this.#started!.guard;
   }
@@ -103,7 +103,7 @@ export class HostedLearner {
   /** Discards the unpublished steps after a divergence, and returns its cause. Rethrows any other error, or a repeated one. */
   async recover(error: unknown): Promise<string> {
     if (!isFailure(error) || error.failure.code !== 'TRAINING_DIVERGED') throw error;
-    this.host.replica.discardResidual();
+    this.host.accumulator.discardResidual();
     await this.call('reset');
     if (!this.guard.rejected(error)) throw error;
     return error.failure.problem;
@@ -123,7 +123,7 @@ export class HostedLearner {
 
   /** Scores a copy of the shared sum, so that the exchange goes on meanwhile. */
   async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
-    const { sum } = this.host.replica;
+    const { sum } = this.host.accumulator;
     const { fingerprintHolds, ...scored } = await this.host.mutex.run(() => ({
       ...sum.snapshot(),
       values: sum.values.slice(),
@@ -149,11 +149,11 @@ export class HostedLearner {
   }
 
   #readShared(): Promise<SharedCopy> {
-    return this.host.mutex.run(() => ({ sum: this.host.replica.sum.values.slice(), offset: this.#copyOffset() }));
+    return this.host.mutex.run(() => ({ sum: this.host.accumulator.sum.values.slice(), offset: this.#copyOffset() }));
   }
 
   #copyOffset(): Float32Array | null {
-    return this.phase.isPrivate ? this.host.replica.residual.slice() : null;
+    return this.phase.isPrivate ? this.host.accumulator.residual.slice() : null;
   }
 
   async #start(checkpoint: Checkpoint | null): Promise<LearnerInfo> {
@@ -161,14 +161,14 @@ export class HostedLearner {
     const saved = checkpoint && { optimizer: copyOfBytes(checkpoint.optimizer), drawn: checkpoint.progress.drawn };
     const traits = await this.call('start', saved);
     const probe = traits.hasLossProbe ? this.#lossProbe() : null;
-    this.#started = { traits, guard: new UpdateGuard(host.replica, probe) };
-    if (this.#config.exchange.untrusted) host.detector = createPoisoningDetector(host.replica, probe);
+    this.#started = { traits, guard: new UpdateGuard(host.accumulator, probe) };
+    if (this.#config.exchange.untrusted) host.detector = createPoisoningDetector(host.accumulator, probe);
     return traits.info;
   }
 
   async #state(): Promise<ClientState> {
     // An unreadable checkpoint must never replace a good one.
-    requireRange(this.host.replica.sum.values);
+    requireRange(this.host.accumulator.sum.values);
     const { optimizer, drawn } = await this.call('state');
     return { optimizer, progress: { round: 0, drawn, atMs: this.#components.clock.nowMs() } };
   }

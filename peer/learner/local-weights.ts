@@ -17,8 +17,8 @@ interface FusedOptimizer<Input> {
   step(input: Input, weights: Float32Array, kept: UnprunedIndices): void;
 }
 
-/** The weights in the form of a replica whose shared sum is zero, and whose residual holds them. */
-interface ReplicaView extends Pick<LocalWeights, 'readShared' | 'fingerprint'> {
+/** The weights in the form of an accumulator whose shared sum is zero, and whose residual holds them. */
+interface AccumulatorView extends Pick<LocalWeights, 'readShared' | 'fingerprint'> {
   readonly size: number;
   readonly unit: number;
   readonly sum: { readonly values: Int32Array };
@@ -36,7 +36,7 @@ export class LocalWeights {
   readonly #config: SwarmConfig;
   readonly #variates: GradientCorrector;
   readonly #shared: () => SharedCopy;
-  #view: ReplicaView | undefined;
+  #view: AccumulatorView | undefined;
 
   constructor(config: SwarmConfig, variates: GradientCorrector, shared: () => SharedCopy) {
     this.layout = config.layout;
@@ -48,7 +48,7 @@ export class LocalWeights {
   }
 
   /** @deprecated Use `values`. */
-  get replica(): ReplicaView {
+  get replica(): AccumulatorView {
     this.#view ??= {
       size: this.layout.size,
       unit: this.#unit,

@@ -3,14 +3,14 @@ import { contributionFactor, peerRandom } from '../../src/config/swarm-config.ts
 import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import { ResidualAge } from '../accumulator/residual-age.ts';
+import { ResidualSelector } from '../accumulator/residual-selector.ts';
+import { clipUpdate, type EncodedUpdate, type UpdatePart } from '../accumulator/update-frames.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
 import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import { ResidualAge } from '../replica/residual-age.ts';
-import { ResidualSelector } from '../replica/residual-selector.ts';
-import { clipUpdate, type EncodedUpdate, type UpdatePart } from '../replica/update-frames.ts';
 import type { Coordinator } from '../strategies/coordinator.ts';
 import { PlainRule } from '../strategies/plain-rule.ts';
 import { measuresLink, type PinnedStrategy } from '../strategies/strategy.ts';
@@ -57,11 +57,11 @@ export class PinnedRounds implements Rounds {
     this.#clock = components.clock;
     this.#init = init;
     this.#strategy = strategy;
-    this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.replica);
+    this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.accumulator);
     this.#cursor = measuresLink(strategy, config.exchange) ? new PartitionCursor(config.layout.size) : null;
     const warn = (code: string, message: string) => this.engine.node.reporter.warn(code, message);
     this.engine = new Engine(
-      { ...components, replica: host, reader: host, yieldThread: pause },
+      { ...components, accumulator: host, reader: host, yieldThread: pause },
       {
         ...init,
         planning: {
@@ -74,7 +74,7 @@ export class PinnedRounds implements Rounds {
           mayWait: false,
         },
         createDelivery: (parts) =>
-          (this.#coordinator = strategy.createCoordinator?.({ ...parts, replica: host, warn }) ?? {}),
+          (this.#coordinator = strategy.createCoordinator?.({ ...parts, accumulator: host, warn }) ?? {}),
         createSwarmClock: strategy.createSwarmClock,
       },
     );
@@ -213,17 +213,21 @@ export class PinnedRounds implements Rounds {
     } = this.#init;
     const { rounds } = this.engine;
     const {
-      host: { replica },
+      host: { accumulator },
       guard,
     } = this.#learner;
-    const range = partitionRange(part.partition, part.partitions, replica.size);
-    this.#selector ??= new ResidualSelector(replica, peerRandom(config.seed, shard).fork('selection'), config.exchange);
-    const planned = { config, replica, selector: this.#selector, shard, range, density: rounds.plan.density, mask };
+    const range = partitionRange(part.partition, part.partitions, accumulator.size);
+    this.#selector ??= new ResidualSelector(
+      accumulator,
+      peerRandom(config.seed, shard).fork('selection'),
+      config.exchange,
+    );
+    const planned = { config, accumulator, selector: this.#selector, shard, range, density: rounds.plan.density, mask };
     return rounds.exclusively(async () => {
       const update = { ...part, ...clipUpdate(this.#strategy.encode(planned), range, config) };
       // An update that never reaches another peer needs no check.
       if (!this.#strategy.isIsolated) await guard.check(update.delta, part.partitions);
-      return { ...update, ...this.#age.measure(replica, update, { beganMs, nowMs: this.#clock.nowMs() }, mask) };
+      return { ...update, ...this.#age.measure(accumulator, update, { beganMs, nowMs: this.#clock.nowMs() }, mask) };
     });
   }
 
@@ -234,7 +238,7 @@ export class PinnedRounds implements Rounds {
     const { isShared, isCollective } = this.#strategy;
     const { delta } = update;
     await rounds.exclusively(async () => {
-      if (!isShared) host.replica.publish(delta);
+      if (!isShared) host.accumulator.publish(delta);
       const bytes = uplink.send(isShared ? (await host.publish([update], !isCollective))[0]! : null);
       if (this.#cursor !== null) uplink.settle(bytes, this.#clock.nowMs());
     });

@@ -24,7 +24,7 @@ export interface Rounds {
 }
 
 export interface PeerComponents
-  extends Omit<EngineComponents, 'replica' | 'reader' | 'allocate' | 'pause' | 'yieldThread'> {
+  extends Omit<EngineComponents, 'accumulator' | 'reader' | 'allocate' | 'pause' | 'yieldThread'> {
   readonly learner: HostedLearner;
 }
 

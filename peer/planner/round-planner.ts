@@ -117,7 +117,7 @@ export class RoundPlanner {
   readonly #window: GossipWindow | null;
   #reported: (RoundPlan & { readonly atMs: number }) | null = null;
 
-  /** The fraction of the residual that the latest update left unpublished, if the replica measures it. */
+  /** The fraction of the residual that the latest update left unpublished, if the encoder measures it. */
   residualShare: number | undefined;
   /**
    * The expected speed-up and bottleneck of the latest plan. Null if there are no receivers, or if no step has been

@@ -24,7 +24,7 @@ export interface LoopScheduleInit {
   readonly batchSize: number | null;
 }
 
-/** Shares the work of `maxSteps` steps per peer among peers of any speed. See peer/replica/README.md. */
+/** Shares the work of `maxSteps` steps per peer among peers of any speed. See peer/accumulator/README.md. */
 export class LoopSchedule {
   /** What this peer proposes, and after `agree` what the swarm has agreed on. */
   terms: ScheduleTerms;

@@ -2,8 +2,8 @@ import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { defaultExchange, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { MAX_WATCHED } from '../accumulator/guards/poisoning-detector.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
-import { MAX_WATCHED } from '../replica/guards/poisoning-detector.ts';
 import { streamingOf, updatesPerPass } from '../sync/stream-settings.ts';
 import type { ModelLayout } from './model-layout.ts';
 

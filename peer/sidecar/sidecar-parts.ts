@@ -10,13 +10,13 @@ import type { CreateSpool } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import type { MemoryUse } from '../../src/system/process-memory.ts';
+import type { AccumulatorClient } from '../accumulator/accumulator-client.ts';
+import { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import { Engine } from '../engine/engine.ts';
 import type { OwnLoopRun, PeerEvent } from '../events/events.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { StreamCosts } from '../planner/round-plan.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
-import type { ReplicaClient } from '../replica/replica-client.ts';
-import { ReplicaHost } from '../replica/replica-host.ts';
 import { ClosingPasses } from '../sync/closing/closing-passes.ts';
 import type { Flusher } from '../sync/flusher.ts';
 import { LoopWeights } from '../sync/loop-weights.ts';
@@ -104,7 +104,7 @@ export interface SidecarInit {
 
 export interface SidecarParts {
   readonly engine: Engine;
-  readonly host: ReplicaHost;
+  readonly host: AccumulatorHost;
   readonly tensors: SharedTensors;
   readonly weights: LoopWeights;
   readonly sync: LoopSync;
@@ -119,7 +119,7 @@ export interface SidecarParts {
   readonly ending: LoopEnding;
   readonly compression: LoopCompression | null;
   readonly state: LoopState | null;
-  /** Registers the protocol handlers and the replica's listeners. Call it before the engine joins. */
+  /** Registers the protocol handlers and the accumulator's listeners. Call it before the engine joins. */
   readonly start: () => void;
 }
 
@@ -144,15 +144,15 @@ export function createSidecarParts(
     init.state === null
       ? null
       : new LoopState({ disk: components.disk!, createSpool, tensors, pause }, init.state, launch.name);
-  const client: ReplicaClient = {
+  const client: AccumulatorClient = {
     start: async (checkpoint) => {
       if (checkpoint !== null) warnOfConstants(engine.node, await state!.restoreTensors(checkpoint.head.run));
       return { backend: framework, shardSamples: 0, testSamples: 0, dataDigest: null };
     },
   };
   const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
-  const host = new ReplicaHost({ clock, createSpool, pool, pause, client }, { config, origin: identity.origin });
-  const { replica } = host;
+  const host = new AccumulatorHost({ clock, createSpool, pool, pause, client }, { config, origin: identity.origin });
+  const { accumulator } = host;
   const encoder = new UpdateEncoder({ host, pool, clock, random }, config);
   const describe = (): Description => ({
     peers: config.peers,
@@ -163,7 +163,7 @@ export function createSidecarParts(
   const engine: Engine = new Engine(
     {
       ...components,
-      replica: host,
+      accumulator: host,
       reader: host,
       prepare: host.prepareFrame,
       allocate: createSpool,
@@ -194,11 +194,11 @@ export function createSidecarParts(
   engine.planner.streamCosts.charged = components.chargedCosts ?? null;
   engine.planner.streamCosts.threads = pool.threads;
   const weights = new LoopWeights(
-    { replica, pool, start: () => tensors.regions.start! },
+    { accumulator, pool, start: () => tensors.regions.start! },
     model.trainable,
     init.compression,
   );
-  const monitor = new StepMonitor(node, replica);
+  const monitor = new StepMonitor(node, accumulator);
   const terms = { peers: config.peers, step: launch.step, batchSize };
   const schedule = maxSteps === null ? null : new LoopSchedule(node, { ...terms, maxSteps });
   const status: LoopStatusBoard = new LoopStatusBoard(node, monitor, { batchSize, schedule });
@@ -228,7 +228,7 @@ export function createSidecarParts(
   };
   const { fairness, rule, variates, flusher } = partitions;
   const average = new FinalAverage({ node, clock, weights, rounds, flusher }, parameters);
-  const closing = new ClosingPasses({ engine, clock, replica, pause, partitions, pool }, config);
+  const closing = new ClosingPasses({ engine, clock, accumulator, pause, partitions, pool }, config);
   const sync = new LoopSync(
     {
       ...components,
@@ -253,7 +253,7 @@ export function createSidecarParts(
     {
       ...components,
       engine,
-      replica: host,
+      accumulator: host,
       flusher,
       tensors,
       weights,
@@ -269,7 +269,11 @@ export function createSidecarParts(
   );
   const best =
     init.keepBest && new BestModelKeeper({ ...components, pause, reporter: node.reporter }, init.keepBest, init.state);
-  const evaluation = new LoopEvaluation({ ...components, engine, replica: host, weights, pause, best }, config, model);
+  const evaluation = new LoopEvaluation(
+    { ...components, engine, accumulator: host, weights, pause, best },
+    config,
+    model,
+  );
   const contentOf = (name: RegionName, digest: string) =>
     tensors.regions[name]?.digest === digest ? tensors.regions[name].content : evaluation.buffersWith(digest);
   const start = () => {

@@ -283,7 +283,7 @@ export class Sidecar {
     await this.probe?.cancel();
     // After a divergence, the shared sum is still good, and worth a last checkpoint.
     const hasDiverged = isFailure(this.#failure.signal.reason, 'TRAINING_DIVERGED');
-    if (hasDiverged) this.#parts.host.replica.discardResidual();
+    if (hasDiverged) this.#parts.host.accumulator.discardResidual();
     const leaving = this.#engine.leave('asked', false);
     const completeness = await (hasDiverged ? leaving : this.#guarded(leaving));
     const isMain = this.#node.shard.number === 0;

@@ -1,12 +1,15 @@
 import { denseFp32Codec } from '../../src/codecs/dense.ts';
 import type { UpdateCodec } from '../../src/codecs/update-codec.ts';
-import type { CodedDelta } from '../replica/update-frames.ts';
+import type { CodedDelta } from '../accumulator/update-frames.ts';
 import type { PlannedPart } from './strategy.ts';
 
 /** Encodes every entry of a partition. */
-export function allEntries({ config, replica, range }: PlannedPart, codec: UpdateCodec = denseFp32Codec): CodedDelta {
+export function allEntries(
+  { config, accumulator, range }: PlannedPart,
+  codec: UpdateCodec = denseFp32Codec,
+): CodedDelta {
   return {
     code: codec.id,
-    ...codec.encode(replica.residual, null, { layout: config.layout, range, unit: replica.unit }),
+    ...codec.encode(accumulator.residual, null, { layout: config.layout, range, unit: accumulator.unit }),
   };
 }

@@ -1,5 +1,5 @@
+import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { Delivery, DeliveryComponents } from '../exchange/delivery.ts';
-import type { ReplicaHost } from '../replica/replica-host.ts';
 
 /** Hooks into a learner's training loop, for a baseline that exchanges weights with its own protocol. */
 export interface Coordinator extends Delivery {
@@ -15,7 +15,7 @@ export interface Coordinator extends Delivery {
 }
 
 export interface CoordinatorComponents extends DeliveryComponents {
-  readonly replica: ReplicaHost;
+  readonly accumulator: AccumulatorHost;
   readonly warn: (code: string, message: string) => void;
 }
 

@@ -14,7 +14,7 @@ import { addInUnits, type Range } from '../../src/sum/delta.ts';
 import { fixedPointUnit, fixedPointValues } from '../../src/sum/fixed-point.ts';
 import { type Placed, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import type { CodedDelta } from '../replica/update-frames.ts';
+import type { CodedDelta } from '../accumulator/update-frames.ts';
 import { allEntries } from './all-entries.ts';
 import { type OuterStep, reducingBy } from './collective.ts';
 import type { PinnedStrategy, PlannedPart } from './strategy.ts';
@@ -75,7 +75,7 @@ class Compressor {
     this.#definition = definition;
   }
 
-  encode({ config, replica: { residual, unit }, shard, range, mask }: PlannedPart): CodedDelta {
+  encode({ config, accumulator: { residual, unit }, shard, range, mask }: PlannedPart): CodedDelta {
     const { layout, seed } = config;
     this.#contexts ??= new SliceContexts(this.#definition, config, peerRandom(seed, shard).fork('compress'));
     const values = (this.#values ??= new Float32Array(layout.size));

@@ -8,7 +8,7 @@ import { bytesOfEntries } from '../../src/support/bytes.ts';
 
 type FrameHeader = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 'residualMs'>;
 
-/** Wraps a change to the whole model in a frame, so that a baseline can pass it to the replica through the inbox. */
+/** Wraps a change to the whole model in a frame, so that a baseline can pass it to the accumulator through the inbox. */
 export function denseFrame(change: Int32Array, header: FrameHeader): Frame {
   return wholeModelFrame(denseInt32Codec.id, bytesOfEntries(change), header);
 }

@@ -1,7 +1,7 @@
 import { adaptiveSignsCodec } from '../../src/codecs/adaptive-signs.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import { isGossip, type SwarmConfig } from '../../src/config/swarm-config.ts';
-import type { CodedDelta } from '../replica/update-frames.ts';
+import type { CodedDelta } from '../accumulator/update-frames.ts';
 import { type PinnedStrategy, PLAN_FIELDS, type PlannedPart } from './strategy.ts';
 
 /** The maximum number of entries for the adaptive codec. Decoding this many takes 2 ms. */
@@ -27,8 +27,8 @@ export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamp
 }
 
 /** Selects the top-k entries of a partition and encodes them as one sign per entry and one magnitude per tensor. */
-export function topKEntries({ config, replica, selector, range, density, mask }: PlannedPart): CodedDelta {
-  const { residual, unit } = replica;
+export function topKEntries({ config, accumulator, selector, range, density, mask }: PlannedPart): CodedDelta {
+  const { residual, unit } = accumulator;
   const positions = selector.topK(range, Math.max(1, Math.floor((range.high - range.low) * density)), mask);
   // Both codecs produce the same delta. The adaptive one is more compact but over ten times slower to decode, which
   // matters with hundreds of peers.

@@ -1,7 +1,7 @@
 import { addScaled, toCorrection } from '../../src/kernels/elementwise.ts';
 import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { areFinite, diverged } from '../../src/sum/fixed-point.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Accumulator } from '../accumulator/accumulator.ts';
 import { type LookaheadConditions, type LookaheadForm, lookaheadOf } from './lookahead.ts';
 
 /**
@@ -16,7 +16,7 @@ export class PlainRule {
   /** The factor `c` of the current round. */
   factor = 1;
   readonly #form: LookaheadForm;
-  readonly #replica: Replica;
+  readonly #accumulator: Accumulator;
   /** The weights that the round began with. */
   readonly #handedOut: Float32Array;
   /** Shared with the learner's thread, because allocating a copy for each call would take longer than a small model's step. */
@@ -24,10 +24,10 @@ export class PlainRule {
   /** A decaying sum of this peer's steps minus its updates. Null while the lookahead is a multiple of the residual. */
   #recent: Float32Array | null = null;
 
-  constructor(form: LookaheadForm, replica: Replica) {
+  constructor(form: LookaheadForm, accumulator: Accumulator) {
     this.#form = form;
-    this.#replica = replica;
-    this.#handedOut = new Float32Array(replica.size);
+    this.#accumulator = accumulator;
+    this.#handedOut = new Float32Array(accumulator.size);
     this.#shared = new Float32Array(new SharedArrayBuffer(this.#handedOut.byteLength));
   }
 
@@ -51,15 +51,15 @@ export class PlainRule {
   beginRound(conditions: LookaheadConditions): void {
     const { residual, recent } = lookaheadOf(this.#form, conditions);
     this.factor = recent || residual;
-    this.#recent = recent === 0 ? null : (this.#recent ?? new Float32Array(this.#replica.size));
+    this.#recent = recent === 0 ? null : (this.#recent ?? new Float32Array(this.#accumulator.size));
     // With a delay of one round, the recent steps are cleared, so training starts at the shared weights.
     if (this.#recent !== null) addScaled(this.#recent, this.#recent, -1 / conditions.delayRounds);
   }
 
   /** Returns the weights to train on. The learner may overwrite them with its result. */
   handOut(): Float32Array {
-    this.#replica.readShared(this.#handedOut);
-    if (this.factor !== 0) addScaled(this.#handedOut, this.#recent ?? this.#replica.residual, this.factor);
+    this.#accumulator.readShared(this.#handedOut);
+    if (this.factor !== 0) addScaled(this.#handedOut, this.#recent ?? this.#accumulator.residual, this.factor);
     this.#shared.set(this.#handedOut);
     return this.#shared;
   }
@@ -69,13 +69,13 @@ export class PlainRule {
     const change = this.#handedOut;
     toCorrection(change, weights);
     if (!areFinite(change)) throw diverged('the weights are no longer finite');
-    this.#replica.accumulate(change, 1 / this.stepScale);
+    this.#accumulator.accumulate(change, 1 / this.stepScale);
     if (this.#recent !== null) addScaled(this.#recent, change, 1 / this.stepScale);
   }
 
   /** Call after `delta` has moved from the residual to the shared sum. */
   published(delta: Delta): void {
-    if (this.#recent !== null) addInUnits(this.#recent, delta, -this.#replica.unit);
+    if (this.#recent !== null) addInUnits(this.#recent, delta, -this.#accumulator.unit);
   }
 
   /** Call after the residual has been discarded. */

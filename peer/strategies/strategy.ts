@@ -1,18 +1,18 @@
 import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { DeclaredParameters } from '../../src/methods/parameters.ts';
 import type { Range } from '../../src/sum/delta.ts';
+import type { Accumulator } from '../accumulator/accumulator.ts';
+import type { ResidualSelector } from '../accumulator/residual-selector.ts';
+import type { CodedDelta } from '../accumulator/update-frames.ts';
 import type { Members } from '../membership/members.ts';
 import type { PinnedPlan } from '../planner/round-planner.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
-import type { Replica } from '../replica/replica.ts';
-import type { ResidualSelector } from '../replica/residual-selector.ts';
-import type { CodedDelta } from '../replica/update-frames.ts';
 import type { CreateCoordinator } from './coordinator.ts';
 
 /** The partition that a round of a pinned plan or a baseline publishes. */
 export interface PlannedPart {
   readonly config: SwarmConfig;
-  readonly replica: Replica;
+  readonly accumulator: Accumulator;
   readonly selector: ResidualSelector;
   readonly shard: number;
   readonly range: Range;

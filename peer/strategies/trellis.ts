@@ -10,15 +10,15 @@ import type { PinnedStrategy } from './strategy.ts';
 export const trellis: PinnedStrategy = {
   ...partial,
   encode(part) {
-    const { config, replica, range, density, mask } = part;
+    const { config, accumulator, range, density, mask } = part;
     const entriesPerBit = 1 / (density * sparseSignBits(density));
     // Fall back to top-k if a sketch would change pruned entries, if the budget exceeds one bit per entry (exact
     // values are then better), or if the budget is below the smallest possible sketch.
     if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return topKEntries(part);
-    const context = { layout: config.layout, range, unit: replica.unit };
+    const context = { layout: config.layout, range, unit: accumulator.unit };
     return {
       code: TRELLIS_CODEC_ID,
-      ...trellisCodec(Math.round(entriesPerBit)).encode(replica.residual, null, context),
+      ...trellisCodec(Math.round(entriesPerBit)).encode(accumulator.residual, null, context),
     };
   },
 };

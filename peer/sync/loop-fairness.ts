@@ -1,13 +1,13 @@
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { lerp } from '../../src/support/lerp.ts';
+import { fairWeight, MAX_WEIGHT } from '../accumulator/fair-weight.ts';
+import { ShardConflict } from '../accumulator/shard-conflict.ts';
+import type { StepScaling } from '../accumulator/step-scaling.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import type { Member } from '../membership/member.ts';
 import type { PlannedRound } from '../planner/round-planner.ts';
 import { WorkMeter } from '../progress/work-meter.ts';
-import { fairWeight, MAX_WEIGHT } from '../replica/fair-weight.ts';
-import { ShardConflict } from '../replica/shard-conflict.ts';
-import type { StepScaling } from '../replica/step-scaling.ts';
 import { missingUpdates } from './closing/arrivals.ts';
 import type { ConflictBoard } from './conflict-board.ts';
 import { isPrivate } from './replica-schedule.ts';

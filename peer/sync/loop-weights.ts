@@ -9,8 +9,8 @@ import { chunksOf, type Range } from '../../src/sum/delta.ts';
 import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import { bytesOf, type Region } from '../replica/region.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Accumulator } from '../accumulator/accumulator.ts';
+import { bytesOf, type Region } from '../accumulator/region.ts';
 import { type Collected, collectEntries, type SparsePiece } from './collect-entries.ts';
 import { type Destination, deliver, type Finishing, handOutJob } from './hand-out.ts';
 import type { ReplicaPhase } from './replica-schedule.ts';
@@ -40,7 +40,7 @@ export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
 const JOB_VALUES = 2 ** 20;
 
 export interface LoopWeightsComponents {
-  readonly replica: Replica;
+  readonly accumulator: Accumulator;
   readonly pool: JobPool;
   /**
    * Returns the initial weights, which peers agree on before training. This field is null if the shared sum includes
@@ -58,7 +58,7 @@ export interface HandOutTerms {
 }
 
 /**
- * Converts between a training loop's weights and its peer's replica. The weights that the loop is given ("handed out")
+ * Converts between a training loop's weights (the replica) and its peer's accumulator. The weights that the loop is given ("handed out")
  * are:
  *
  *     weights = start + shared sum + lookahead * residual - setback
@@ -74,7 +74,7 @@ export class LoopWeights {
   readonly pool: JobPool;
   readonly #start: (() => Region) | null;
   readonly #layout: TensorLayout<SyncedTensor>;
-  readonly #replica: Replica;
+  readonly #accumulator: Accumulator;
   /**
    * The weights that the loop was last given. They are rounded to the loop's precision, so that rounding is never
    * mistaken for a training step.
@@ -89,7 +89,7 @@ export class LoopWeights {
   phase: ReplicaPhase & { readonly isPrivate: boolean } = { isMixed: false, isDense: false, isPrivate: false };
 
   constructor(
-    { replica, pool, start }: LoopWeightsComponents,
+    { accumulator, pool, start }: LoopWeightsComponents,
     layout: TensorLayout<SyncedTensor>,
     plan: CompressionPlan | null,
   ) {
@@ -98,26 +98,26 @@ export class LoopWeights {
     this.#start = start;
     this.#startChunk = createChunk(layout.size);
     this.#layout = layout;
-    this.#replica = replica;
+    this.#accumulator = accumulator;
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = allocateFloats(pool, layout.size);
     adviseHugePages(this.#handedOut);
     // Touch the memory now, because page faults would make the first pass several times slower. Skip this for models
     // larger than `SLICE_SIZE`, so that their frozen tensors take no memory.
     if (start !== null && layout.size <= SLICE_SIZE)
-      for (const vector of [replica.residual, replica.sum.values]) vector.fill(0);
+      for (const vector of [accumulator.residual, accumulator.sum.values]) vector.fill(0);
   }
 
   get unit(): number {
-    return this.#replica.unit;
+    return this.#accumulator.unit;
   }
 
   residual({ low, high }: Range): Float32Array {
-    return this.#replica.residual.subarray(low, high);
+    return this.#accumulator.residual.subarray(low, high);
   }
 
   scaleResidual(factor: number): void {
-    const { residual } = this.#replica;
+    const { residual } = this.#accumulator;
     addScaled(residual, residual, factor - 1);
   }
 
@@ -127,7 +127,7 @@ export class LoopWeights {
    * sync, where `residual = shareAt(position) * change`.
    */
   limitByQueued(range: Range, shareAt: (position: number) => number): void {
-    const { residual, unit } = this.#replica;
+    const { residual, unit } = this.#accumulator;
     this.queue.drain(range, (position, queued) => {
       const own = Math.abs(residual[position]!);
       const sign = Math.sign(residual[position]!);
@@ -137,7 +137,7 @@ export class LoopWeights {
 
   /** Clamps the residual so that publishing it cannot move the shared weights past the loop's final weights. */
   limitByLast({ low, high }: Range): void {
-    const { residual } = this.#replica;
+    const { residual } = this.#accumulator;
     for (let offset = low; offset < high; offset += CHUNK_VALUES) {
       const shared = this.shared(offset, Math.min(CHUNK_VALUES, high - offset));
       for (let k = 0, at = offset; k < shared.length; k++, at++) {
@@ -185,7 +185,7 @@ export class LoopWeights {
 
   /** Sets the residual to `fraction * (the loop's final weights - the shared weights)`. */
   moveTowardLast({ low, high }: Range, fraction: number): void {
-    const { residual } = this.#replica;
+    const { residual } = this.#accumulator;
     for (let offset = low; offset < high; offset += CHUNK_VALUES) {
       const shared = this.shared(offset, Math.min(CHUNK_VALUES, high - offset));
       for (let k = 0; k < shared.length; k++)
@@ -204,7 +204,7 @@ export class LoopWeights {
     { lookaheadAt, isSparseAt, setbackOf }: HandOutTerms,
     destination: Destination | null,
   ): SlicedTask {
-    const { sum, unit } = this.#replica;
+    const { sum, unit } = this.#accumulator;
     return this.pool.forEach(this.#partsOf(range, destination), handOutJob, {
       prepare: ({ part, finishing }) => ({
         // With compression, rounding and delivery happen in `conclude`, after the weights are compressed.
@@ -242,7 +242,7 @@ export class LoopWeights {
 
   /** Returns the shared weights, which are the same bits on all peers that have applied the same updates. */
   shared(offset: number, count: number): Float32Array {
-    const { sum, unit } = this.#replica;
+    const { sum, unit } = this.#accumulator;
     const weights = this.#readBase(offset, this.#startChunk.subarray(0, count));
     sharedWeights(weights, sum.values.subarray(offset, offset + count), unit);
     return weights;
@@ -273,7 +273,7 @@ export class LoopWeights {
    * The residual is cleared because a checkpoint with a non-finite residual could not be resumed.
    */
   reject(weights: Float32Array, offset: number): never {
-    this.#replica.discardResidual();
+    this.#accumulator.discardResidual();
     requireFiniteWeights(this.#layout, weights, offset);
     throw diverged(
       this.#layout,
@@ -310,7 +310,7 @@ export class LoopWeights {
 
   /** Like `#readBase`, but returns a view of the memory-mapped file, or null if a copy is needed. */
   #mappedBase({ low, high }: Range): Float32Array | null {
-    if (this.#replica.sum.carries?.size) return null;
+    if (this.#accumulator.sum.carries?.size) return null;
     const bytes = this.#start?.().content.mapped?.(
       Float32Array.BYTES_PER_ELEMENT * low,
       Float32Array.BYTES_PER_ELEMENT * high,
@@ -324,7 +324,7 @@ export class LoopWeights {
    */
   #readBase(offset: number, chunk: Float32Array): Float32Array {
     this.#readStart(offset, chunk);
-    this.#replica.sum.carries?.addTo(chunk, offset, this.#replica.unit);
+    this.#accumulator.sum.carries?.addTo(chunk, offset, this.#accumulator.unit);
     return chunk;
   }
 

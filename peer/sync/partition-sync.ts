@@ -6,12 +6,12 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { batchesOf } from '../../src/support/batches.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import type { AccumulatorHost, AccumulatorListener } from '../accumulator/accumulator-host.ts';
+import type { StepScaling } from '../accumulator/step-scaling.ts';
+import type { UpdatePart } from '../accumulator/update-frames.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { RoundConditions } from '../engine/round-driver.ts';
 import type { TrainedRound } from '../progress/counters.ts';
-import type { ReplicaHost, ReplicaListener } from '../replica/replica-host.ts';
-import type { StepScaling } from '../replica/step-scaling.ts';
-import type { UpdatePart } from '../replica/update-frames.ts';
 import { ConflictBoard } from './conflict-board.ts';
 import { Flusher } from './flusher.ts';
 import type { Destination } from './hand-out.ts';
@@ -37,7 +37,7 @@ export interface PartitionSyncComponents {
   readonly network: Network;
   readonly clock: Clock;
   readonly engine: Engine;
-  readonly host: ReplicaHost;
+  readonly host: AccumulatorHost;
   readonly encoder: UpdateEncoder;
   readonly weights: LoopWeights;
   /** Returns the progress of the compression schedule. It is called only if this peer compresses its replica. */
@@ -112,7 +112,7 @@ export class PartitionSync {
   readonly #init: PartitionSyncInit;
   readonly #syncs: SyncQueue;
   /** Passes all updates to the learning rule's statistics, and queues the received updates for the loop. */
-  readonly #recorder: ReplicaListener;
+  readonly #recorder: AccumulatorListener;
   /**
    * The value of `host.adoptions` when the loop last downloaded the whole model. If the current value differs, a
    * snapshot has replaced the shared sum since then.
@@ -182,7 +182,7 @@ export class PartitionSync {
 
   /**
    * Publishes the uploaded range, and plans the next sync. The range's change instead stays in the residual until the
-   * next pass if the link or a receiver cannot keep up, or if the replica is busy (for example, with a checkpoint). May
+   * next pass if the link or a receiver cannot keep up, or if the accumulator is busy (for example, with a checkpoint). May
    * throw TRAINING_DIVERGED.
    */
   async commit(report: RoundReport, needsWholeModel = false): Promise<CommittedSync> {
@@ -217,7 +217,8 @@ export class PartitionSync {
   /** Encodes parts of the residual, moves exactly the encoded values to the shared sum, and sends them. */
   #publish(parts: readonly UpdatePart[], encoding: Encoding): Promise<{ bytes: number; tookMs: number }> {
     const { engine, clock, host, encoder } = this.#components;
-    const rangeOf = ({ partition, partitions }: UpdatePart) => partitionRange(partition, partitions, host.replica.size);
+    const rangeOf = ({ partition, partitions }: UpdatePart) =>
+      partitionRange(partition, partitions, host.accumulator.size);
     // Report the update to the flusher before encoding it. Otherwise a weight edit that arrives during the encoding
     // would count as sent.
     for (const part of parts) this.flusher.published(rangeOf(part), encoding.rate);

@@ -1,9 +1,9 @@
 import { MAX_RATE, MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { sliceSizeOf, type TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { PARTITION_PARAMETERS } from '../accumulator/accumulator-host.ts';
 import type { RoundPlannerInit } from '../planner/round-planner.ts';
 import type { Streaming } from '../planner/time-to-result.ts';
-import { PARTITION_PARAMETERS } from '../replica/replica-host.ts';
 
 /** Above this size, a model is always streamed, because copying it at once would block the loop. */
 const MAX_WHOLE_PARAMETERS = 2 ** 23;

@@ -15,11 +15,11 @@ import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
 import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import type { ReplicaHost } from '../replica/replica-host.ts';
-import type { ResidualAge } from '../replica/residual-age.ts';
-import { ResidualSelector } from '../replica/residual-selector.ts';
-import { type CodedDelta, clipUpdate, type EncodedUpdate, type UpdatePart } from '../replica/update-frames.ts';
-import { isClipped, requireRoom } from '../replica/weight-range.ts';
+import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
+import type { ResidualAge } from '../accumulator/residual-age.ts';
+import { ResidualSelector } from '../accumulator/residual-selector.ts';
+import { type CodedDelta, clipUpdate, type EncodedUpdate, type UpdatePart } from '../accumulator/update-frames.ts';
+import { isClipped, requireRoom } from '../accumulator/weight-range.ts';
 
 export const encodeJob: Job<{ residual: Float32Array; rate: number; context: CodecContext }, CodedUpdate> = {
   name: 'encode',
@@ -28,7 +28,7 @@ export const encodeJob: Job<{ residual: Float32Array; rate: number; context: Cod
 };
 
 export interface UpdateEncoderComponents {
-  readonly host: Pick<ReplicaHost, 'replica' | 'memory'>;
+  readonly host: Pick<AccumulatorHost, 'accumulator' | 'memory'>;
   readonly pool: JobPool;
   readonly clock: Clock;
   /** Seeds top-k sampling. */
@@ -58,7 +58,7 @@ export class UpdateEncoder {
   constructor(components: UpdateEncoderComponents, config: SwarmConfig) {
     this.#components = components;
     this.#config = config;
-    this.#selector = new ResidualSelector(components.host.replica, components.random, config.exchange);
+    this.#selector = new ResidualSelector(components.host.accumulator, components.random, config.exchange);
   }
 
   /**
@@ -67,22 +67,22 @@ export class UpdateEncoder {
    */
   async encode(part: UpdatePart, encoding: Encoding | null): Promise<EncodedUpdate & { readonly isClipped: boolean }> {
     const { host, clock, guard, age } = this.#components;
-    const { replica } = host;
+    const { accumulator } = host;
     const { layout } = this.#config;
     const nowMs = clock.nowMs();
     const range = partitionRange(part.partition, part.partitions, layout.size);
     const update = { ...part, ...clipUpdate(await this.#quantize(range, encoding), range, this.#config) };
     await guard?.(update.delta);
-    const measures = age?.measure(replica, update, { beganMs: nowMs, nowMs }) ?? { residualMs: 0 };
+    const measures = age?.measure(accumulator, update, { beganMs: nowMs, nowMs }) ?? { residualMs: 0 };
     const isLarge = isClipped(update.delta);
-    const { carries } = replica.sum;
-    if (carries !== null && (isLarge || carries.size > 0)) requireRoom(replica, layout, range);
+    const { carries } = accumulator.sum;
+    if (carries !== null && (isLarge || carries.size > 0)) requireRoom(accumulator, layout, range);
     return { ...update, ...measures, isClipped: isLarge };
   }
 
   async #quantize(range: Range, encoding: Encoding | null): Promise<CodedDelta> {
     const { host, pool } = this.#components;
-    const { residual, unit } = host.replica;
+    const { residual, unit } = host.accumulator;
     const slice = sliceContextOf(this.#config.layout, range, unit);
     if (encoding !== null && this.#runsOnPool(encoding)) {
       // Lease one word per parameter for the output. That is enough for a sparse update with up to half of the entries.

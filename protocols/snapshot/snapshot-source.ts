@@ -68,7 +68,7 @@ export class SnapshotSource {
     } catch (error) {
       channel.abort();
       if (isFailure(error, 'MESSAGE_INVALID')) this.#init.onInvalid(remote, error.message);
-      // Other expected failures come from the link or the local replica, and the peer reports those elsewhere.
+      // Other expected failures come from the link or the local accumulator, and the peer reports those elsewhere.
       else if (!isFailure(error)) throw error;
     } finally {
       if (this.#transfers.get(remote) === channel) this.#transfers.delete(remote);

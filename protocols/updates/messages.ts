@@ -28,7 +28,7 @@ export type ReceiverMessage =
     }
   /** Acknowledges this many more updates, which frees their bytes in the flow-control window. */
   | { readonly kind: 'taken'; readonly updates: number }
-  /** Confirms that this many more updates have arrived, whether or not the replica has taken them. */
+  /** Confirms that this many more updates have arrived, whether or not the accumulator has taken them. */
   | { readonly kind: 'received'; readonly updates: number }
   /** The origin names that the source requested with `who`. */
   | { readonly kind: 'names'; readonly origins: readonly OriginKey[] };

@@ -1,9 +1,9 @@
 /** A thread of the sidecar's pool. It imports no schemas, which would take 6 MB in each thread. */
 
-import { decodeJob } from '../../peer/replica/decoded-updates.ts';
-import { digestJob } from '../../peer/replica/region.ts';
-import { hashJob } from '../../peer/replica/replica-snapshots.ts';
-import { addJob } from '../../peer/replica/update-adder.ts';
+import { hashJob } from '../../peer/accumulator/accumulator-snapshots.ts';
+import { decodeJob } from '../../peer/accumulator/decoded-updates.ts';
+import { digestJob } from '../../peer/accumulator/region.ts';
+import { addJob } from '../../peer/accumulator/update-adder.ts';
 import { surveyJob } from '../../peer/sync/closing/residual-survey.ts';
 import { collectJob } from '../../peer/sync/collect-entries.ts';
 import { handOutJob } from '../../peer/sync/hand-out.ts';

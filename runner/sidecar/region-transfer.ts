@@ -1,4 +1,4 @@
-import { bytesOf, regionOf } from '../../peer/replica/region.ts';
+import { bytesOf, regionOf } from '../../peer/accumulator/region.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { type Collected, entryCountOf } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES, entriesIn, requireFiniteWeights } from '../../peer/sync/loop-weights.ts';

@@ -1,10 +1,10 @@
+import { Accumulator, type AccumulatorInit } from '../../peer/accumulator/accumulator.ts';
+import type { ArrivedFrame } from '../../peer/accumulator/update-frames.ts';
 import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-store.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { Replica, type ReplicaInit } from '../../peer/replica/replica.ts';
-import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { decodeStatus } from '../../protocols/status/messages.ts';
@@ -50,9 +50,9 @@ export interface VirtualPeerInit {
   readonly saveModel?: (peer: PeerName, file: Uint8Array) => string;
 }
 
-/** Hooks that let tests observe the replica and the network of every started process. */
+/** Hooks that let tests observe the accumulator and the network of every started process. */
 export interface PeerWatch {
-  readonly replica?: (peer: PeerName, start: Int32Array, init: ReplicaInit) => Replica;
+  readonly accumulator?: (peer: PeerName, start: Int32Array, init: AccumulatorInit) => Accumulator;
   readonly network: (network: Network) => void;
 }
 
@@ -83,8 +83,8 @@ export class VirtualPeer {
   readonly #init: VirtualPeerInit;
   /** The result of the running process, or null if none is running. */
   life: Promise<PeerReport> | null = null;
-  /** The replica of the running process. Null if none is running. */
-  replica: Replica | null = null;
+  /** The accumulator of the running process. Null if none is running. */
+  accumulator: Accumulator | null = null;
   #peer: Peer | null = null;
   #power = new AbortController();
   #disk: Uint8Array | null = null;
@@ -98,14 +98,14 @@ export class VirtualPeer {
     this.#init = init;
   }
 
-  /** The updates that the running process has passed to its replica. */
+  /** The updates that the running process has passed to its accumulator. */
   get taken(): VersionVector {
     return this.#peer?.engine.node.metrics.inbox.taken ?? new VersionVector();
   }
 
   /** Returns a copy of the running process's shared sum. */
   values(): Int32Array {
-    return this.replica!.sum.values.slice();
+    return this.accumulator!.sum.values.slice();
   }
 
   start(): void {
@@ -136,7 +136,7 @@ export class VirtualPeer {
     peer.engine.planner.streamCosts.charged = codingTime.costs ?? null;
     this.#isFirstStart = false;
     this.#peer = peer;
-    this.replica = learner.host.replica;
+    this.accumulator = learner.host.accumulator;
     this.life = peer.run();
     // Avoid an unhandled rejection: nothing awaits a process that has crashed.
     this.life.catch(() => {});
@@ -144,7 +144,7 @@ export class VirtualPeer {
 
   crash(): void {
     this.life = null;
-    this.replica = null;
+    this.accumulator = null;
     this.#peer = null;
     this.#power.abort();
     this.#components.hub.cut(this.name);
@@ -162,8 +162,8 @@ export class VirtualPeer {
   #createLearner(identity: Identity, shard: OwnShard, codingTime: CodingTime, power: AbortSignal): HostedLearner {
     const { clock, machine, reader, trainers } = this.#components;
     const { config, watch, saveModel, coding = 'free' } = this.#init;
-    const createReplica = (start: Int32Array, init: ReplicaInit) =>
-      watch?.replica?.(this.name, start, init) ?? new Replica(start, init);
+    const createAccumulator = (start: Int32Array, init: AccumulatorInit) =>
+      watch?.accumulator?.(this.name, start, init) ?? new Accumulator(start, init);
     const onPublished = (bytes: Uint8Array) =>
       power.aborted || this.#init.onPublished?.({ origin: identity.origin, bytes });
     // A crashed process saves no model.
@@ -179,7 +179,7 @@ export class VirtualPeer {
         }))
       : withPinnedCodingTime(timed, clock, config, coding, () => this.#peer!.engine.rounds.plan);
     return new HostedLearner(
-      { clock, reader, createReplica, onPublished, send, storeModel, pause: async () => {} },
+      { clock, reader, createAccumulator, onPublished, send, storeModel, pause: async () => {} },
       { config, start: trainers.start, origin: identity.origin },
     );
   }

@@ -1,5 +1,5 @@
+import type { ArrivedFrame } from '../../peer/accumulator/update-frames.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
-import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { decodeStatus, type Status } from '../../protocols/status/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';

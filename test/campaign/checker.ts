@@ -1,13 +1,13 @@
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
-import type { AuditedReplica } from './audited-replica.ts';
+import type { AuditedAccumulator } from './audited-accumulator.ts';
 import type { PublishedUpdates } from './published-updates.ts';
 
 /** A running peer of a simulated swarm. */
 export interface PeerView {
   readonly name: PeerName;
-  readonly replica: AuditedReplica;
+  readonly accumulator: AuditedAccumulator;
 }
 
 /** The observable state of a swarm at one instant. */

@@ -6,8 +6,8 @@ import type { Checker, Ending, SwarmState } from './checker.ts';
 export const law: Checker = { name: 'law', checkRunning: lawViolations, checkFinal: lawViolations };
 
 function* lawViolations({ peers, published }: SwarmState): Generator<string> {
-  for (const { name, replica } of peers) {
-    const { sum, start } = replica;
+  for (const { name, accumulator } of peers) {
+    const { sum, start } = accumulator;
     for (const [origin, sequence] of sum.vector.entries()) {
       if ((published.of(origin).at(-1)?.to ?? 0) < sequence) yield `${name} has ${origin} ${sequence}, never published`;
     }
@@ -25,8 +25,8 @@ const FINGERPRINT_EVERY = 16;
 export const fingerprints: Checker = {
   name: 'fingerprints',
   *checkRunning({ peers }: SwarmState) {
-    for (const { name, replica } of peers) {
-      if (!replica.sum.isConsistent()) yield `the shared sum of ${name} does not match its fingerprints`;
+    for (const { name, accumulator } of peers) {
+      if (!accumulator.sum.isConsistent()) yield `the shared sum of ${name} does not match its fingerprints`;
     }
   },
   *checkFinal({ published, result, init }: Ending) {
@@ -53,11 +53,11 @@ export const fingerprints: Checker = {
 export const ledger: Checker = { name: 'ledger', checkRunning: ledgerViolations, checkFinal: ledgerViolations };
 
 function* ledgerViolations({ peers }: SwarmState): Generator<string> {
-  for (const { name, replica } of peers) {
-    const index = replica.ledger.mismatch(replica.residual);
+  for (const { name, accumulator } of peers) {
+    const index = accumulator.ledger.mismatch(accumulator.residual);
     if (index < 0) continue;
-    const expected = replica.ledger.residual[index];
-    yield `the residual of ${name} is ${replica.residual[index]} at ${index}, expected ${expected}`;
+    const expected = accumulator.ledger.residual[index];
+    yield `the residual of ${name} is ${accumulator.residual[index]} at ${index}, expected ${expected}`;
   }
 }
 
@@ -65,10 +65,10 @@ function* ledgerViolations({ peers }: SwarmState): Generator<string> {
 export const once: Checker = {
   name: 'once',
   *checkRunning({ peers }: SwarmState) {
-    for (const { name, replica } of peers) {
-      const total = replica.sum.vector.total();
-      if (total !== replica.appliedTotal) {
-        yield `${name} applied ${replica.appliedTotal} updates, but its version vector covers ${total}`;
+    for (const { name, accumulator } of peers) {
+      const total = accumulator.sum.vector.total();
+      if (total !== accumulator.appliedTotal) {
+        yield `${name} applied ${accumulator.appliedTotal} updates, but its version vector covers ${total}`;
       }
     }
   },

@@ -1,4 +1,4 @@
-import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
+import type { ArrivedFrame } from '../../peer/accumulator/update-frames.ts';
 import { decodeFrame, decodeUpdate } from '../../protocols/updates/frame.ts';
 import type { Layout } from '../../src/config/variable-layout.ts';
 import type { Delta } from '../../src/sum/delta.ts';

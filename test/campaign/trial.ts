@@ -54,7 +54,7 @@ export async function attempt(
       onPublished: (update) => published.add(update),
     });
     look();
-    const origins = sight().peers.map(({ replica }) => replica.origin);
+    const origins = sight().peers.map(({ accumulator }) => accumulator.origin);
     const ending: Ending = { ...sight(), init, result, origins };
     for (const { name, checkFinal } of checkers) if (checkFinal !== undefined) note(name, checkFinal(ending));
   } catch (error) {

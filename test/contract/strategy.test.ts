@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Replica } from '../../peer/replica/replica.ts';
-import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
+import { Accumulator } from '../../peer/accumulator/accumulator.ts';
+import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';
 import { strategies } from '../../peer/strategies/registry.ts';
 import { updateCodecById } from '../../src/codecs/update-codecs.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
@@ -22,25 +22,25 @@ const layout = layoutOf([
 
 function peerOf(exchange: Partial<Manifest['exchange']>, shard = 0, seed = 1) {
   const random = seededRandom(seed).fork(shard);
-  const replica = new Replica(new Int32Array(layout.size), { unit, origin, hashSeed: 3 });
+  const accumulator = new Accumulator(new Int32Array(layout.size), { unit, origin, hashSeed: 3 });
   const manifest = pinnedManifest({ exchange });
-  const selector = new ResidualSelector(replica, random.fork('own'), manifest.exchange);
+  const selector = new ResidualSelector(accumulator, random.fork('own'), manifest.exchange);
   const config = { ...swarmConfigOf(manifest), layout };
   const strategy = pinnedStrategyOf(manifest);
   const encode = (round: number, swarmSamples = 1e6, mask: Uint8Array | null = null) => {
     const { partitions, density } = strategy.settings(config)(swarmSamples);
     const range = partitionRange((round + shard) % partitions, partitions, layout.size);
-    return { range, ...strategy.encode({ config, replica, selector, shard, range, density, mask }) };
+    return { range, ...strategy.encode({ config, accumulator, selector, shard, range, density, mask }) };
   };
   /** Takes a random step, and encodes the round's update. */
   const round: typeof encode = (...args) => {
-    replica.accumulate(
+    accumulator.accumulate(
       Float32Array.from({ length: layout.size }, () => random.normal()),
       0.1,
     );
     return encode(...args);
   };
-  return { replica, encode, round };
+  return { accumulator, encode, round };
 }
 
 const exchanges = fc.record({
@@ -56,7 +56,7 @@ describe.each(pinned)('strategy contract: %s', (name, strategy) => {
   test('an update stays inside its partition, and equals what its bytes decode to', () => {
     fc.assert(
       fc.property(exchanges, fc.nat({ max: 5 }), fc.nat(), (exchange, phase, seed) => {
-        const { replica, round } = peerOf({ ...exchange, strategy: name }, phase, seed);
+        const { accumulator, round } = peerOf({ ...exchange, strategy: name }, phase, seed);
         const receiver = new ReplicatedSum(new Int32Array(layout.size), 3);
         for (let n = 0; n < 6; n++) {
           const { range, code, encoded, delta } = round(n, n * 100);
@@ -66,21 +66,21 @@ describe.each(pinned)('strategy contract: %s', (name, strategy) => {
             ? delta
             : updateCodecById(code).decode(structuredClone(encoded), { layout, range, unit });
           expect(receiver.apply({ origin, from: n, to: n + 1, delta: received })).toBe('next');
-          expect(replica.publish(delta)).toBe(n + 1);
+          expect(accumulator.publish(delta)).toBe(n + 1);
         }
-        expect(replica.sum.values).toEqual(receiver.values);
+        expect(accumulator.sum.values).toEqual(receiver.values);
       }),
       { numRuns: 60 },
     );
   });
 
   test('selecting and encoding do not modify the weights', () => {
-    const { replica, encode, round } = peerOf({ strategy: name });
+    const { accumulator, encode, round } = peerOf({ strategy: name });
     round(0);
-    const before = replica.residual.slice();
+    const before = accumulator.residual.slice();
     encode(1);
-    expect(replica.residual).toEqual(before);
-    expect(replica.sum.vector.isEmpty()).toBe(true);
+    expect(accumulator.residual).toEqual(before);
+    expect(accumulator.sum.vector.isEmpty()).toBe(true);
   });
 
   test('its fixed settings make a valid manifest with the declared rounds', () => {
@@ -94,14 +94,14 @@ describe.each(pinned)('strategy contract: %s', (name, strategy) => {
 
 describe('partial', () => {
   test.each([0.01, 0.1, 0.5])('publishes the largest entries of its partition at density %f', (density) => {
-    const { replica, round } = peerOf({ strategy: 'partial', partitions: 2, density });
+    const { accumulator, round } = peerOf({ strategy: 'partial', partitions: 2, density });
     const { range, delta } = round(0);
     const { low, high } = range;
     expect(delta.positions).toHaveLength(Math.floor((high - low) * density));
     const sent = new Set(delta.positions);
-    const least = Math.min(...[...sent].map((at) => Math.abs(replica.residual[at]!)));
+    const least = Math.min(...[...sent].map((at) => Math.abs(accumulator.residual[at]!)));
     for (let at = low; at < high; at++) {
-      if (!sent.has(at)) expect(Math.abs(replica.residual[at]!)).toBeLessThanOrEqual(least);
+      if (!sent.has(at)) expect(Math.abs(accumulator.residual[at]!)).toBeLessThanOrEqual(least);
     }
   });
 
@@ -129,11 +129,11 @@ describe('partial', () => {
   });
 
   test('the whole residual is eventually published', () => {
-    const { replica, encode, round } = peerOf({ strategy: 'partial', density: 0.25 });
-    replica.publish(round(0).delta);
-    const still = () => Math.max(...replica.residual.map(Math.abs));
+    const { accumulator, encode, round } = peerOf({ strategy: 'partial', density: 0.25 });
+    accumulator.publish(round(0).delta);
+    const still = () => Math.max(...accumulator.residual.map(Math.abs));
     const before = still();
-    for (let n = 1; n < 400; n++) replica.publish(encode(n).delta);
+    for (let n = 1; n < 400; n++) accumulator.publish(encode(n).delta);
     expect(still()).toBeLessThan(before / 100);
   });
 });
@@ -159,14 +159,14 @@ describe('trellis', () => {
 });
 
 test.each(['dense', 'none'] as const)('%s reduces the residual to half a fixed-point unit or less', (name) => {
-  const { replica, round } = peerOf({ strategy: name });
+  const { accumulator, round } = peerOf({ strategy: name });
   for (let n = 0; n < 5; n++) {
     const { delta, range } = round(n);
     // No momentum is to be masked.
     expect(delta.positions).toBeNull();
     expect(range).toEqual({ low: 0, high: layout.size });
     expect(delta.values.filter((value) => value !== 0).length).toBeGreaterThan(layout.size / 2);
-    replica.publish(delta);
-    for (const value of replica.residual) expect(Math.abs(value)).toBeLessThanOrEqual(unit / 2);
+    accumulator.publish(delta);
+    for (const value of accumulator.residual) expect(Math.abs(value)).toBeLessThanOrEqual(unit / 2);
   }
 });

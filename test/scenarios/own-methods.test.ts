@@ -1,8 +1,8 @@
 import { buffer } from 'node:stream/consumers';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Replica } from '../../peer/replica/replica.ts';
-import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
+import { Accumulator } from '../../peer/accumulator/accumulator.ts';
+import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';
 import { loadStrategy } from '../../peer/strategies/registry.ts';
 import type { PinnedStrategy } from '../../peer/strategies/strategy.ts';
 import { manifestJson, parseManifest } from '../../runner/trainer/manifest-file.ts';
@@ -33,10 +33,14 @@ function noise(size: number) {
 async function encoded(exchange: object, mask: Uint8Array | null = null) {
   const config = swarmConfigOf(await manifestWith({ exchange }));
   const { size } = config.layout;
-  const replica = new Replica(new Int32Array(size), { unit: 2 ** -24, origin: 'a/0000000000000001', hashSeed: 3 });
-  replica.accumulate(noise(size), 0.1);
-  const selector = new ResidualSelector(replica, seededRandom(1), config.exchange);
-  const part = { config, replica, selector, shard: 0, range: { low: 0, high: size }, density: 1, mask };
+  const accumulator = new Accumulator(new Int32Array(size), {
+    unit: 2 ** -24,
+    origin: 'a/0000000000000001',
+    hashSeed: 3,
+  });
+  accumulator.accumulate(noise(size), 0.1);
+  const selector = new ResidualSelector(accumulator, seededRandom(1), config.exchange);
+  const part = { config, accumulator, selector, shard: 0, range: { low: 0, high: size }, density: 1, mask };
   return { size, ...(loadStrategy(config) as PinnedStrategy).encode(part) };
 }
 

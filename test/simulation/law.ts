@@ -40,7 +40,7 @@ export function expectExactlyOnce(outcome: Outcome): void {
   for (const { checkRunning } of applicableTo(outcome.manifest, [law, fingerprints, ledger, once]))
     expect([...checkRunning!(outcome)]).toEqual([]);
   for (const [index, { vector, fingerprintHolds, invalidMessages }] of reports.entries()) {
-    const { sum } = peers[index]!.replica;
+    const { sum } = peers[index]!.accumulator;
     expect(Object.fromEntries(sum.vector.entries())).toEqual(vector);
     expect(replicas[index]).toEqual(sum.values);
     expect([fingerprintHolds, invalidMessages]).toEqual([true, 0]);

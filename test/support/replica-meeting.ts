@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import type { Channel } from '../../protocols/network.ts';
 import type { SnapshotFetchInit } from '../../protocols/snapshot/snapshot-fetch.ts';
 import type { SnapshotSourceInit } from '../../protocols/snapshot/snapshot-source.ts';
-import { fetchFrom, serveReplica, snapshotBytes, watched } from './replica-transfers.ts';
 import type { SimulatedWorld } from './simulated-world.ts';
+import { fetchFrom, serveReplica, snapshotBytes, watched } from './snapshot-transfers.ts';
 
 /** Three windows of a channel and a bit, so that neither end is on the edge of a piece. */
 export const largeSnapshot = snapshotBytes(3 * 2 ** 20 + 1234);

@@ -1,9 +1,9 @@
+import { relativeStep, sampleIndex } from '../../peer/accumulator/guards/step-size.ts';
+import { bytesOf, RegionWriter } from '../../peer/accumulator/region.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import type { Streaming } from '../../peer/planner/time-to-result.ts';
-import { relativeStep, sampleIndex } from '../../peer/replica/guards/step-size.ts';
-import { bytesOf, RegionWriter } from '../../peer/replica/region.ts';
 import type { Pooled } from '../../peer/sidecar/evaluation/loop-evaluation.ts';
 import type { UntrainedTensors } from '../../peer/sidecar/evaluation/scored-tensors.ts';
 import type { SidecarResult } from '../../peer/sidecar/finishing/loop-ending.ts';

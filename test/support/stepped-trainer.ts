@@ -1,9 +1,9 @@
+import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';
+import type { ArrivedFrame } from '../../peer/accumulator/update-frames.ts';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import type { LearnerSetup } from '../../peer/learner/learner.ts';
 import { answerCall, type SendCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
-import { ResidualSelector } from '../../peer/replica/residual-selector.ts';
-import type { ArrivedFrame } from '../../peer/replica/update-frames.ts';
 import { PlainRule } from '../../peer/strategies/plain-rule.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -22,10 +22,10 @@ export interface SteppedTrainerInit {
   readonly send?: SendCall;
 }
 
-/** A learner and its replica without an engine or a network, so that a test decides when each round runs. */
+/** A learner and its accumulator without an engine or a network, so that a test decides when each round runs. */
 export class SteppedTrainer extends HostedLearner {
   readonly #config: LearnerSetup['config'];
-  readonly #rule = new PlainRule(1, this.host.replica);
+  readonly #rule = new PlainRule(1, this.host.accumulator);
   #rounds = 0;
 
   static async start(setup: LearnerSetup, init: SteppedTrainerInit = {}): Promise<SteppedTrainer> {
@@ -43,7 +43,7 @@ export class SteppedTrainer extends HostedLearner {
   /** Takes the steps of a round of the manifest's pinned plan, and publishes its partition. */
   async round(swarmSamples = 0): Promise<{ loss: number; frame: ArrivedFrame }> {
     const config = this.#config;
-    const { replica } = this.host;
+    const { accumulator } = this.host;
     const strategy = pinnedStrategyOf(config);
     const { localSteps, partitions, density } = strategy.settings(config)(swarmSamples);
     const compressionProgress = swarmSamples / config.limits.samples;
@@ -56,15 +56,15 @@ export class SteppedTrainer extends HostedLearner {
       compressionProgress,
       scale: 1,
       correction: null,
-      synced: { low: 0, high: replica.size },
+      synced: { low: 0, high: accumulator.size },
     });
     this.#rule.accumulate(upload!.values);
     const partition = this.#rounds++ % partitions;
-    const selector = new ResidualSelector(replica, seededRandom(1), config.exchange);
-    const range = partitionRange(partition, partitions, replica.size);
-    const coded = strategy.encode({ config, replica, selector, shard: 0, range, density, mask: upload!.mask });
+    const selector = new ResidualSelector(accumulator, seededRandom(1), config.exchange);
+    const range = partitionRange(partition, partitions, accumulator.size);
+    const coded = strategy.encode({ config, accumulator, selector, shard: 0, range, density, mask: upload!.mask });
     const [frame] = await this.host.publish([{ ...coded, partition, partitions, samples: 0, residualMs: 0 }]);
-    return { loss, frame: { origin: replica.origin, bytes: frame!.bytes } };
+    return { loss, frame: { origin: accumulator.origin, bytes: frame!.bytes } };
   }
 
   /** Runs rounds, and returns their frames. */
@@ -75,7 +75,7 @@ export class SteppedTrainer extends HostedLearner {
   }
 
   async modelFile(): Promise<Uint8Array> {
-    return this.call('save', { sum: this.host.replica.sum.values.slice(), offset: null });
+    return this.call('save', { sum: this.host.accumulator.sum.values.slice(), offset: null });
   }
 
   async checkpoint(): Promise<Uint8Array> {

@@ -1,4 +1,4 @@
-import { MAX_WATCHED } from '../../peer/replica/guards/poisoning-detector.ts';
+import { MAX_WATCHED } from '../../peer/accumulator/guards/poisoning-detector.ts';
 import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
 import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';

@@ -1,4 +1,4 @@
-import type { BatchLosses, LossProbe } from '../../peer/replica/guards/loss-probe.ts';
+import type { BatchLosses, LossProbe } from '../../peer/accumulator/guards/loss-probe.ts';
 import { peerRandom } from '../../src/config/swarm-config.ts';
 import type { Random } from '../../src/support/random.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';

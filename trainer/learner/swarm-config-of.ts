@@ -35,7 +35,7 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
  * It depends only on the manifest, so all peers reject the same updates.
  *
  * Steps from different minibatches are nearly uncorrelated, so the norm of their sum grows with the square root of
- * their number. See peer/replica/README.md.
+ * their number. See peer/accumulator/README.md.
  */
 export function updateNormLimit(manifest: Manifest, { size }: Pick<Layout, 'size'>): number | null {
   const { training, exchange, peers } = manifest;

@@ -1,4 +1,4 @@
-import type { LearnerInfo } from '../../peer/replica/replica-client.ts';
+import type { LearnerInfo } from '../../peer/accumulator/accumulator-client.ts';
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Dataset } from '../data/dataset.ts';

@@ -1,8 +1,8 @@
+import type { LearnerInfo } from '../../peer/accumulator/accumulator-client.ts';
+import type { LossProbe } from '../../peer/accumulator/guards/loss-probe.ts';
+import type { StepScaling } from '../../peer/accumulator/step-scaling.ts';
 import type { EvaluationScope, Learner, LearnerScores, LearnerSetup, LocalRound } from '../../peer/learner/learner.ts';
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
-import type { LossProbe } from '../../peer/replica/guards/loss-probe.ts';
-import type { LearnerInfo } from '../../peer/replica/replica-client.ts';
-import type { StepScaling } from '../../peer/replica/step-scaling.ts';
 import type { ReplicaSize } from '../../peer/sync/replica-schedule.ts';
 import { REFRESHES } from '../../src/compression/schedule.ts';
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';

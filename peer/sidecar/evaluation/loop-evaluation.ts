@@ -10,9 +10,9 @@ import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import { type CreateSpool, type ReadableBytes, type Spool, sectionOf } from '../../../src/support/spool.ts';
 import type { Clock } from '../../../src/system/clock.ts';
+import type { AccumulatorHost } from '../../accumulator/accumulator-host.ts';
+import type { Region } from '../../accumulator/region.ts';
 import type { Engine } from '../../engine/engine.ts';
-import type { Region } from '../../replica/region.ts';
-import type { ReplicaHost } from '../../replica/replica-host.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
 import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import type { BestModelKeeper } from './best-model.ts';
@@ -42,7 +42,7 @@ export interface LoopEvaluationComponents {
   readonly clock: Clock;
   readonly createSpool: CreateSpool;
   readonly engine: Engine;
-  readonly replica: ReplicaHost;
+  readonly accumulator: AccumulatorHost;
   readonly weights: LoopWeights;
   readonly pause: () => Promise<void>;
   readonly best: BestModelKeeper | null;
@@ -233,14 +233,14 @@ export class LoopEvaluation {
   }
 
   async #writeWeights(vector: VersionVector, { ms, signal }: Patience): Promise<boolean> {
-    const { clock, engine, replica: host, weights, pause } = this.#components;
-    const { replica } = host;
+    const { clock, engine, accumulator: host, weights, pause } = this.#components;
+    const { accumulator } = host;
     const timeout = new Timeout(clock, ms);
-    while (!replica.sum.vector.covers(vector) && !timeout.hasElapsed && !signal.aborted)
+    while (!accumulator.sum.vector.covers(vector) && !timeout.hasElapsed && !signal.aborted)
       await firstNotified([engine.rounds.changes, timeout], signal);
     timeout.cancel();
     signal.throwIfAborted();
-    const source = { replica, weights, log: engine.node.exchange.log, layout: this.#model.trainable };
+    const source = { accumulator, weights, log: engine.node.exchange.log, layout: this.#model.trainable };
     return host.mutex.run(() => runInSlices(writeWeightsAt(source, vector, this.region('evaluated')), pause));
   }
 

@@ -1,5 +1,5 @@
 import type { ReadableBytes } from '../../../src/support/spool.ts';
-import type { Region } from '../../replica/region.ts';
+import type { Region } from '../../accumulator/region.ts';
 import { type ModelLayout, type ModelTensor, sortedByName } from '../model-layout.ts';
 import { type KeptModel, untrainedOf } from './best-model-file.ts';
 import { byteLengthOf, lookupIn } from './stored-tensors.ts';

@@ -4,12 +4,12 @@ import type { LogEntry, UpdateLog } from '../../../src/sum/update-log.ts';
 import type { VersionVector } from '../../../src/sum/version-vector.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { Spool } from '../../../src/support/spool.ts';
-import { bytesOf } from '../../replica/region.ts';
-import type { Replica } from '../../replica/replica.ts';
+import type { Accumulator } from '../../accumulator/accumulator.ts';
+import { bytesOf } from '../../accumulator/region.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
 
 export interface WeightSource {
-  readonly replica: Replica;
+  readonly accumulator: Accumulator;
   readonly weights: LoopWeights;
   readonly log: UpdateLog;
   readonly layout: TensorLayout;
@@ -20,11 +20,15 @@ export interface WeightSource {
  * writes the current ones. Nothing else may use the shared sum meanwhile.
  */
 export function* writeWeightsAt(source: WeightSource, vector: VersionVector, into: Spool): SlicedTask<boolean> {
-  const { replica, weights, layout } = source;
+  const { accumulator, weights, layout } = source;
   const later = updatesAfter(source, vector);
   const add = ({ bytes }: LogEntry, sign: number) => {
-    const { positions, offset, values } = decodeUpdate(decodeFrame(bytes, { layout, nowMs: 0 }), layout, replica.unit);
-    replica.sum.shift({ positions, offset, values: values.map((value) => sign * value) });
+    const { positions, offset, values } = decodeUpdate(
+      decodeFrame(bytes, { layout, nowMs: 0 }),
+      layout,
+      accumulator.unit,
+    );
+    accumulator.sum.shift({ positions, offset, values: values.map((value) => sign * value) });
   };
   for (const update of later ?? []) add(update, -1);
   try {
@@ -39,10 +43,10 @@ export function* writeWeightsAt(source: WeightSource, vector: VersionVector, int
   return later !== null;
 }
 
-function updatesAfter({ replica, log }: WeightSource, vector: VersionVector): LogEntry[] | null {
-  if (!replica.sum.vector.covers(vector)) return null;
+function updatesAfter({ accumulator, log }: WeightSource, vector: VersionVector): LogEntry[] | null {
+  if (!accumulator.sum.vector.covers(vector)) return null;
   const updates: LogEntry[] = [];
-  for (const [origin, applied] of replica.sum.vector.entries()) {
+  for (const [origin, applied] of accumulator.sum.vector.entries()) {
     for (let from = vector.get(origin); from < applied; from = updates.at(-1)!.to) {
       const update = log.entryFrom(origin, from);
       if (update === null) return null;

@@ -6,11 +6,11 @@ import { partitionRange } from '../../../src/sum/delta.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
 import type { Clock } from '../../../src/system/clock.ts';
+import type { AccumulatorHost } from '../../accumulator/accumulator-host.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { reportOf } from '../../engine/metrics.ts';
 import type { PeerReport } from '../../events/events.ts';
 import type { Member } from '../../membership/member.ts';
-import type { ReplicaHost } from '../../replica/replica-host.ts';
 import { awaitUpdates, missingUpdates } from '../../sync/closing/arrivals.ts';
 import type { ClosingPasses } from '../../sync/closing/closing-passes.ts';
 import type { Flusher } from '../../sync/flusher.ts';
@@ -31,7 +31,7 @@ export interface LoopEndingComponents {
   readonly clock: Clock;
   readonly createSpool: CreateSpool;
   readonly engine: Engine;
-  readonly replica: ReplicaHost;
+  readonly accumulator: AccumulatorHost;
   readonly tensors: SharedTensors;
   readonly weights: LoopWeights;
   readonly status: LoopStatusBoard;
@@ -113,7 +113,7 @@ export class LoopEnding {
    * catches up first, so that it does not add them again.
    */
   async #dropRelearned(signal: AbortSignal): Promise<void> {
-    const { engine, clock, replica, weights, flusher } = this.#components;
+    const { engine, clock, accumulator, weights, flusher } = this.#components;
     const { node, rounds } = engine;
     const { peers, layout, exchange } = this.#init.config;
     const { passRounds } = rounds.plan;
@@ -122,24 +122,24 @@ export class LoopEnding {
     await awaitUpdates({ node, clock, rounds }, isCurrent, peers, signal);
     for (let index = 0; index < exchange.partitions; index++) {
       const range = partitionRange(index, exchange.partitions, layout.size);
-      if (!flusher.hasJump(range)) await replica.mutex.run(async () => weights.limitByLast(range));
+      if (!flusher.hasJump(range)) await accumulator.mutex.run(async () => weights.limitByLast(range));
     }
   }
 
   async #averageTail(signal: AbortSignal): Promise<void> {
-    const { engine, clock, replica, tail, pause } = this.#components;
+    const { engine, clock, accumulator, tail, pause } = this.#components;
     const { node, rounds } = engine;
     const isCurrent = (member: Member) => missingUpdates(node, member) === 0;
     await awaitUpdates({ node, clock, rounds }, isCurrent, this.#init.config.peers, signal);
-    if (tail.isPending) await replica.mutex.run(() => runInSlices(tail.apply(), pause));
+    if (tail.isPending) await accumulator.mutex.run(() => runInSlices(tail.apply(), pause));
   }
 
   /** Writes a checkpoint after an unexpected error. Returns false if there is no state folder, or nothing sound to save. */
   async rescue(): Promise<boolean> {
-    const { engine, replica, state } = this.#components;
+    const { engine, accumulator, state } = this.#components;
     engine.rounds.stop();
     // The error may be that the pool has lost a thread.
-    return state !== null && (await replica.check(inlinePool)).fingerprintHolds && engine.checkpoints.saveNow();
+    return state !== null && (await accumulator.check(inlinePool)).fingerprintHolds && engine.checkpoints.saveNow();
   }
 
   /** Announces the departure, writes the last checkpoint, and emits the final report. */
@@ -147,10 +147,10 @@ export class LoopEnding {
     { isMain, bestLoss, ...outcome }: Outcome & Pick<PeerReport, 'departure'>,
     scores: Parameters<typeof reportOf>[1],
   ): Promise<SidecarResult> {
-    const { engine, replica, tensors, closing, compression, state } = this.#components;
+    const { engine, accumulator, tensors, closing, compression, state } = this.#components;
     const { metrics, reporter } = engine.node;
     engine.node.leave();
-    const sumState = await replica.check();
+    const sumState = await accumulator.check();
     const compressed = outcome.model === 'own' ? null : ((await compression?.conclude()) ?? null);
     if (state !== null && outcome.model !== 'own') state.isFinished = true;
     if (sumState.fingerprintHolds) await engine.checkpoints.saveNow();

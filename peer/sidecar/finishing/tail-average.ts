@@ -4,10 +4,10 @@ import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { CreateSpool, Spool } from '../../../src/support/spool.ts';
+import type { AccumulatorHost } from '../../accumulator/accumulator-host.ts';
+import { SKEWED_LABELS } from '../../accumulator/shard-conflict.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Member } from '../../membership/member.ts';
-import type { ReplicaHost } from '../../replica/replica-host.ts';
-import { SKEWED_LABELS } from '../../replica/shard-conflict.ts';
 import type { LoopFairness } from '../../sync/loop-fairness.ts';
 import type { LearningRule } from '../../sync/rule/learning-rule.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
@@ -21,7 +21,7 @@ const STEADY_ENERGY = 0.5;
 
 export interface TailAverageComponents {
   readonly engine: Engine;
-  readonly host: ReplicaHost;
+  readonly host: AccumulatorHost;
   readonly status: LoopStatusBoard;
   readonly fairness: LoopFairness;
   readonly rule: LearningRule;
@@ -94,7 +94,7 @@ export class TailAverage {
 
   /** Call once all peers have published their training. It changes the residual so that publishing it leads to the mean. */
   *apply(): SlicedTask {
-    const { residual, unit } = this.#components.host.replica;
+    const { residual, unit } = this.#components.host.accumulator;
     const { strength } = this.#currentWindow();
     // What only one peer trains does not oscillate, nor does a table, whose latest rows the mean would take back.
     const shares = this.#layout.tensors.map((_, tensor) => strength * this.#components.rule.overlapOf(tensor));
@@ -125,7 +125,7 @@ export class TailAverage {
 
   /** Yields the updates since the start of the window, each with the fraction of the window that had passed. */
   *#updates(): Generator<{ readonly fraction: number; readonly delta: Delta }> {
-    const { unit } = this.#components.host.replica;
+    const { unit } = this.#components.host.accumulator;
     const { first, last } = this.#currentWindow();
     for (const { spool, frames } of this.#journals ?? []) {
       for (const { step, from, to } of frames.filter(({ step }) => step > first)) {

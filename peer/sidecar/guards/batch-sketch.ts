@@ -1,5 +1,5 @@
 import { SKETCH_VALUES } from '../../../protocols/status/constants.ts';
-import { sampleIndex } from '../../replica/guards/step-size.ts';
+import { sampleIndex } from '../../accumulator/guards/step-size.ts';
 
 /** Entries of each chunk that enter the sketch. */
 const SAMPLES = 256;

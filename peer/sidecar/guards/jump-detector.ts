@@ -1,6 +1,6 @@
 import type { Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorSlices } from '../../../src/sum/tensor-layout.ts';
-import { sampleIndex } from '../../replica/guards/step-size.ts';
+import { sampleIndex } from '../../accumulator/guards/step-size.ts';
 
 /** Momentum and warm-up let steps grow, but not by this factor from one sync to the next. */
 const JUMP_FACTOR = 10;

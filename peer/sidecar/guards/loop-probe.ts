@@ -1,8 +1,8 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
+import type { AccumulatorHost } from '../../accumulator/accumulator-host.ts';
+import type { BatchLosses } from '../../accumulator/guards/loss-probe.ts';
+import { PoisoningDetector } from '../../accumulator/guards/poisoning-detector.ts';
 import type { RoundConditions } from '../../engine/round-driver.ts';
-import type { BatchLosses } from '../../replica/guards/loss-probe.ts';
-import { PoisoningDetector } from '../../replica/guards/poisoning-detector.ts';
-import type { ReplicaHost } from '../../replica/replica-host.ts';
 
 /** The detector counts samples, and a loop only steps. This is the batch size that is assumed. */
 const SAMPLES_PER_STEP = 32;
@@ -20,7 +20,7 @@ export interface ProbeRequest {
 export class LoopProbe {
   /** The weights of the current request, as a change since the start. */
   change: Float32Array = new Float32Array();
-  readonly #host: ReplicaHost;
+  readonly #host: AccumulatorHost;
   readonly detector: PoisoningDetector;
   readonly #onHarmful: (peers: readonly PeerName[]) => void;
   #expelled: PeerName[] = [];
@@ -33,10 +33,10 @@ export class LoopProbe {
   #answer: ((losses: number[]) => void) | null = null;
   #task: Promise<null> = Promise.resolve(null);
 
-  constructor(host: ReplicaHost, onHarmful: (peers: readonly PeerName[]) => void) {
+  constructor(host: AccumulatorHost, onHarmful: (peers: readonly PeerName[]) => void) {
     this.#host = host;
     this.#onHarmful = onHarmful;
-    this.detector = new PoisoningDetector(host.replica, () => this.#trials());
+    this.detector = new PoisoningDetector(host.accumulator, () => this.#trials());
   }
 
   /** Whether the loop should call `next` before it trains on. */

@@ -1,4 +1,4 @@
-import { STEP_PEAK_DECAY } from '../../replica/guards/update-guard.ts';
+import { STEP_PEAK_DECAY } from '../../accumulator/guards/update-guard.ts';
 
 /** Follows the loop's learning rate, because a step that grows with that is neither a bad step nor a jump. */
 export class RateGrowth {

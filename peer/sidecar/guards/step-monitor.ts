@@ -1,12 +1,12 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import { MovingMedian } from '../../../src/support/moving-median.ts';
+import type { Accumulator } from '../../accumulator/accumulator.ts';
+import { sampleEntries } from '../../accumulator/guards/step-size.ts';
+import { UpdateGuard } from '../../accumulator/guards/update-guard.ts';
+import { bytesOf } from '../../accumulator/region.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import type { Member } from '../../membership/member.ts';
-import { sampleEntries } from '../../replica/guards/step-size.ts';
-import { UpdateGuard } from '../../replica/guards/update-guard.ts';
-import { bytesOf } from '../../replica/region.ts';
-import type { Replica } from '../../replica/replica.ts';
 import type { RestartedLoop } from './restarted-loop.ts';
 
 /** How a chunk of the weights has changed: the largest change of an entry, and the root mean square before and after. */
@@ -70,9 +70,9 @@ export class StepMonitor {
   #peakSize = 0;
   readonly #compared = new Set<PeerName>();
 
-  constructor(node: SwarmNode, replica: Replica) {
+  constructor(node: SwarmNode, accumulator: Accumulator) {
     this.#node = node;
-    this.#guards = { measured: new UpdateGuard(replica, null), unmeasured: new UpdateGuard(replica, null) };
+    this.#guards = { measured: new UpdateGuard(accumulator, null), unmeasured: new UpdateGuard(accumulator, null) };
   }
 
   /** Whether the client does not measure its steps, and no upload has shown one yet. */

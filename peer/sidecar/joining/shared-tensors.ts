@@ -13,8 +13,8 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import { type CreateSpool, PIECE_BYTES } from '../../../src/support/spool.ts';
 import type { Clock } from '../../../src/system/clock.ts';
+import { type Region, RegionWriter } from '../../accumulator/region.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
-import { type Region, RegionWriter } from '../../replica/region.ts';
 import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from '../model-layout.ts';
 
 const WORD_BYTES = 4;

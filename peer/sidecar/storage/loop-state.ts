@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Description, RegionName } from '../../../protocols/tensors/messages.ts';
 import { type CreateSpool, contentOfFile, piecesOf, type ReadableBytes } from '../../../src/support/spool.ts';
 import type { Disk } from '../../../src/system/disk.ts';
+import { type Region, RegionWriter } from '../../accumulator/region.ts';
 import { invalidCheckpoint, type SavedRun } from '../../checkpoint/checkpoint.ts';
 import {
   type CheckpointStore,
@@ -10,7 +11,6 @@ import {
   stateError,
   withStateErrors,
 } from '../../checkpoint/checkpoint-store.ts';
-import { type Region, RegionWriter } from '../../replica/region.ts';
 import type { SharedTensors } from '../joining/shared-tensors.ts';
 import { firstDifference } from '../model-layout.ts';
 import { describeRun, readRunRecord, writeRunRecord } from './run-record.ts';

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import type { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
 import { ALTERNATE_TO, compressionProgress, REFRESHES } from '../../../src/compression/schedule.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
+import { bytesOf } from '../../accumulator/region.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
-import { bytesOf } from '../../replica/region.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
 import type { LoopSchedule } from '../loop-schedule.ts';
 

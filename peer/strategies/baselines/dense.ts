@@ -47,7 +47,7 @@ export const none: PinnedStrategy = {
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
   lookahead: 1,
   // The update is never sent, so it needs no payload.
-  encode: ({ replica: { residual, unit } }) => ({
+  encode: ({ accumulator: { residual, unit } }) => ({
     code: denseFp32Codec.id,
     encoded: { magnitudes: [], payload: new Uint8Array(0) },
     delta: { positions: null, offset: 0, values: fixedPointValues(residual, unit) },

@@ -6,8 +6,8 @@ import { formatBytes, formatSeconds } from '../../../src/support/format.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { PeriodicTasks } from '../../../src/system/periodic-tasks.ts';
+import type { Accumulator } from '../../accumulator/accumulator.ts';
 import type { Engine } from '../../engine/engine.ts';
-import type { Replica } from '../../replica/replica.ts';
 import type { PartitionSync } from '../partition-sync.ts';
 import { LINEAR_PEERS } from '../rule/factors.ts';
 import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
@@ -39,7 +39,7 @@ export const SLOW_LINK_HINT = 'raise the budget if there is one, train for longe
 export interface ClosingPassesComponents {
   readonly engine: Engine;
   readonly clock: Clock;
-  readonly replica: Replica;
+  readonly accumulator: Accumulator;
   readonly pool: JobPool;
   readonly pause: () => Promise<void>;
   readonly partitions: PartitionSync;
@@ -100,10 +100,10 @@ export class ClosingPasses {
   }
 
   async #survey(): Promise<ResidualSurvey> {
-    const { replica, pool, pause, partitions } = this.#components;
+    const { accumulator, pool, pause, partitions } = this.#components;
     const shareOf = (tensor: number) => partitions.rule.finalShareOf(tensor);
     const { layout, exchange } = this.#config;
-    const survey = await runInSlices(surveyResidual(replica, { layout, ...exchange, shareOf, pool }), pause);
+    const survey = await runInSlices(surveyResidual(accumulator, { layout, ...exchange, shareOf, pool }), pause);
     this.unpublished = survey.unpublished;
     return survey;
   }

@@ -3,7 +3,7 @@ import type { Job, JobPool } from '../../../src/kernels/job-pool.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
-import type { Replica } from '../../replica/replica.ts';
+import type { Accumulator } from '../../accumulator/accumulator.ts';
 
 export const surveyJob: Job<Parameters<typeof surveyBlocks>[0][], ReturnType<typeof surveyBlocks>[]> = {
   name: 'survey',
@@ -43,9 +43,9 @@ export interface SurveyInit {
 }
 
 /** Measures what is left in the residual. */
-export function* surveyResidual(replica: Replica, init: SurveyInit): SlicedTask<ResidualSurvey> {
+export function* surveyResidual(accumulator: Accumulator, init: SurveyInit): SlicedTask<ResidualSurvey> {
   const { layout, pool, shareOf } = init;
-  const { residual, sum, unit } = replica;
+  const { residual, sum, unit } = accumulator;
   const squares = layout.tensors.map(() => ({ residual: 0, sum: 0 }));
   const partitions: SurveyedPartition[] = [];
   const indices = Array.from({ length: init.partitions }, (_, index) => index);

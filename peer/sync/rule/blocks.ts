@@ -1,6 +1,6 @@
 import { partitionRange, type Range } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
-import type { RowGrid } from '../../replica/row-magnitudes.ts';
+import type { RowGrid } from '../../accumulator/row-magnitudes.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 
 /**

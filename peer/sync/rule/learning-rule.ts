@@ -4,7 +4,7 @@ import { sumOf } from '../../../src/kernels/matrices.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
-import type { MeasuredDelta, RowGrid } from '../../replica/row-magnitudes.ts';
+import type { MeasuredDelta, RowGrid } from '../../accumulator/row-magnitudes.ts';
 import type { Destination } from '../hand-out.ts';
 import type { LoopWeights } from '../loop-weights.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';

@@ -3,8 +3,8 @@ import { type Difference, empty, sumOf } from '../../../src/kernels/matrices.ts'
 import type { Delta } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
-import { addMagnitudes, type RowMagnitudes } from '../../replica/row-magnitudes.ts';
-import type { UpdateKind } from '../../replica/update-adder.ts';
+import { addMagnitudes, type RowMagnitudes } from '../../accumulator/row-magnitudes.ts';
+import type { UpdateKind } from '../../accumulator/update-adder.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { type Measures, rowRecord, type TensorState } from './tensor-state.ts';

@@ -1,4 +1,4 @@
-import type { StepScaling } from '../../../peer/replica/step-scaling.ts';
+import type { StepScaling } from '../../../peer/accumulator/step-scaling.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';
 
 const BATCH = 32;

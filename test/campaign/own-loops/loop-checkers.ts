@@ -1,4 +1,4 @@
-import { bytesOf } from '../../../peer/replica/region.ts';
+import { bytesOf } from '../../../peer/accumulator/region.ts';
 import type { Pooled } from '../../../peer/sidecar/evaluation/loop-evaluation.ts';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
 import type { Delta } from '../../../src/sum/delta.ts';

@@ -1,4 +1,4 @@
-import { Replica } from '../../../peer/replica/replica.ts';
+import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { Violation } from '../trial.ts';
 import { type DrawnLoops, drawLoops, withoutFaultyPeers } from './draw-loops.ts';
@@ -13,8 +13,8 @@ export async function attemptLoops(seed: number, trace: ((line: string) => void)
   const model = new LoopModel(drawn.model);
   const referenceAccuracy = model.accuracy(await finalWeightsOf(withoutFaultyPeers(drawn), model));
   const publications: Publication[] = [];
-  const { publish } = Replica.prototype;
-  Replica.prototype.publish = function (delta) {
+  const { publish } = Accumulator.prototype;
+  Accumulator.prototype.publish = function (delta) {
     const sequence = publish.call(this, delta);
     const { origin, unit } = this;
     publications.push({ origin, sequence, unit, delta: structuredClone(delta), atMs: world.clock.nowMs() });
@@ -47,7 +47,7 @@ export async function attemptLoops(seed: number, trace: ((line: string) => void)
   } catch (error) {
     return [{ checker: 'failure', problem: error instanceof Error ? (error.stack ?? error.message) : String(error) }];
   } finally {
-    Replica.prototype.publish = publish;
+    Accumulator.prototype.publish = publish;
     trace?.(JSON.stringify(drawn));
     const events = world.loops.flatMap((loop) => loop.events).filter(({ type }) => type !== 'progress');
     for (const event of events.sort((a, b) => a.atMs - b.atMs)) trace?.(JSON.stringify(event));

@@ -1,16 +1,16 @@
 import { describe, expect, test } from 'vitest';
+import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host.ts';
 import { CATCH_UP_TIMEOUT_MS, CatchUp, SNAPSHOT_DELAY_MS } from '../../../peer/catch-up/catch-up.ts';
 import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import { DirectFeeds } from '../../../peer/feeds/direct-feeds.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
-import type { ReplicaHost } from '../../../peer/replica/replica-host.ts';
 import { SNAPSHOT_PROTOCOL } from '../../../protocols/snapshot/constants.ts';
 import type { UpdateFeed } from '../../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { frameLayout, frameOf } from '../../support/frames.ts';
-import { serveReplica, snapshotBytes, snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
+import { serveReplica, snapshotBytes, snapshotVector } from '../../support/snapshot-transfers.ts';
 import { UpdateNode } from '../../support/update-node.ts';
 
 const [lacking] = snapshotVector[0];
@@ -25,10 +25,10 @@ function catchUpOf(world: SimulatedWorld, node: UpdateNode, clock: Clock = world
   );
   const swarm = new SwarmClock(members, 1_000_000);
   const reporter = new EventReporter(clock, { self: network.self, emit: () => {} });
-  const replica = {} as ReplicaHost;
+  const accumulator = {} as AccumulatorHost;
   const mentioned: [OriginKey, number][] = [];
   const catchUp = new CatchUp(
-    { network, clock, replica, identity, members, inbox, log, feeds, swarm, reporter },
+    { network, clock, accumulator, identity, members, inbox, log, feeds, swarm, reporter },
     { parameters: 1_000, onMentioned: (...entry) => mentioned.push(entry), onInvalid, onMoved: () => {} },
   );
   return { catchUp, mentioned };

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import type { AccumulatorHost, AccumulatorInfo } from '../../../peer/accumulator/accumulator-host.ts';
 import { Checkpointer } from '../../../peer/engine/checkpointer.ts';
 import { EventReporter } from '../../../peer/events/event-reporter.ts';
 import { Members } from '../../../peer/membership/members.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import { Counters } from '../../../peer/progress/counters.ts';
 import { SwarmClock } from '../../../peer/progress/swarm-clock.ts';
-import type { ReplicaHost, ReplicaInfo } from '../../../peer/replica/replica-host.ts';
 import { MAX_INCARNATIONS } from '../../../protocols/updates/constants.ts';
 import { ReplicatedSum } from '../../../src/sum/replicated-sum.ts';
 import { sleep } from '../../../src/system/clock.ts';
@@ -14,7 +14,7 @@ import { checkpointHead, checkpointOf } from '../../support/checkpoints.ts';
 
 const SAVE_MS = 500;
 
-function checkpointsOf(clock: VirtualClock, kept: Uint8Array | null = null, vector: ReplicaInfo['vector'] = []) {
+function checkpointsOf(clock: VirtualClock, kept: Uint8Array | null = null, vector: AccumulatorInfo['vector'] = []) {
   const saved: number[] = [];
   const save = async () => {
     await sleep(clock, SAVE_MS);
@@ -23,10 +23,10 @@ function checkpointsOf(clock: VirtualClock, kept: Uint8Array | null = null, vect
   const checkpoints = new Checkpointer(
     {
       clock,
-      replica: {
+      accumulator: {
         start: async () => ({ backend: 'cpu', shardSamples: 1, testSamples: 1, vector }),
         checkpoint: async () => new Uint8Array(8),
-      } as unknown as ReplicaHost,
+      } as unknown as AccumulatorHost,
       store: { place: 'a slow disk', load: async () => kept, save },
       swarm: new SwarmClock(new Members(clock, () => {}), 1_000),
       counters: new Counters(),
@@ -83,7 +83,7 @@ test('a peer refuses to resume after MAX_INCARNATIONS processes have published u
   const start = async (own: number) => {
     const { checkpoints } = checkpointsOf(new VirtualClock(), kept, vectorOf(own));
     await checkpoints.load();
-    return checkpoints.startReplica();
+    return checkpoints.startAccumulator();
   };
   expect((await start(MAX_INCARNATIONS - 1)).vector).toHaveLength(MAX_INCARNATIONS);
   await expect(start(MAX_INCARNATIONS)).rejects.toMatchObject({

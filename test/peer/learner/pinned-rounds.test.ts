@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import type { ArrivedFrame } from '../../../peer/accumulator/update-frames.ts';
 import { HostedLearner } from '../../../peer/learner/hosted-learner.ts';
 import { answerCall, type LearnerCall } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';
 import { Peer } from '../../../peer/learner/peer.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
-import type { ArrivedFrame } from '../../../peer/replica/update-frames.ts';
 import { decodeFrame } from '../../../protocols/updates/frame.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { Identity } from '../../../src/sum/identity.ts';

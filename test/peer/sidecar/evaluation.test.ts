@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { bytesOf } from '../../../peer/replica/region.ts';
+import { bytesOf } from '../../../peer/accumulator/region.ts';
 import { loadBestModel } from '../../../peer/sidecar/evaluation/best-model-file.ts';
 import type { Pooled } from '../../../peer/sidecar/evaluation/loop-evaluation.ts';
 import { criterionOf } from '../../../runner/sidecar/loop-options.ts';

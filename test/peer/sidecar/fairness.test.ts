@@ -1,6 +1,6 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
-import { fairWeight } from '../../../peer/replica/fair-weight.ts';
+import { fairWeight } from '../../../peer/accumulator/fair-weight.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { LoopInit } from '../../support/simulated-loops.ts';

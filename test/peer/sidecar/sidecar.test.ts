@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { describe, expect, test } from 'vitest';
-import { bytesOf } from '../../../peer/replica/region.ts';
-import { PARTITION_PARAMETERS } from '../../../peer/replica/replica-host.ts';
+import { PARTITION_PARAMETERS } from '../../../peer/accumulator/accumulator-host.ts';
+import { bytesOf } from '../../../peer/accumulator/region.ts';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';

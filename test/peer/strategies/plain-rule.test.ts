@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { Replica } from '../../../peer/replica/replica.ts';
+import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
 import { type LookaheadConditions, residualFactor } from '../../../peer/strategies/lookahead.ts';
 import { PlainRule } from '../../../peer/strategies/plain-rule.ts';
 
 const unit = 2 ** -4;
 const likely: LookaheadConditions = { members: 4, delayRounds: 1, localSteps: 4, labelSkew: 0 };
 
-function replicaOf(...shared: number[]): Replica {
-  return new Replica(
+function replicaOf(...shared: number[]): Accumulator {
+  return new Accumulator(
     Int32Array.from(shared, (value) => value / unit),
     { unit, origin: 'a/0', hashSeed: 0 },
   );
@@ -20,13 +20,13 @@ function step(rule: PlainRule, ...gradient: number[]): void {
   rule.accumulate(rule.handOut().map((weight, i) => weight - rule.stepScale * gradient[i]!));
 }
 
-function publish(replica: Replica, rule: PlainRule, positions: number[], values: number[]): void {
+function publish(accumulator: Accumulator, rule: PlainRule, positions: number[], values: number[]): void {
   const delta = {
     positions: Uint32Array.from(positions),
     offset: 0,
     values: Int32Array.from(values, (value) => value / unit),
   };
-  replica.publish(delta);
+  accumulator.publish(delta);
   rule.published(delta);
 }
 
@@ -66,20 +66,20 @@ describe('the residual factor', () => {
 
 describe('the residual lookahead', () => {
   test('adds c times the residual to the shared weights, and moves back by c - 1 times each update', () => {
-    const replica = replicaOf(1, 2);
-    const rule = new PlainRule(3, replica);
+    const accumulator = replicaOf(1, 2);
+    const rule = new PlainRule(3, accumulator);
     rule.beginRound(likely);
     expect(weightsOf(rule)).toEqual([1, 2]);
     step(rule, 0.5, 0);
     expect(weightsOf(rule)).toEqual([1 - 3 * 0.5, 2]);
-    publish(replica, rule, [0], [-0.5]);
+    publish(accumulator, rule, [0], [-0.5]);
     expect(weightsOf(rule)).toEqual([0.5, 2]);
     expect(rule.label).toBe('3 x residual');
   });
 
   test('includes the residual of earlier rounds', () => {
-    const replica = replicaOf(0);
-    const rule = new PlainRule(2, replica);
+    const accumulator = replicaOf(0);
+    const rule = new PlainRule(2, accumulator);
     rule.beginRound(likely);
     step(rule, 1);
     for (let round = 0; round < 5; round++) rule.beginRound(likely);
@@ -89,23 +89,23 @@ describe('the residual lookahead', () => {
 
 describe('recent', () => {
   test('starts every round at the shared weights if the delay is one round', () => {
-    const replica = replicaOf(1, 2);
-    const rule = new PlainRule('recent', replica);
+    const accumulator = replicaOf(1, 2);
+    const rule = new PlainRule('recent', accumulator);
     for (let round = 0; round < 3; round++) {
       rule.beginRound(likely);
-      expect(weightsOf(rule)).toEqual([...replica.sum.values].map((value) => value * unit));
+      expect(weightsOf(rule)).toEqual([...accumulator.sum.values].map((value) => value * unit));
       step(rule, 0.5, -0.25);
-      const first = replica.sum.values[0]! * unit;
-      const second = replica.sum.values[1]! * unit;
+      const first = accumulator.sum.values[0]! * unit;
+      const second = accumulator.sum.values[1]! * unit;
       expect(weightsOf(rule)).toEqual([first - 4 * 0.5, second + 4 * 0.25]);
-      publish(replica, rule, [0], [-0.5]);
+      publish(accumulator, rule, [0], [-0.5]);
     }
     expect(rule.label).toBe('4 x recent');
   });
 
   test('decays by 1 - 1/delay per round, independently of the residual', () => {
-    const replica = replicaOf(0);
-    const rule = new PlainRule('recent', replica);
+    const accumulator = replicaOf(0);
+    const rule = new PlainRule('recent', accumulator);
     const conditions = { ...likely, members: 1, delayRounds: 4 };
     rule.beginRound(conditions);
     step(rule, 1);
@@ -114,18 +114,18 @@ describe('recent', () => {
     expect(weightsOf(rule)).toEqual([-0.75]);
     rule.beginRound({ ...conditions, delayRounds: 2 });
     expect(weightsOf(rule)).toEqual([-0.375]);
-    expect([...replica.residual]).toEqual([-1]);
+    expect([...accumulator.residual]).toEqual([-1]);
   });
 
   test('subtracts published updates, sparse or dense', () => {
-    const replica = replicaOf(0, 0);
-    const rule = new PlainRule('recent', replica);
+    const accumulator = replicaOf(0, 0);
+    const rule = new PlainRule('recent', accumulator);
     rule.beginRound({ ...likely, members: 2 });
     step(rule, 1, 1);
-    publish(replica, rule, [1], [-0.75]);
+    publish(accumulator, rule, [1], [-0.75]);
     expect(weightsOf(rule)).toEqual([-2, -0.75 - 2 * 0.25]);
     const dense = { positions: null, offset: 0, values: Int32Array.of(-1 / unit, -0.25 / unit) };
-    replica.publish(dense);
+    accumulator.publish(dense);
     rule.published(dense);
     expect(weightsOf(rule)).toEqual([-1, -1]);
   });
@@ -141,8 +141,8 @@ describe('auto', () => {
     ['2 x residual', { labelSkew: 0.24 }],
     ['4 x recent', { labelSkew: 0.25 }],
   ])('is %s at %o', (chosen, conditions) => {
-    const replica = replicaOf(0);
-    const rule = new PlainRule('auto', replica);
+    const accumulator = replicaOf(0);
+    const rule = new PlainRule('auto', accumulator);
     rule.beginRound({ ...likely, ...conditions });
     expect(rule.label).toBe(`auto: ${chosen}`);
     expect(rule.masksMomentum).toBe(chosen.endsWith('residual'));
@@ -151,14 +151,14 @@ describe('auto', () => {
   });
 
   test('switches form with the conditions, and resets its state on a switch', () => {
-    const replica = replicaOf(0);
-    const rule = new PlainRule('auto', replica);
+    const accumulator = replicaOf(0);
+    const rule = new PlainRule('auto', accumulator);
     rule.beginRound(likely);
     step(rule, 1);
     rule.beginRound({ ...likely, members: 20, delayRounds: 3 });
     expect(weightsOf(rule)).toEqual([0]);
     step(rule, 1);
-    publish(replica, rule, [0], [-1]);
+    publish(accumulator, rule, [0], [-1]);
     expect(weightsOf(rule)).toEqual([-1]);
     rule.beginRound(likely);
     expect(weightsOf(rule)).toEqual([-1 - 2 * 1]);

@@ -18,8 +18,8 @@ test.each([
 ])('a receiver adds what leaves the residual, at $rate bits per entry in $partitions partitions', async (plan) => {
   const hostOf = (name: string) => new ReplayedSidecar(name, PARAMETERS, inlinePool, TENSOR_SIZE).host;
   const [sender, receiver] = [hostOf('sender'), hostOf('receiver')];
-  const { origin, residual, sum, unit } = sender.replica;
-  const received = receiver.replica.sum.values;
+  const { origin, residual, sum, unit } = sender.accumulator;
+  const received = receiver.accumulator.sum.values;
   const encoder = new UpdateEncoder(
     { host: sender, pool: inlinePool, clock: systemClock, random: seededRandom(2) },
     ReplayedSidecar.modelOf(PARAMETERS, TENSOR_SIZE).config,

@@ -18,8 +18,8 @@ import {
   type SourceMessage,
 } from '../../../protocols/snapshot/messages.ts';
 import { failureOf } from '../../support/failures.ts';
-import { fetchFrom, serveReplica, snapshotBytes, snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
+import { fetchFrom, serveReplica, snapshotBytes, snapshotVector } from '../../support/snapshot-transfers.ts';
 
 const bytes = snapshotBytes(PIECE_BYTES + 100);
 const snapshotHash = createHash('sha256').update(bytes).digest('hex');

@@ -8,6 +8,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { joinPieces } from '../../../src/support/spool.ts';
 import { failureOf } from '../../support/failures.ts';
 import { cutAfter, largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
+import { SimulatedWorld } from '../../support/simulated-world.ts';
 import {
   fetchFrom,
   serveReplica,
@@ -15,8 +16,7 @@ import {
   snapshotSamples,
   snapshotVector,
   watched,
-} from '../../support/replica-transfers.ts';
-import { SimulatedWorld } from '../../support/simulated-world.ts';
+} from '../../support/snapshot-transfers.ts';
 import { randomReplica } from '../../support/snapshots.ts';
 
 /** Allowance for the bytes of a transfer other than the snapshot itself. */

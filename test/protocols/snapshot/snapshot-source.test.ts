@@ -3,8 +3,8 @@ import { MAX_TRANSFERS, MAX_TRIES, STALL_TIMEOUT_MS } from '../../../protocols/s
 import { MurmurError } from '../../../src/support/errors.ts';
 import { failureOf } from '../../support/failures.ts';
 import { largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
-import { snapshotVector } from '../../support/replica-transfers.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
+import { snapshotVector } from '../../support/snapshot-transfers.ts';
 
 describe('a source', () => {
   test('shares one snapshot among simultaneous receivers, and creates a new one later', () => {

@@ -4,7 +4,7 @@ import { PIECE_BYTES } from '../../../protocols/snapshot/constants.ts';
 import { createLibp2pNetwork } from '../../../protocols/transports/libp2p/network.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { cutAfter, largeSnapshot, largeSnapshotHash } from '../../support/replica-meeting.ts';
-import { fetchFrom, serveReplica, watched } from '../../support/replica-transfers.ts';
+import { fetchFrom, serveReplica, watched } from '../../support/snapshot-transfers.ts';
 
 describe('over libp2p', () => {
   const started: Network[] = [];

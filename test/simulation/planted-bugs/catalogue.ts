@@ -19,7 +19,7 @@ export interface Change {
 /** The checkers must catch every one of these bugs. */
 export const plantedBugs: readonly PlantedBug[] = [
   {
-    name: 'a version check that is skipped where a replica is adopted',
+    name: 'a version check that is skipped where a snapshot is adopted',
     foundBy: 'watch',
     firstSeed: 34,
     changes: [
@@ -61,8 +61,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 4,
     changes: [
       {
-        path: 'peer/replica/replica-snapshots.ts',
-        sound: "yield* readFloats('residual', residual, [replica.residual]);",
+        path: 'peer/accumulator/accumulator-snapshots.ts',
+        sound: "yield* readFloats('residual', residual, [accumulator.residual]);",
         broken: '',
       },
     ],
@@ -73,7 +73,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 6,
     changes: [
       {
-        path: 'peer/replica/replica-host.ts',
+        path: 'peer/accumulator/accumulator-host.ts',
         sound: 'of replay.entries()',
         broken: 'of replay.slice(1).entries()',
       },
@@ -109,7 +109,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 1,
     changes: [
       {
-        path: 'peer/replica/update-frames.ts',
+        path: 'peer/accumulator/update-frames.ts',
         sound: 'sequence % FINGERPRINT_EVERY === 0',
         broken: 'sequence % FINGERPRINT_EVERY === FINGERPRINT_EVERY',
       },
@@ -121,7 +121,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 1,
     changes: [
       {
-        path: 'peer/replica/replica.ts',
+        path: 'peer/accumulator/accumulator.ts',
         sound: 'addInUnits(this.residual, delta, -this.unit);',
         broken: 'for (const k of delta.values.keys()) this.residual[delta.positions?.[k] ?? delta.offset + k] = 0;',
       },
@@ -133,7 +133,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 34,
     changes: [
       {
-        path: 'peer/replica/replica.ts',
+        path: 'peer/accumulator/accumulator.ts',
         sound: 'for (const delta of deltas) addInUnits(this.residual, delta, this.unit);',
         broken: 'for (const delta of deltas) addInUnits(this.residual, delta, 2 * this.unit);',
       },
@@ -143,7 +143,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'updates of a former process that come back and act as if they were new',
     foundBy: 'ledger',
     firstSeed: 26,
-    changes: [{ path: 'peer/replica/returned-updates.ts', sound: 'shrink(residual, delta, unit);', broken: '' }],
+    changes: [{ path: 'peer/accumulator/returned-updates.ts', sound: 'shrink(residual, delta, unit);', broken: '' }],
   },
   {
     name: 'a log that outgrows its budget',

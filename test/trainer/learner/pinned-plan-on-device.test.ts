@@ -36,8 +36,8 @@ async function trainerOn(backend: BackendName, network: Network, sections: Parti
 }
 
 /** Returns the shared weights plus the residual. */
-function latentOf({ host: { replica } }: SteppedTrainer): Float32Array {
-  return replica.residual.map((value, i) => value + replica.sum.values[i]! * replica.unit);
+function latentOf({ host: { accumulator } }: SteppedTrainer): Float32Array {
+  return accumulator.residual.map((value, i) => value + accumulator.sum.values[i]! * accumulator.unit);
 }
 
 const farthest = (values: Float32Array, others: Float32Array | Int32Array, unit = 1) =>
@@ -65,7 +65,7 @@ describeOn(['webgpu', tensorflow], 'a pinned plan', (backend) => {
     const sections = { training, exchange: { ...exchange, localSteps, density: 0.9 } };
     const device = await trainerOn(backend, model, sections);
     const oracle = await trainerOn('cpu', model, sections);
-    const start = oracle.host.replica.sum.values.slice();
+    const start = oracle.host.accumulator.sum.values.slice();
     for (let n = 0; n < rounds; n++) {
       const ours = await device.round();
       const theirs = await oracle.round();

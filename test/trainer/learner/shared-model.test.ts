@@ -45,7 +45,7 @@ async function shippedBy(trainer: SteppedTrainer) {
 
 /** Returns all tensors of a model with a trainer's shared weights. Statistics keep their initial values. */
 function parametersIn(trainer: SteppedTrainer, { layout }: Compute): Float32Array {
-  const learned = Float32Array.from(trainer.host.replica.sum.values, (value) => value * fixedPointUnit(24));
+  const learned = Float32Array.from(trainer.host.accumulator.sum.values, (value) => value * fixedPointUnit(24));
   const parameters = new Float32Array(layout.size);
   let from = 0;
   for (const slot of layout.tensors.filter(isTrainable)) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ArrivedFrame } from '../../../peer/replica/update-frames.ts';
+import type { ArrivedFrame } from '../../../peer/accumulator/update-frames.ts';
 import { decodeFrame, encodeFrame } from '../../../protocols/updates/frame.ts';
 import { failureOf } from '../../support/failures.ts';
 import { pinnedManifest } from '../../support/manifest.ts';

@@ -1,7 +1,7 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as core from '@tensorflow/tfjs-core';
+import { relativeStep } from '../../../peer/accumulator/guards/step-size.ts';
 import type { RowSample, StoredWeights, WeightChanges, WeightStore } from '../../../peer/learner/weight-store.ts';
-import { relativeStep } from '../../../peer/replica/guards/step-size.ts';
 import { MEAN_RATE } from '../../../peer/sync/variates/gradient-corrector.ts';
 import { isTrainable, type Layout } from '../../../src/config/variable-layout.ts';
 import type { Range } from '../../../src/sum/delta.ts';

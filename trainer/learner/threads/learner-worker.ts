@@ -1,6 +1,6 @@
+import type { LearnerInfo } from '../../../peer/accumulator/accumulator-client.ts';
 import { answerCall, type LearnerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner, type LearnerTraits } from '../../../peer/learner/learner-runner.ts';
-import type { LearnerInfo } from '../../../peer/replica/replica-client.ts';
 import { requireDeviceMemory } from '../../machine/memory-needs.ts';
 import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';

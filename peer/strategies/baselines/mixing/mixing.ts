@@ -67,7 +67,7 @@ class Mixing implements Coordinator {
       receive: async (part, from) => {
         if (this.#isPaused) throw streamClosed(from, 'sent a model after this peer stopped training');
         return this.#mixer.received(part, from).catch((error) => {
-          // Calls to the replica fail while it is stopping.
+          // Calls to the accumulator fail while it is stopping.
           throw this.#isPaused ? streamClosed(from, 'sent a model after this peer stopped training') : error;
         });
       },

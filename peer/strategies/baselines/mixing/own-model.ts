@@ -4,13 +4,13 @@ import { isWithin, MAX_MAGNITUDE } from '../../../../src/sum/fixed-point.ts';
 import type { Identity } from '../../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../../src/sum/origin.ts';
 import type { Clock } from '../../../../src/system/clock.ts';
+import type { AccumulatorHost } from '../../../accumulator/accumulator-host.ts';
 import type { Inbox } from '../../../feeds/inbox.ts';
-import type { ReplicaHost } from '../../../replica/replica-host.ts';
 import { denseFrame } from '../../local-frames.ts';
 
 export interface OwnModelComponents {
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly replica: Pick<ReplicaHost, 'sumState'>;
+  readonly accumulator: Pick<AccumulatorHost, 'sumState'>;
   readonly inbox: Pick<Inbox, 'acceptPrivate'>;
   readonly identity: Pick<Identity, 'origin'>;
   readonly swarm: { readonly own: number };
@@ -22,7 +22,7 @@ interface Change {
   readonly delta: Int32Array;
 }
 
-/** A peer's private model in fixed point: the replica's weights plus the changes that are still queued for it. */
+/** A peer's private model in fixed point: the accumulator's weights plus the changes that are still queued for it. */
 export class OwnModel {
   readonly #components: OwnModelComponents;
   /** The number of changes so far from each origin. */
@@ -35,14 +35,14 @@ export class OwnModel {
 
   /** Returns a copy of the weights, including the queued changes. */
   async values(): Promise<Int32Array> {
-    const { values, vector } = await this.#components.replica.sumState();
+    const { values, vector } = await this.#components.accumulator.sumState();
     const applied = new Map(vector);
     this.#waiting = this.#waiting.filter(({ origin, sequence }) => (applied.get(origin) ?? 0) < sequence);
     for (const { delta } of this.#waiting) addTo(values, delta);
     return values;
   }
 
-  /** Queues a change for the replica's next round. Values are clamped to the bounds of an update. */
+  /** Queues a change for the accumulator's next round. Values are clamped to the bounds of an update. */
   add(change: Int32Array, { origin }: Pick<ModelPart, 'origin'>): void {
     const sequence = (this.#sequences.get(origin) ?? 0) + 1;
     this.#sequences.set(origin, sequence);

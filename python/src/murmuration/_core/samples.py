@@ -15,7 +15,7 @@ MEASURED_TENSORS = 4
 # A step may change few entries of a tensor. A sample's neighbors share its cache line, so they are measured too.
 RUN_VALUES = 16
 MEASURED_VALUES = SAMPLED_VALUES * RUN_VALUES
-# Weights that start at zero count as having this root mean square. peer/replica/guards/step-size.ts agrees.
+# Weights that start at zero count as having this root mean square. peer/accumulator/guards/step-size.ts agrees.
 MIN_WEIGHT_SCALE = 0.01
 # Peers compare a tensor that is not trainable by this many values.
 PROBE_VALUES = 8

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Replica } from '../../../../peer/replica/replica.ts';
-import { ResidualSelector } from '../../../../peer/replica/residual-selector.ts';
+import { Accumulator } from '../../../../peer/accumulator/accumulator.ts';
+import { ResidualSelector } from '../../../../peer/accumulator/residual-selector.ts';
 import { PlainRule } from '../../../../peer/strategies/plain-rule.ts';
 import { strategyNamed } from '../../../../peer/strategies/registry.ts';
 import { partitionRange } from '../../../../src/sum/delta.ts';
@@ -19,17 +19,17 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const layout = layoutOf([{ name: 'kernel', shape: [gradient.length] }]);
   const { defaults, fixed } = strategyNamed(strategy);
   const manifest = pinnedManifest({ exchange: { partitions, ...defaults, ...fixed, strategy } });
-  const replica = new Replica(new Int32Array(layout.size), { unit: UNIT, origin: 'a/1', hashSeed: 3 });
-  const selector = new ResidualSelector(replica, seededRandom(1), manifest.exchange);
+  const accumulator = new Accumulator(new Int32Array(layout.size), { unit: UNIT, origin: 'a/1', hashSeed: 3 });
+  const selector = new ResidualSelector(accumulator, seededRandom(1), manifest.exchange);
   const config = { ...swarmConfigOf(manifest), layout };
   const { encode, settings, lookahead = manifest.exchange.lookahead } = pinnedStrategyOf(manifest);
   const optimizer = optimizerOf(manifest.training).create(layout, manifest.training);
-  const rule = new PlainRule(lookahead, replica);
+  const rule = new PlainRule(lookahead, accumulator);
   const setting = settings(config)(manifest.limits.samples);
   let round = 0;
   return {
     rule,
-    replica,
+    accumulator,
     next(): number[] {
       rule.beginRound({ members: 2, delayRounds: 1, localSteps: setting.localSteps, labelSkew: 0 });
       for (let step = 0; step < setting.localSteps; step++) {
@@ -38,8 +38,16 @@ function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
         rule.accumulate(weights);
       }
       const range = partitionRange(round++ % setting.partitions, setting.partitions, layout.size);
-      const { delta } = encode({ config, replica, selector, shard: 0, range, density: setting.density, mask: null });
-      replica.publish(delta);
+      const { delta } = encode({
+        config,
+        accumulator,
+        selector,
+        shard: 0,
+        range,
+        density: setting.density,
+        mask: null,
+      });
+      accumulator.publish(delta);
       rule.published(delta);
       if (delta.positions !== null && rule.masksMomentum) optimizer.published(delta);
       const update = gradient.map(() => 0);
@@ -63,21 +71,21 @@ test('Ako sends each coordinate of each step exactly once, a partition at a time
 });
 
 test('DGC accumulates steps with momentum, sends the largest entry, and masks its momentum', () => {
-  const { next, rule, replica } = peerOf('dgc', [1, 0.6]);
+  const { next, rule, accumulator } = peerOf('dgc', [1, 0.6]);
   expect(next()).toEqual(close([-0.1, 0]));
   // The first entry holds only the new step, 0.1, instead of 0.19 with momentum. The second holds 0.06 + 0.114.
   expect(next()).toEqual(close([0, -0.174]));
-  expect(replica.residual[0]).toBeCloseTo(-0.1, 6);
+  expect(accumulator.residual[0]).toBeCloseTo(-0.1, 6);
   // Gradients are computed at the shared weights.
   expect(rule.factor).toBe(0);
 });
 
 test('SparseLoCo takes thirty steps from the shared weights, and keeps what it does not send', () => {
-  const { next, rule, replica } = peerOf('sparseloco', [0.1, 0.05]);
+  const { next, rule, accumulator } = peerOf('sparseloco', [0.1, 0.05]);
   // A tenth of the sum of `1 - 0.9^k` over thirty steps.
   const gathered = (30 - (0.9 * (1 - 0.9 ** 30)) / 0.1) / 10;
   expect(next()).toEqual(close([-gathered, 0]));
-  expect(replica.residual[1]).toBeCloseTo(-gathered / 2, 5);
+  expect(accumulator.residual[1]).toBeCloseTo(-gathered / 2, 5);
   rule.beginRound({ members: 2, delayRounds: 1, localSteps: 30, labelSkew: 0 });
   expect([...rule.handOut()]).toEqual(close([-gathered, 0]));
 });

@@ -1,7 +1,7 @@
 import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
-import type { Replica } from '../replica.ts';
+import type { Accumulator } from '../accumulator.ts';
 import type { BatchLosses, LossProbe } from './loss-probe.ts';
 
 /**
@@ -40,7 +40,7 @@ interface PeerRecord {
  * See docs/concepts/security.md.
  */
 export class PoisoningDetector {
-  readonly #replica: Replica;
+  readonly #accumulator: Accumulator;
   readonly #drawTrials: () => BatchLosses;
   readonly #records = new Map<PeerName, PeerRecord>();
   readonly #expelled = new Set<PeerName>();
@@ -54,10 +54,10 @@ export class PoisoningDetector {
   /** The number of contributing peers, including this one. */
   #members = 1;
 
-  constructor(replica: Replica, drawTrials: () => BatchLosses) {
-    this.#replica = replica;
+  constructor(accumulator: Accumulator, drawTrials: () => BatchLosses) {
+    this.#accumulator = accumulator;
     this.#drawTrials = drawTrials;
-    this.#base = replica.sum.values.slice();
+    this.#base = accumulator.sum.values.slice();
     this.#weights = new Float32Array(this.#base.length);
   }
 
@@ -77,7 +77,7 @@ export class PoisoningDetector {
   /** Makes the current shared sum the base of the next check. Call it after the shared sum is replaced. */
   rebase(): void {
     for (const record of this.#records.values()) record.recent.fill(0);
-    this.#base.set(this.#replica.sum.values);
+    this.#base.set(this.#accumulator.sum.values);
   }
 
   /**
@@ -119,7 +119,7 @@ export class PoisoningDetector {
   /** Returns whether removing `added` from the shared sum lowers the loss significantly. */
   async #harms(added: Int32Array): Promise<boolean> {
     const trials = this.#drawTrials();
-    const { values } = this.#replica.sum;
+    const { values } = this.#accumulator.sum;
     const current = await this.#losses(trials, values);
     const without = await this.#losses(trials, values, added, -1);
     return tStatistic(current.map((loss, trial) => loss - without[trial]!)) > SINGLE_CHECK_THRESHOLD;
@@ -154,13 +154,13 @@ export class PoisoningDetector {
 
   /** Returns the losses at the fixed-point weights `values + times * change`. */
   #losses(trials: BatchLosses, values: Int32Array, change = values, times = 0): Promise<number[]> {
-    const { unit } = this.#replica;
+    const { unit } = this.#accumulator;
     for (let i = 0; i < values.length; i++) this.#weights[i] = (values[i]! + times * change[i]!) * unit;
     return trials(this.#weights);
   }
 
   #revert(delta: Delta): void {
-    const { residual, unit } = this.#replica;
+    const { residual, unit } = this.#accumulator;
     addInUnits(residual, delta, -unit / this.#members);
   }
 
@@ -176,8 +176,8 @@ export class PoisoningDetector {
 }
 
 /** Creates the detector of a learner. Throws CONFIG_INVALID if it has no probe. */
-export function createPoisoningDetector(replica: Replica, probe: LossProbe | null): PoisoningDetector {
-  if (probe !== null) return new PoisoningDetector(replica, () => probe.trials());
+export function createPoisoningDetector(accumulator: Accumulator, probe: LossProbe | null): PoisoningDetector {
+  if (probe !== null) return new PoisoningDetector(accumulator, () => probe.trials());
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field: 'exchange.untrusted',

@@ -2,7 +2,7 @@ import { addInUnits, type Delta, deltaNorm } from '../../../src/sum/delta.ts';
 import { diverged, isWithin, MAX_FIXED_POINT_VALUE, MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { formatCount } from '../../../src/support/format.ts';
-import type { Replica } from '../replica.ts';
+import type { Accumulator } from '../accumulator.ts';
 import type { BatchLosses, LossProbe } from './loss-probe.ts';
 import { Probation } from './probation.ts';
 
@@ -51,7 +51,7 @@ interface LossChange {
  * it first. Checking a typical update costs one norm. An unusually large update is probed with a few forward passes.
  */
 export class UpdateGuard {
-  readonly #replica: Replica;
+  readonly #accumulator: Accumulator;
   readonly #lossProbe: LossProbe | null;
   readonly #largeNorm: number;
   #peakNorm: number | null = null;
@@ -66,10 +66,10 @@ export class UpdateGuard {
   #lastSpike = 0;
 
   /** Without a probe, the client should measure its steps for `checkStep`. */
-  constructor(replica: Replica, lossProbe: LossProbe | null) {
-    this.#replica = replica;
+  constructor(accumulator: Accumulator, lossProbe: LossProbe | null) {
+    this.#accumulator = accumulator;
     this.#lossProbe = lossProbe;
-    this.#largeNorm = lossProbe === null ? 0 : LARGE_FRACTION * deltaNorm(replica.sum);
+    this.#largeNorm = lossProbe === null ? 0 : LARGE_FRACTION * deltaNorm(accumulator.sum);
   }
 
   /** Throws TRAINING_DIVERGED if a round's mean training loss shows that its steps must be discarded. */
@@ -137,7 +137,7 @@ export class UpdateGuard {
 
   /** Like `check`, without comparing the update with earlier ones. That suits updates whose size follows the link. */
   async checkHarm(delta: Delta, norm = deltaNorm(delta), isSpike = false): Promise<void> {
-    if (overflows(this.#replica.sum.values, delta)) {
+    if (overflows(this.#accumulator.sum.values, delta)) {
       throw diverged('an update would push a weight out of the fixed-point range');
     }
     if (norm === 0) return;
@@ -182,13 +182,13 @@ export class UpdateGuard {
   async #lossChange(delta: Delta, losses: BatchLosses): Promise<LossChange> {
     const weights = this.#sharedWeights();
     const before = typicalLoss(await losses(weights));
-    addInUnits(weights, delta, this.#replica.unit);
+    addInUnits(weights, delta, this.#accumulator.unit);
     return { before, after: typicalLoss(await losses(weights)) };
   }
 
   #sharedWeights(): Float32Array {
-    const weights = new Float32Array(this.#replica.size);
-    this.#replica.readShared(weights);
+    const weights = new Float32Array(this.#accumulator.size);
+    this.#accumulator.readShared(weights);
     return weights;
   }
 }

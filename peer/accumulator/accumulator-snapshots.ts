@@ -20,7 +20,7 @@ import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
 import { type Checkpoint, type CheckpointHead, readFloats } from '../checkpoint/checkpoint.ts';
 import { type CheckpointContent, encodeCheckpoint } from '../checkpoint/checkpoint-format.ts';
-import type { Replica } from './replica.ts';
+import type { Accumulator } from './accumulator.ts';
 
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
@@ -40,19 +40,19 @@ export const hashJob: Job<{ values: Int32Array; offset: number; hashSeed: number
   run: ({ values, offset, hashSeed }) => new LinearHash(hashSeed).ofDelta({ positions: null, offset, values }),
 };
 
-/** Reads and writes a whole replica in small pieces, so that no operation needs a second copy of the model. */
-export class ReplicaSnapshots {
-  readonly #replica: Replica;
+/** Reads and writes a whole accumulator in small pieces, so that no operation needs a second copy of the model. */
+export class AccumulatorSnapshots {
+  readonly #accumulator: Accumulator;
   readonly #context: SnapshotContext;
 
-  constructor(replica: Replica, context: SnapshotContext) {
-    this.#replica = replica;
+  constructor(accumulator: Accumulator, context: SnapshotContext) {
+    this.#accumulator = accumulator;
     this.#context = context;
   }
 
   /** Encodes the shared sum. */
   encode(): Iterable<Uint8Array> {
-    return encodeBlockSnapshot(this.#replica.sum.snapshot(), this.#context.start);
+    return encodeBlockSnapshot(this.#accumulator.sum.snapshot(), this.#context.start);
   }
 
   /**
@@ -67,28 +67,28 @@ export class ReplicaSnapshots {
     // The first pass only validates the blocks.
     for (const _ of reader.blocks()) yield;
     yield* this.#load(reader.blocks());
-    return this.#replica.adopt({ ...reader.origins, values: this.#replica.sum.values });
+    return this.#accumulator.adopt({ ...reader.origins, values: this.#accumulator.sum.values });
   }
 
   /** Encodes a checkpoint. It omits the lookahead, which remembers at most a few rounds. */
   checkpoint(head: CheckpointHead, client: ClientState): Iterable<Uint8Array> {
-    const { residual, abandoned, returned } = this.#replica.state();
+    const { residual, abandoned, returned } = this.#accumulator.state();
     return encodeCheckpoint(head, { ...client, residual, abandoned, returned, snapshot: this.encode() });
   }
 
   /** Throws MESSAGE_INVALID if the checkpoint is corrupt or belongs to a different model. */
   *restore({ openSum, residual, abandoned, returned }: Checkpoint): SlicedTask {
-    const replica = this.#replica;
+    const accumulator = this.#accumulator;
     const reader = openSum(this.#context);
     yield* this.#load(reader.blocks());
-    yield* readFloats('residual', residual, [replica.residual]);
-    const sum = { ...reader.origins, values: replica.sum.values };
-    replica.restore({ sum, residual: replica.residual, abandoned, returned });
+    yield* readFloats('residual', residual, [accumulator.residual]);
+    const sum = { ...reader.origins, values: accumulator.sum.values };
+    accumulator.restore({ sum, residual: accumulator.residual, abandoned, returned });
   }
 
   /** Computes the fingerprint of the shared sum, and checks it against the applied updates. */
   *check(pool: JobPool): SlicedTask<SumCheck> {
-    const { sum } = this.#replica;
+    const { sum } = this.#accumulator;
     const { hashSeed } = this.#context;
     let fingerprint = zeroFingerprint;
     yield* pool.forEach(chunksOf({ low: 0, high: sum.values.length }, HASHED_AT_ONCE), hashJob, {
@@ -106,7 +106,7 @@ export class ReplicaSnapshots {
 
   *#load(blocks: Iterable<Block>): SlicedTask {
     for (const { offset, values } of blocks) {
-      this.#replica.sum.values.set(values, offset);
+      this.#accumulator.sum.values.set(values, offset);
       yield;
     }
   }

@@ -9,8 +9,8 @@ import { sameFingerprint } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Accumulator } from './accumulator.ts';
 import type { LeasedDelta } from './delta-memory.ts';
-import type { Replica } from './replica.ts';
 import type { ResidualMeasures } from './residual-age.ts';
 
 /** Every 16th frame carries a fingerprint of all updates from its origin, so that receivers can verify their sums. */
@@ -74,8 +74,8 @@ export function clipUpdate(
   return { code: coded.code, encoded, delta: decodeInSlice(coded.code, encoded, context) };
 }
 
-/** Encodes the update that `replica` has just published as a frame. */
-export function frameOf({ sum, origin }: Replica, update: EncodedUpdate, header: FrameHeader): Uint8Array {
+/** Encodes the update that `accumulator` has just published as a frame. */
+export function frameOf({ sum, origin }: Accumulator, update: EncodedUpdate, header: FrameHeader): Uint8Array {
   const { partition, partitions, samples, code, encoded, residualMs } = update;
   const { sequence, publishedAtMs, isTraceable } = header;
   return encodeFrame({
@@ -98,13 +98,13 @@ export function frameOf({ sum, origin }: Replica, update: EncodedUpdate, header:
  * Adds an update to the shared sum, and returns its fingerprint mismatch, if any. Throws REPLICA_DRIFTED if the update is
  * not the next one of its origin.
  */
-export function applyFrame(replica: Replica, origin: OriginKey, { frame, delta }: DecodedUpdate): Drift | null {
+export function applyFrame(accumulator: Accumulator, origin: OriginKey, { frame, delta }: DecodedUpdate): Drift | null {
   const { from, to, fingerprint } = frame;
-  const order = replica.apply({ origin, from, to, delta });
+  const order = accumulator.apply({ origin, from, to, delta });
   if (order !== 'next') {
     const problem = `the update arrived out of order (${order})`;
     throw new MurmurError({ code: 'REPLICA_DRIFTED', origin, sequence: to, problem });
   }
-  const isSame = fingerprint === null || sameFingerprint(fingerprint, replica.sum.originFingerprint(origin));
+  const isSame = fingerprint === null || sameFingerprint(fingerprint, accumulator.sum.originFingerprint(origin));
   return isSame ? null : { origin, sequence: to };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ShardConflict } from '../../../peer/replica/shard-conflict.ts';
+import { ShardConflict } from '../../../peer/accumulator/shard-conflict.ts';
 import { concatenate } from '../../../src/sum/tensor-layout.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 

@@ -25,7 +25,7 @@ export interface WeightConditions {
 
 /**
  * Returns the factor on a peer's contribution. With mixed shards every sample counts alike, and with conflicting ones
- * every shard does. See peer/replica/README.md.
+ * every shard does. See peer/accumulator/README.md.
  */
 export function fairWeight({ own, others, scaling, conflict }: WeightConditions): number {
   const all = [own, ...others];

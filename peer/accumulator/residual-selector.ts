@@ -3,21 +3,21 @@ import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import { SLICE_SIZE } from '../../src/sum/tensor-layout.ts';
 import type { Random } from '../../src/support/random.ts';
-import type { Replica } from './replica.ts';
+import type { Accumulator } from './accumulator.ts';
 
-/** Top-k selection from a replica's residual. */
+/** Top-k selection from an accumulator's residual. */
 export class ResidualSelector {
-  readonly #replica: Replica;
+  readonly #accumulator: Accumulator;
   readonly #random: Random;
   /** The length of the longest possible partition. */
   readonly #longest: number;
   #selector: TopKSelector | null = null;
 
-  constructor(replica: Replica, random: Random, { control, partitions }: ExchangeConfig) {
-    this.#replica = replica;
+  constructor(accumulator: Accumulator, random: Random, { control, partitions }: ExchangeConfig) {
+    this.#accumulator = accumulator;
     this.#random = random;
     // The planner gives a learner one partition.
-    this.#longest = Math.min(SLICE_SIZE, Math.ceil(replica.size / (control === 'fixed' ? partitions : 1)));
+    this.#longest = Math.min(SLICE_SIZE, Math.ceil(accumulator.size / (control === 'fixed' ? partitions : 1)));
   }
 
   /**
@@ -27,7 +27,7 @@ export class ResidualSelector {
    */
   topK(range: Range, wanted: number, mask: Uint8Array | null, base = 0): Uint32Array {
     this.#selector ??= new TopKSelector(this.#longest);
-    const residual = this.#replica.residual.subarray(base);
+    const residual = this.#accumulator.residual.subarray(base);
     return this.#selector.select(residual, range, wanted, this.#random, mask?.subarray(base) ?? null);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { mass, ResidualAge } from '../../../peer/replica/residual-age.ts';
+import { mass, ResidualAge } from '../../../peer/accumulator/residual-age.ts';
 
 /** The times of a round that took ten milliseconds. */
 const at = (nowMs: number) => ({ beganMs: nowMs - 10, nowMs });

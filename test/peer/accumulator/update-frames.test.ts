@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { clipUpdate } from '../../../peer/replica/update-frames.ts';
+import { clipUpdate } from '../../../peer/accumulator/update-frames.ts';
 import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { deltaNorm } from '../../../src/sum/delta.ts';
 import { swarmConfigOf, updateNormLimit } from '../../../trainer/learner/swarm-config-of.ts';

@@ -7,8 +7,8 @@ import { type AddedDelta, ReplicatedSum, type SumSnapshot, type Update } from '.
 import type { UpdateOrder } from '../../src/sum/version-vector.ts';
 import { ReturnedUpdates } from './returned-updates.ts';
 
-/** The part of a replica that a checkpoint saves. */
-export interface ReplicaState {
+/** The part of an accumulator that a checkpoint saves. */
+export interface AccumulatorState {
   readonly sum: SumSnapshot;
   readonly residual: Float32Array;
   /** Tracks which of this peer's earlier updates may still be in the residual. See `ReturnedUpdates`. */
@@ -16,10 +16,10 @@ export interface ReplicaState {
   readonly returned: readonly (readonly [OriginKey, number])[];
 }
 
-export interface ReplicaInit {
+export interface AccumulatorInit {
   /** The value of one fixed-point step. */
   readonly unit: number;
-  /** The origin that this replica publishes its updates under. */
+  /** The origin that this accumulator publishes its updates under. */
   readonly origin: OriginKey;
   /** The seed of the fingerprint hash. It must be the same on all peers of a run. */
   readonly hashSeed: number;
@@ -32,9 +32,9 @@ export interface ReplicaInit {
 const NO_HISTORY = { restored: false, abandoned: [], returned: [] };
 
 /**
- * One peer's copy of the model, with error feedback.
+ * Accumulates one peer's steps and all peers' updates, with error feedback.
  *
- * A replica holds two vectors of the same length. The shared sum is the initial weights plus every published update, in
+ * It holds two vectors of the same length. The shared sum is the initial weights plus every published update, in
  * fixed point. The residual accumulates the optimizer steps that this peer has taken but not yet published, already
  * multiplied by the contribution factor.
  *
@@ -43,7 +43,7 @@ const NO_HISTORY = { restored: false, abandoned: [], returned: [] };
  * stays in the residual for a later update. One buffer thus provides both error feedback and Ako's gradient
  * accumulation. See docs/concepts/exchange.md.
  */
-export class Replica {
+export class Accumulator {
   readonly sum: ReplicatedSum;
   readonly residual: Float32Array;
   readonly unit: number;
@@ -52,7 +52,7 @@ export class Replica {
   #history = new ReturnedUpdates(NO_HISTORY);
 
   /** Takes ownership of `start`, the initial weights in fixed point. */
-  constructor(start: Int32Array, init: ReplicaInit) {
+  constructor(start: Int32Array, init: AccumulatorInit) {
     adviseHugePages(start);
     this.sum = new ReplicatedSum(start, init.hashSeed, init.hasCarries);
     this.residual = allocateFloats(init.pool ?? inlinePool, start.length);
@@ -62,13 +62,13 @@ export class Replica {
     this.#peer = peerOf(init.origin);
   }
 
-  /** The origin that this replica currently publishes its updates under. */
+  /** The origin that this accumulator currently publishes its updates under. */
   get origin(): OriginKey {
     return this.#origin;
   }
 
-  /** Restores the state that an earlier process of this peer saved. The replica keeps its own, new origin. */
-  restore({ sum, residual, abandoned, returned }: ReplicaState): void {
+  /** Restores the state that an earlier process of this peer saved. The accumulator keeps its own, new origin. */
+  restore({ sum, residual, abandoned, returned }: AccumulatorState): void {
     this.sum.adopt(sum);
     // A large residual is read in place.
     if (residual !== this.residual) this.residual.set(residual);
@@ -78,7 +78,7 @@ export class Replica {
   }
 
   /** Returns the state to checkpoint. The arrays are not copied. */
-  state(): ReplicaState {
+  state(): AccumulatorState {
     const { sum, residual } = this;
     const { abandoned, returned } = this.#history;
     return { sum: sum.snapshot(), residual, abandoned, returned };

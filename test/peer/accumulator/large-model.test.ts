@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Replica } from '../../../peer/replica/replica.ts';
+import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
 import { modelLayoutOf } from '../../../peer/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../../peer/sidecar/sidecar-config.ts';
 import { UpdateEncoder } from '../../../peer/sync/update-encoder.ts';
@@ -31,13 +31,17 @@ const range = partitionRange(partitions - 1, partitions, layout.size);
 const position = range.low + 12_345;
 
 // Only the pages that are written take memory.
-const replica = new Replica(new Int32Array(layout.size), { unit: UNIT, origin: 'a/0000000000000001', hashSeed: 1 });
-const { residual } = replica;
+const accumulator = new Accumulator(new Int32Array(layout.size), {
+  unit: UNIT,
+  origin: 'a/0000000000000001',
+  hashSeed: 1,
+});
+const { residual } = accumulator;
 const HEADER = { from: 0, to: 1, samples: 0, publishedAtMs: 0, residualMs: 0, fingerprint: null, signature: null };
 
 async function published(rate: number, isStreamed: boolean) {
   residual[position] = 0.5;
-  const host = { replica, memory: null };
+  const host = { accumulator, memory: null };
   const encoder = new UpdateEncoder(
     { host, pool: inlinePool, clock: new VirtualClock(), random: seededRandom(1) },
     config,

@@ -4,7 +4,7 @@ import { isWithin, MAX_MAGNITUDE } from '../../src/sum/fixed-point.ts';
 import { type TensorLayout, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
-import type { Replica } from './replica.ts';
+import type { Accumulator } from './accumulator.ts';
 
 /** The furthest that a weight may move from its initial value. Beyond it, training has almost certainly diverged. */
 const MAX_CHANGE = 2 ** 20;
@@ -17,7 +17,7 @@ export function isClipped({ values }: Delta): boolean {
 }
 
 /** Throws TRAINING_DIVERGED if the shared sum could not hold a range of the residual. */
-export function requireRoom({ sum, residual, unit }: Replica, layout: TensorLayout, range: Range): void {
+export function requireRoom({ sum, residual, unit }: Accumulator, layout: TensorLayout, range: Range): void {
   const carries = sum.carries!;
   // Half of the carries are left for the concurrent updates of other peers.
   let room = MAX_CARRIES / 2 - carries.size;

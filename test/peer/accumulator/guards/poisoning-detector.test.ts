@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { MAX_WATCHED, PoisoningDetector } from '../../../../peer/replica/guards/poisoning-detector.ts';
-import { Replica } from '../../../../peer/replica/replica.ts';
+import { Accumulator } from '../../../../peer/accumulator/accumulator.ts';
+import { MAX_WATCHED, PoisoningDetector } from '../../../../peer/accumulator/guards/poisoning-detector.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import type { Minibatch } from '../../../../trainer/data/dataset.ts';
 import { trialsFrom } from '../../../../trainer/learner/loss-probe.ts';
@@ -27,16 +27,16 @@ function watched() {
   const train = { count: 64, labels: new Int32Array(64), read };
   const shard = Uint32Array.from({ length: 64 }, (_, index) => index);
   const init = { unit, origin: 'me/0000000000000001', hashSeed: 1 };
-  const replica = new Replica(new Int32Array(SIZE), init);
+  const accumulator = new Accumulator(new Int32Array(SIZE), init);
   const trials = trialsFrom(model, { train, sampleShape: [SIZE], targetSize: 1 }, shard, random);
-  const watch = new PoisoningDetector(replica, trials);
+  const watch = new PoisoningDetector(accumulator, trials);
   const sequences = new Map<string, number>();
   const publish = (peer: string, value: number) => {
     const from = sequences.get(peer) ?? 0;
     sequences.set(peer, from + 1);
     const delta = { positions: null, offset: 0, values: new Int32Array(SIZE).fill(value / unit) };
     const origin = `${peer}/0000000000000001`;
-    replica.apply({ origin, from, to: from + 1, delta });
+    accumulator.apply({ origin, from, to: from + 1, delta });
     watch.applied(origin, delta);
   };
   const pass = async (steps: Readonly<Record<string, number>>) => {
@@ -47,7 +47,7 @@ function watched() {
     }
     return harmful;
   };
-  return { watch, replica, publish, pass };
+  return { watch, accumulator, publish, pass };
 }
 
 describe('a harmful peer', () => {
@@ -69,26 +69,26 @@ describe('a harmful peer', () => {
   });
 
   test('has its updates reverted in equal parts by the other peers, including late ones', async () => {
-    const { watch, replica, publish, pass } = watched();
+    const { watch, accumulator, publish, pass } = watched();
     await pass({ a: 0.01, b: 0.01, c: -0.01 });
     await watch.expel(['c'], 4);
-    for (const value of replica.residual) expect(value).toBeCloseTo(0.08 / 4, 3);
+    for (const value of accumulator.residual) expect(value).toBeCloseTo(0.08 / 4, 3);
     publish('c', -0.04);
-    for (const value of replica.residual) expect(value).toBeCloseTo(0.12 / 4, 3);
+    for (const value of accumulator.residual) expect(value).toBeCloseTo(0.12 / 4, 3);
   });
 
   test('does not have its helpful updates reverted', async () => {
-    const { watch, replica, pass } = watched();
+    const { watch, accumulator, pass } = watched();
     await pass({ a: 0.01, b: 0.01, c: 0.01 });
     await watch.expel(['c'], 4);
-    expect([...replica.residual]).toEqual(new Array(SIZE).fill(0));
+    expect([...accumulator.residual]).toEqual(new Array(SIZE).fill(0));
   });
 
   test('cannot hide beyond MAX_WATCHED peers, because updates from those are reverted', () => {
-    const { replica, publish } = watched();
+    const { accumulator, publish } = watched();
     for (let peer = 0; peer < MAX_WATCHED; peer++) publish(`peer-${peer}`, 0.01);
-    expect([...replica.residual]).toEqual(new Array(SIZE).fill(0));
+    expect([...accumulator.residual]).toEqual(new Array(SIZE).fill(0));
     publish('stranger', 0.5);
-    for (const value of replica.residual) expect(value).toBeCloseTo(-0.5, 3);
+    for (const value of accumulator.residual) expect(value).toBeCloseTo(-0.5, 3);
   });
 });

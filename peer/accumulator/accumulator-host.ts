@@ -13,13 +13,13 @@ import type { Clock } from '../../src/system/clock.ts';
 import { type CheckpointHead, NO_PROGRESS } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
+import { Accumulator, type AccumulatorInit } from './accumulator.ts';
+import type { AccumulatorClient, LearnerInfo } from './accumulator-client.ts';
+import { AccumulatorSnapshots, type ClientState, type SumCheck } from './accumulator-snapshots.ts';
 import { DecodedUpdates, type LeasedUpdate } from './decoded-updates.ts';
 import { DeltaMemory } from './delta-memory.ts';
 import type { PoisoningDetector } from './guards/poisoning-detector.ts';
 import { RegionWriter } from './region.ts';
-import { Replica, type ReplicaInit } from './replica.ts';
-import type { LearnerInfo, ReplicaClient } from './replica-client.ts';
-import { type ClientState, ReplicaSnapshots, type SumCheck } from './replica-snapshots.ts';
 import type { RowGrid } from './row-magnitudes.ts';
 import { UpdateAdder } from './update-adder.ts';
 import {
@@ -34,8 +34,8 @@ import {
 /** An update covers at most this many parameters, so that none takes long to encode. */
 export const PARTITION_PARAMETERS = 2 ** 20;
 
-export interface ReplicaInfo extends LearnerInfo {
-  /** The version vector at startup. It is empty unless the replica was restored from a checkpoint. */
+export interface AccumulatorInfo extends LearnerInfo {
+  /** The version vector at startup. It is empty unless the accumulator was restored from a checkpoint. */
   readonly vector: readonly (readonly [OriginKey, number])[];
 }
 
@@ -56,8 +56,8 @@ export interface Adoption {
   } | null;
 }
 
-/** Observes a replica. A delta is valid only during the call, unless the listener retains its lease. */
-export interface ReplicaListener {
+/** Observes an accumulator. A delta is valid only during the call, unless the listener retains its lease. */
+export interface AccumulatorListener {
   /** Called with each update of this peer, after it has moved to the shared sum. */
   onPublished?(delta: Delta): void;
   /** Called with each update of another peer, after it has been added to the shared sum. */
@@ -66,28 +66,28 @@ export interface ReplicaListener {
   onFrame?(frame: Uint8Array): void;
   /** Called with the time that a part of decoding or applying has taken. */
   onCoded?(ms: number): void;
-  /** Called when a snapshot has made the replica discard its residual. */
+  /** Called when a snapshot has made the accumulator discard its residual. */
   onDiscarded?(): void;
   /** Returns the matrices in a range. The pool then measures their rows in each update, as a `MeasuredDelta`. */
   gridsIn?(range: Range): readonly RowGrid[];
 }
 
-export interface ReplicaHostComponents {
+export interface AccumulatorHostComponents {
   readonly clock: Clock;
   readonly createSpool: CreateSpool;
   readonly pool: JobPool;
   /** Lets the network and the user's loop run. Long operations call it every few milliseconds. */
   readonly pause: () => Promise<void>;
-  readonly client: ReplicaClient;
-  /** Lets a simulation substitute an instrumented replica. */
-  readonly createReplica?: (start: Int32Array, init: ReplicaInit) => Replica;
+  readonly client: AccumulatorClient;
+  /** Lets a simulation substitute an instrumented accumulator. */
+  readonly createAccumulator?: (start: Int32Array, init: AccumulatorInit) => Accumulator;
   /** Lets a simulation observe every frame that this peer publishes. */
   readonly onPublished?: (frame: Uint8Array) => void;
   /** Lets the peers of one process decode each frame only once. */
   readonly reader?: UpdateReader | undefined;
 }
 
-export interface ReplicaHostInit {
+export interface AccumulatorHostInit {
   readonly config: SwarmConfig;
   readonly origin: OriginKey;
   /** The initial weights in fixed point. Not modified. If omitted, the shared sum holds only the change since the start. */
@@ -95,11 +95,11 @@ export interface ReplicaHostInit {
 }
 
 /**
- * Hosts the replica on the network thread, for every client and strategy. Its arithmetic runs on a pool, or in small
+ * Hosts the accumulator on the network thread, for every client and strategy. Its arithmetic runs on a pool, or in small
  * slices. A sync's upload and download do not wait for these operations, because they can use the shared sum in any state.
  */
-export class ReplicaHost implements UpdateReader {
-  readonly replica: Replica;
+export class AccumulatorHost implements UpdateReader {
+  readonly accumulator: Accumulator;
   /** The number of updates that the pool can encode at once. */
   readonly width: number;
   /** Recycles the memory of a large model's deltas. Null if their readers keep them. */
@@ -116,14 +116,14 @@ export class ReplicaHost implements UpdateReader {
   receivedPasses = 0;
   /** The number of operations over the whole model that hold the mutex or wait for it. */
   #longOperations = 0;
-  readonly #components: ReplicaHostComponents;
-  readonly #listeners = new Set<ReplicaListener>();
-  readonly #snapshots: ReplicaSnapshots;
+  readonly #components: AccumulatorHostComponents;
+  readonly #listeners = new Set<AccumulatorListener>();
+  readonly #snapshots: AccumulatorSnapshots;
   readonly #decoded: DecodedUpdates;
   readonly #adder: UpdateAdder;
 
-  constructor(components: ReplicaHostComponents, { config, origin, start }: ReplicaHostInit) {
-    const { pool, reader, createReplica = (...args) => new Replica(...args) } = components;
+  constructor(components: AccumulatorHostComponents, { config, origin, start }: AccumulatorHostInit) {
+    const { pool, reader, createAccumulator = (...args) => new Accumulator(...args) } = components;
     const { layout, exchange, seed: hashSeed } = config;
     const unit = fixedPointUnit(exchange.latticeBits);
     const values = new Int32Array(pool.allocate(Int32Array.BYTES_PER_ELEMENT * layout.size));
@@ -132,15 +132,15 @@ export class ReplicaHost implements UpdateReader {
     const recycles = layout.size > PARTITION_PARAMETERS && config.maxUpdateNorm === null && reader === undefined;
     const memory = recycles ? new DeltaMemory(pool) : null;
     const gridsIn = (range: Range) => [...this.#listeners].flatMap((listener) => listener.gridsIn?.(range) ?? []);
-    this.replica = createReplica(values, { unit, origin, hashSeed, hasCarries: !start, pool });
+    this.accumulator = createAccumulator(values, { unit, origin, hashSeed, hasCarries: !start, pool });
     this.width = widthOf(pool);
     this.memory = memory;
     // Without threads, the frame is decoded within the call.
     this.prepareFrame = recycles ? (bytes) => this.#timed(() => this.#decoded.prepare(bytes)) : undefined;
     this.#components = components;
-    this.#snapshots = new ReplicaSnapshots(this.replica, { parameters: layout.size, hashSeed, start });
+    this.#snapshots = new AccumulatorSnapshots(this.accumulator, { parameters: layout.size, hashSeed, start });
     this.#decoded = new DecodedUpdates({ reader: reader ?? new FrameReader(layout, unit), pool, memory }, layout, unit);
-    this.#adder = new UpdateAdder({ pool, replica: this.replica, gridsIn }, hashSeed);
+    this.#adder = new UpdateAdder({ pool, accumulator: this.accumulator, gridsIn }, hashSeed);
   }
 
   /** Whether a snapshot, a checkpoint or a check would hold up `publish`. With a large model, they take many steps. */
@@ -148,11 +148,11 @@ export class ReplicaHost implements UpdateReader {
     return this.#longOperations > 0;
   }
 
-  addListener(listener: ReplicaListener): void {
+  addListener(listener: AccumulatorListener): void {
     this.#listeners.add(listener);
   }
 
-  removeListener(listener: ReplicaListener): void {
+  removeListener(listener: AccumulatorListener): void {
     this.#listeners.delete(listener);
   }
 
@@ -161,14 +161,14 @@ export class ReplicaHost implements UpdateReader {
   }
 
   /** Starts the client, and resumes from a checkpoint if there is one. Throws MESSAGE_INVALID if that is of another model. */
-  async start(file: ReadableBytes | null): Promise<ReplicaInfo> {
-    const checkpoint = file && openCheckpoint(file, this.replica.size);
+  async start(file: ReadableBytes | null): Promise<AccumulatorInfo> {
+    const checkpoint = file && openCheckpoint(file, this.accumulator.size);
     const info = await this.#components.client.start(checkpoint);
     if (checkpoint !== null) {
       await this.#run(this.#snapshots.restore(checkpoint));
       this.detector?.rebase();
     }
-    return { ...info, vector: [...this.replica.sum.vector.entries()] };
+    return { ...info, vector: [...this.accumulator.sum.vector.entries()] };
   }
 
   /** Moves updates from the residual to the shared sum, and returns their frames. The caller must hold the mutex. */
@@ -176,8 +176,8 @@ export class ReplicaHost implements UpdateReader {
     const { clock, pause, onPublished } = this.#components;
     const frames: PublishedFrame[] = [];
     const adding = this.#adder.add(updates, 'published', (update) => {
-      const sequence = this.replica.publish(update.delta);
-      const bytes = frameOf(this.replica, update, { sequence, publishedAtMs: clock.nowMs(), isTraceable });
+      const sequence = this.accumulator.publish(update.delta);
+      const bytes = frameOf(this.accumulator, update, { sequence, publishedAtMs: clock.nowMs(), isTraceable });
       for (const listener of this.#listeners) {
         listener.onPublished?.(update.delta);
         listener.onFrame?.(bytes);
@@ -208,7 +208,7 @@ export class ReplicaHost implements UpdateReader {
         await this.#components.pause();
       }
       const { content, digest } = writer.finish();
-      return { bytes: content, hash: digest, vector: [...this.replica.sum.vector.entries()] };
+      return { bytes: content, hash: digest, vector: [...this.accumulator.sum.vector.entries()] };
     });
   }
 
@@ -225,7 +225,7 @@ export class ReplicaHost implements UpdateReader {
     const pieces: Uint8Array[] = [];
     for await (const piece of this.#streamCheckpoint(head, await client.state())) pieces.push(piece);
     // Joining the pieces of a large model would double their memory.
-    if (this.replica.size <= PARTITION_PARAMETERS) return joinPieces(pieces);
+    if (this.accumulator.size <= PARTITION_PARAMETERS) return joinPieces(pieces);
     return (async function* () {
       yield* pieces;
     })();
@@ -238,7 +238,7 @@ export class ReplicaHost implements UpdateReader {
 
   /** Like `check`, without pauses and with a copy of the shared sum. */
   sumState(): Promise<SumCheck & { readonly values: Int32Array }> {
-    const { sum } = this.replica;
+    const { sum } = this.accumulator;
     return this.mutex.run(() => ({ ...runAtOnce(this.#snapshots.check(inlinePool)), values: sum.values.slice() }));
   }
 
@@ -257,7 +257,7 @@ export class ReplicaHost implements UpdateReader {
     if (yield* this.#snapshots.adopt(snapshot, vector))
       for (const listener of this.#listeners) listener.onDiscarded?.();
     if (abandoned !== null)
-      this.replica.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);
+      this.accumulator.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);
     this.detector?.rebase();
     this.adoptions++;
     const drifts: Drift[] = [];
@@ -276,7 +276,7 @@ export class ReplicaHost implements UpdateReader {
   }
 
   #apply(update: DecodedUpdate & { readonly origin: OriginKey }): Drift[] {
-    const drift = applyFrame(this.replica, update.origin, update);
+    const drift = applyFrame(this.accumulator, update.origin, update);
     this.detector?.applied(update.origin, update.delta);
     for (const listener of this.#listeners) listener.onReceived?.(update.delta);
     return drift === null ? [] : [drift];

@@ -5,8 +5,8 @@ import { addInUnits, type Delta, intersects, type Range } from '../../src/sum/de
 import { LinearHash } from '../../src/sum/fingerprint.ts';
 import { type AddedDelta, addDelta } from '../../src/sum/replicated-sum.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
+import type { Accumulator } from './accumulator.ts';
 import type { LeasedDelta } from './delta-memory.ts';
-import type { Replica } from './replica.ts';
 import { type MeasuredDelta, type RowGrid, rowMagnitudesOf } from './row-magnitudes.ts';
 
 export type UpdateKind = 'published' | 'received';
@@ -34,12 +34,12 @@ export const addJob: Job<AddInput, Required<Pick<AddedDelta & MeasuredDelta, 'ad
 
 export interface UpdateAdderComponents {
   readonly pool: JobPool;
-  readonly replica: Replica;
+  readonly accumulator: Accumulator;
   /** Returns the matrices in a range whose rows the rule measures. */
   readonly gridsIn: (range: Range) => readonly RowGrid[];
 }
 
-/** Does the arithmetic of applying updates on a pool's threads, so that the replica only has to record them. */
+/** Does the arithmetic of applying updates on a pool's threads, so that the accumulator only has to record them. */
 export class UpdateAdder {
   readonly #components: UpdateAdderComponents;
   readonly #hashSeed: number;
@@ -55,8 +55,8 @@ export class UpdateAdder {
     kind: UpdateKind,
     apply: (update: T) => void,
   ): SlicedTask {
-    const { pool, replica, gridsIn } = this.#components;
-    const { sum, residual, unit } = replica;
+    const { pool, accumulator, gridsIn } = this.#components;
+    const { sum, residual, unit } = accumulator;
     const arrays = {
       sum: sum.values,
       residual: kind === 'published' ? residual : null,

@@ -1,7 +1,7 @@
 import { l1Distance, l1Norm } from '../../src/kernels/elementwise.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
-import type { Replica } from './replica.ts';
+import type { Accumulator } from './accumulator.ts';
 
 export interface RoundTimes {
   readonly beganMs: number;
@@ -33,7 +33,7 @@ export class ResidualAge {
    * @param mask Contains 0 for each pruned entry.
    */
   measure(
-    { residual, unit }: Replica,
+    { residual, unit }: Accumulator,
     {
       partition,
       partitions,

@@ -1,4 +1,4 @@
-import { Replica, type ReplicaInit, type ReplicaState } from '../../peer/replica/replica.ts';
+import { Accumulator, type AccumulatorInit, type AccumulatorState } from '../../peer/accumulator/accumulator.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
 import type { SumSnapshot, Update } from '../../src/sum/replicated-sum.ts';
@@ -20,8 +20,8 @@ export interface Audit {
   readonly found: (problem: string) => void;
 }
 
-/** A replica that keeps an independent record of its residual and of the updates it applies. */
-export class AuditedReplica extends Replica {
+/** An accumulator that keeps an independent record of its residual and of the updates it applies. */
+export class AuditedAccumulator extends Accumulator {
   readonly ledger: Ledger;
   readonly start: Int32Array;
   /** The expected total of the version vector, counted from the applied updates. */
@@ -31,14 +31,14 @@ export class AuditedReplica extends Replica {
   /** The version vector's total before the latest snapshot was adopted. It must be regained before the next step. */
   #totalBefore = 0;
 
-  constructor(start: Int32Array, init: ReplicaInit, audit: Audit) {
+  constructor(start: Int32Array, init: AccumulatorInit, audit: Audit) {
     super(start.slice(), init);
     this.start = start;
     this.ledger = new Ledger(start.length);
     this.#audit = audit;
   }
 
-  override restore(state: ReplicaState): void {
+  override restore(state: AccumulatorState): void {
     super.restore(state);
     const vector = new VersionVector(state.sum.vector);
     this.appliedTotal = vector.total();
@@ -51,7 +51,7 @@ export class AuditedReplica extends Replica {
     }
   }
 
-  override state(): ReplicaState {
+  override state(): AccumulatorState {
     const state = super.state();
     const vector = new VersionVector(state.sum.vector);
     this.#audit.checkpoints.push({ vector, residual: this.residual.slice(), past: new ReturnedLedger(this.#past) });

@@ -1,5 +1,5 @@
 import type { Checkpoint } from '../checkpoint/checkpoint.ts';
-import type { ClientState } from './replica-snapshots.ts';
+import type { ClientState } from './accumulator-snapshots.ts';
 
 /** Describes a learner's compute backend and data. */
 export interface LearnerInfo {
@@ -16,11 +16,11 @@ export interface LearnerInfo {
   readonly warnings?: readonly { readonly code: string; readonly message: string }[];
 }
 
-/** What the training side contributes when its replica starts, and to each checkpoint. */
-export interface ReplicaClient {
+/** What the training side contributes when its accumulator starts, and to each checkpoint. */
+export interface AccumulatorClient {
   /** Loads everything that does not depend on the shard, so that a missing file is reported before the peer joins. */
   prepare?(): Promise<void>;
-  /** Restores whatever the checkpoint holds besides the replica. Throws DATA_MISSING, DATA_CORRUPT or BACKEND_UNAVAILABLE. */
+  /** Restores whatever the checkpoint holds besides the accumulator. Throws DATA_MISSING, DATA_CORRUPT or BACKEND_UNAVAILABLE. */
   start(checkpoint: Checkpoint | null): Promise<LearnerInfo>;
   /** Returns the optimizer state. Training then pauses while the checkpoint is encoded, so that the residual matches it. */
   state?(): Promise<ClientState>;
