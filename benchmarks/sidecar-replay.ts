@@ -94,18 +94,17 @@ export class ReplayedSidecar {
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const range = partitionRange(partition, PARTITIONS, this.#size);
       const arrived = Promise.all(arriving.map((sender) => this.#validate(sender[partition]!)));
-      const historyOf = () => ({ steps: PARTITIONS, isJump: false, isFirst: false, holdsEdit: false });
+      const historyOf = () => ({ isJump: false, isFirst: false, holdsEdit: false });
       const members = Math.max(2, 1 + arriving.length);
       this.#rule.beginSync({
         range,
         members,
         effectivePeers: members,
         rate,
-        takenSteps: 1000,
         inFlight: 0,
         weight: 1,
         conflict: 0,
-        swing: 0,
+        oscillation: 0,
         receivedPasses: 0,
         isStalled: false,
         soloFactor: null,

@@ -24,13 +24,8 @@ const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
 export const MAX_STREAMED_RATE = 2;
 const SPARSE_RATES = [MAX_STREAMED_RATE, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
 /**
- * The bits per entry are at least `LEAST_PASS_RATE * sqrt(steps per pass)`, if the link and the caps allow it. The
- * minimum grows because the weights change more in a longer pass.
- */
-const LEAST_PASS_RATE = 0.05;
-/**
- * The minimum bits per entry, if the link allows it, for non-IID shards, sparse tables (such as embeddings) and short
- * runs. In these cases, changes must be published promptly. At this rate, little of a change stays in the residual.
+ * The minimum bits per entry, if the link allows it, for non-IID shards and short runs. In these cases, changes must be
+ * published promptly. At this rate, little of a change stays in the residual.
  */
 const PROMPT_RATE = 1.25;
 const SHORT_RUN_STEPS = 100;
@@ -64,20 +59,10 @@ const STREAMED_ROUNDS_IN_FLIGHT = 8;
  */
 const SLOW_LATENCY_MS = 250;
 /**
- * The planner changes the steps per round or the number of partitions only if that speeds up the run by this factor,
- * because repartitioning the model disturbs the order of the syncs.
- */
-const HYSTERESIS = 1.01;
-/**
  * On a CPU, the planner may lengthen a pass to `max(steps, share * horizon)` steps to reduce the cost of syncs. The
  * limit ensures that a short run still has several passes. See `horizonOf`.
  */
 const LONGEST_PASS = { steps: 32, share: 1 / 8 };
-/**
- * Replaces `LONGEST_PASS` for a model that mostly trains sparse tables, such as embeddings. A rarely used row gets few
- * steps in a run, so each of those steps must build on the previous one.
- */
-const LONGEST_TABLE_PASS = { steps: 8, share: 1 / 64 };
 /**
  * Slowdowns are computed as if at least this many steps had been taken. The early plans of a run of unknown length are
  * temporary, so their slowdowns would mislead.
@@ -88,14 +73,14 @@ const SETTLED_STEPS = 200;
  * Returns the plan with the lowest estimated training time. It chooses the steps per round, the number of partitions
  * and the bits per entry. See README.md.
  */
-export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
+export function planStream(conditions: StreamConditions): RoundPlan {
   if (conditions.streaming === 'pinned') return pinnedPlan(conditions);
   if (conditions.streaming === 'slow-link')
-    return planStream({ ...conditions, streaming: isSlow(conditions) ? 'auto' : 'never' }, last);
-  const { plan, free } = plansFor(conditions, last);
+    return planStream({ ...conditions, streaming: isSlow(conditions) ? 'auto' : 'never' });
+  const { plan, free } = plansFor(conditions);
   const settled = { ...conditions, takenSteps: Math.max(SETTLED_STEPS, conditions.takenSteps) };
   const isEarly = !conditions.maxSteps && conditions.takenSteps < SETTLED_STEPS && plan.passRounds > 1;
-  const later = isEarly ? plansFor(settled, null) : { plan, free };
+  const later = isEarly ? plansFor(settled) : { plan, free };
   return {
     ...plan,
     rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
@@ -119,13 +104,13 @@ function pinnedPlan({ receivers, maxRate = MAX_RATE }: StreamConditions): RoundP
 }
 
 /** Returns the best `plan`, and `free`, the plan that would be best if syncs took no time. */
-function plansFor(conditions: StreamConditions, last: RoundPlan | null): { plan: RoundPlan; free: RoundPlan } {
+function plansFor(conditions: StreamConditions): { plan: RoundPlan; free: RoundPlan } {
   const costless = { ...conditions, fixedMs: 0, streamCosts: NO_COSTS };
-  const free = fastestOf(candidates(costless), costless, last);
+  const free = fastestOf(candidates(costless), costless);
   const choices = candidates(conditions).filter(
     (plan) => hasSamePass(plan, free) || mayReplace(plan, free, conditions),
   );
-  return { plan: fastestOf(choices, conditions, last), free };
+  return { plan: fastestOf(choices, conditions), free };
 }
 
 /**
@@ -141,19 +126,18 @@ function mayReplace({ steps, passRounds }: RoundPlan, free: RoundPlan, condition
   // A larger partition needs new buffers, and allocating them stalls training.
   const finest = Math.min(PARTITION_COUNTS.at(-1)!, conditions.parameters / (2 * CALL_PARAMETERS));
   if (conditions.isAccelerated) return steps <= free.steps || 2 * passRounds > finest;
-  const bound = conditions.trainsTables ? LONGEST_TABLE_PASS : LONGEST_PASS;
-  const longest = Math.max(bound.steps, bound.share * horizonOf(conditions));
+  const longest = Math.max(LONGEST_PASS.steps, LONGEST_PASS.share * horizonOf(conditions));
   return steps * passRounds <= Math.max(longest, free.steps * free.passRounds);
 }
 
-function hasSamePass(plan: RoundPlan, other: RoundPlan | null): boolean {
-  return plan.steps === other?.steps && plan.passRounds === other.passRounds;
+function hasSamePass(plan: RoundPlan, other: RoundPlan): boolean {
+  return plan.steps === other.steps && plan.passRounds === other.passRounds;
 }
 
-function fastestOf(plans: readonly RoundPlan[], conditions: StreamConditions, last: RoundPlan | null): RoundPlan {
+function fastestOf(plans: readonly RoundPlan[], conditions: StreamConditions): RoundPlan {
   let best: { plan: RoundPlan; time: number } | null = null;
   for (const plan of plans) {
-    const time = relativeTime(plan, conditions) / (hasSamePass(plan, last) ? HYSTERESIS : 1);
+    const time = relativeTime(plan, conditions);
     if (best === null || time < best.time) best = { plan, time };
   }
   return best!.plan;
@@ -201,7 +185,7 @@ function partitionCounts({ streaming, parameters, receivers }: StreamConditions)
 
 /** Returns the candidate bits per entry of a partition, highest first. */
 function entryRates(allowed: number, isWhole: boolean, passSteps: number, conditions: StreamConditions): number[] {
-  const { receivers, takenSteps, maxSteps, isSkewed, trainsTables, maxRate = MAX_RATE } = conditions;
+  const { receivers, takenSteps, maxSteps, isSkewed, maxRate = MAX_RATE } = conditions;
   // A peer that is alone publishes at the highest rate to keep its residual empty. A peer that joins then finds all of
   // the training so far in the shared sum.
   if (receivers === 0) return [maxRate];
@@ -210,10 +194,10 @@ function entryRates(allowed: number, isWhole: boolean, passSteps: number, condit
   const useful = isWhole || isSkewed ? allowed : cap;
   const highest = isWhole && allowed >= MIN_DENSE_RATE ? allowed : Math.min(allowed, useful, MAX_STREAMED_RATE);
   const isShort = (maxSteps ?? 2 * takenSteps) <= SHORT_RUN_STEPS;
-  const isPrompt = isSkewed || isShort || trainsTables;
+  const isPrompt = isSkewed || isShort;
   // Divide the candidate rates by `senders`. A sidecar decodes the updates of all senders, so a large swarm needs
   // sparser updates to keep its passes short.
   const senders = isWhole || isPrompt ? 1 : sendersFactorOf(conditions);
-  const lowest = Math.max((LEAST_PASS_RATE * Math.sqrt(passSteps)) / senders, isPrompt ? PROMPT_RATE : 0);
+  const lowest = isPrompt ? PROMPT_RATE : 0;
   return [highest, ...SPARSE_RATES.map((rate) => rate / senders).filter((rate) => rate < highest && rate >= lowest)];
 }

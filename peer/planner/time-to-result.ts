@@ -16,11 +16,6 @@ const DOUBLING_RATE = 0.025;
  * counts as dominant, and is averaged instead of summed.
  */
 const BEST_PASS = 8;
-/**
- * Replaces `BEST_PASS` for non-IID shards. Part of a peer's change then merely undoes the other peers' changes, and a
- * longer pass makes that part smaller.
- */
-const BEST_SKEWED_PASS = 12;
 /** A sidecar that is busy for more than this fraction of the time falls behind. */
 const MAX_BUSY_SHARE = 0.75;
 /**
@@ -148,7 +143,7 @@ export function sensitivityOf({ receivers }: Pick<PlanningConditions, 'receivers
 
 /** Returns the number of steps that a swarm needs with a plan, relative to a swarm with exact and immediate updates. */
 function relativeSteps(plan: RoundPlan, conditions: StreamConditions): number {
-  const { takenSteps, receivers, isSkewed, streaming } = conditions;
+  const { takenSteps, receivers, streaming } = conditions;
   const { steps, rate, passRounds, waits, collectSteps = steps } = plan;
   // `age` is the number of steps until other peers use a change. The change waits until its partition is synced, then
   // crosses the link, and then waits until the receiver applies it.
@@ -160,8 +155,7 @@ function relativeSteps(plan: RoundPlan, conditions: StreamConditions): number {
   const urgency = 1 / horizonOf(conditions);
   // `shortfall` is the number of steps by which the pass is shorter than the best pass. It is 0 if the model is never
   // streamed, because the loop then receives updates only when it syncs.
-  const shortfall =
-    streaming === 'never' ? 0 : Math.max(0, (isSkewed ? BEST_SKEWED_PASS : BEST_PASS) - steps * passRounds);
+  const shortfall = streaming === 'never' ? 0 : Math.max(0, BEST_PASS - steps * passRounds);
   const sparsity = (DOUBLING_RATE * Math.sqrt(steps * passRounds)) / (rate * passRounds * sendersFactorOf(conditions));
   // The more peers learn the same thing before they see each other's updates, the further their sum overshoots.
   const overshoot = Math.sqrt(Math.max(1, (receivers + 1) / MEASURED_PEERS));

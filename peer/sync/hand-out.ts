@@ -26,18 +26,18 @@ interface HandOutInput extends WeightParts, Finishing {
    */
   readonly keepsPages: boolean;
   /** A temporary offset to subtract from the weights, or null for none. */
-  readonly setback: Float32Array | null;
+  readonly shift: Float32Array | null;
 }
 
 /** Computes the loop's next weights for a part of one tensor. Giving these weights to the loop is "handing out". */
 export const handOutJob: Job<HandOutInput, void> = {
   name: 'handOut',
   run(input) {
-    const { weights, precision, destination, setback } = input;
-    const isFused = destination?.isCorrection && precision === 'float32' && setback === null;
+    const { weights, precision, destination, shift } = input;
+    const isFused = destination?.isCorrection && precision === 'float32' && shift === null;
     nextWeights(weights, input, input.unit, isFused ? destination.values : null);
     if (!input.keepsPages) releasePages(input.start);
-    if (setback !== null) addScaled(weights, setback, -1);
+    if (shift !== null) addScaled(weights, shift, -1);
     if (!isFused) deliver(input);
   },
 };

@@ -21,10 +21,10 @@ import type { ControlVariates } from './variates/control-variates.ts';
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
 /**
- * `swing` is 0 up to this many bits per entry, because such sparse updates mostly carry old steps from the residual. It
+ * `oscillation` is 0 up to this many bits per entry, because such sparse updates mostly carry old steps from the residual. It
  * reaches its full value at twice this rate, where updates carry the latest steps.
  */
-const BACKLOG_RATE = 0.3;
+const SPARSE_RATE = 0.3;
 /**
  * The factor per step by which a finished peer's weight in the final average decays. The decay starts once this loop
  * has applied all updates of that peer. If both peers have learned the same thing, the sum overshoots, and this loop's
@@ -103,11 +103,11 @@ export class LoopFairness {
   }
 
   /**
-   * Returns the swing, from 0 to 1: how strongly the shared weights move toward whichever peer published last. The
-   * swing is nonzero only if the shards are non-IID and the updates are dense enough to carry the latest steps.
+   * Returns the oscillation, from 0 to 1: how strongly the shared weights move toward whichever peer published last. The
+   * oscillation is nonzero only if the shards are non-IID and the updates are dense enough to carry the latest steps.
    */
-  swing({ rate = 0, passRounds }: PlannedRound): number {
-    return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / BACKLOG_RATE - 1));
+  oscillation({ rate = 0, passRounds }: PlannedRound): number {
+    return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / SPARSE_RATE - 1));
   }
 
   /** Call after each streamed sync, with the number of steps since the previous one. */

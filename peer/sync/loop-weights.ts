@@ -54,16 +54,16 @@ export interface HandOutTerms {
   readonly lookaheadAt: (position: number) => RowScaling;
   /** Whether the current sync skips some rows of the tensor at a position. */
   readonly isSparseAt: (position: number) => boolean;
-  readonly setbackOf: (range: Range) => Float32Array | null;
+  readonly shiftOf: (range: Range) => Float32Array | null;
 }
 
 /**
  * Converts between a training loop's weights (the replica) and its peer's accumulator. The weights that the loop is given ("handed out")
  * are:
  *
- *     weights = start + shared sum + lookahead * residual - setback
+ *     weights = start + shared sum + lookahead * residual - shift
  *
- * `start` is the initial weights. The setback is a temporary offset from the learning rule, and is usually zero.
+ * `start` is the initial weights. The learning rule's `shift` lasts for one pass, and is usually zero.
  *
  * If this peer compresses its replica, it prunes and quantizes these weights before handing them out. The loop's change
  * is measured from the handed-out weights, so masks and rounding never enter the residual.
@@ -201,7 +201,7 @@ export class LoopWeights {
   /** Computes the weights to train on next, which `handedOut` then returns. */
   handOut(
     range: Range,
-    { lookaheadAt, isSparseAt, setbackOf }: HandOutTerms,
+    { lookaheadAt, isSparseAt, shiftOf }: HandOutTerms,
     destination: Destination | null,
   ): SlicedTask {
     const { sum, unit } = this.#accumulator;
@@ -218,7 +218,7 @@ export class LoopWeights {
         sum: sum.values.subarray(part.low, part.high),
         residual: this.residual(part),
         lookahead: lookaheadAt(part.low),
-        setback: setbackOf(part),
+        shift: shiftOf(part),
         unit,
       }),
       conclude: (_, { part, finishing }) => {

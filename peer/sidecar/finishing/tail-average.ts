@@ -12,7 +12,7 @@ import type { LoopFairness } from '../../sync/loop-fairness.ts';
 import type { LearningRule } from '../../sync/rule/learning-rule.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
 
-/** The shared weights are averaged over this many passes. A swing takes two or three. */
+/** The shared weights are averaged over this many passes. An oscillation takes two or three. */
 const AVERAGED_PASSES = 4;
 /** If peers train on for more passes than this after another has finished, nothing is averaged. */
 const MAX_LATE_PASSES = 12;
@@ -44,11 +44,11 @@ interface Window {
 }
 
 /**
- * With non-IID shards, the shared weights swing toward whichever peer has published last. The final model is then their
+ * With non-IID shards, the shared weights move toward whichever peer has published last. The final model is then their
  * mean over the last passes in which all peers trained.
  *
  * The peer with the lowest shard publishes the whole difference. The peers' updates are large and mostly cancel, so if
- * each took back its own, the least disagreement about the window would outweigh the swing.
+ * each took back its own, the least disagreement about the window would outweigh the oscillation.
  */
 export class TailAverage {
   readonly #components: TailAverageComponents;
@@ -98,9 +98,9 @@ export class TailAverage {
     const { strength } = this.#currentWindow();
     // What only one peer trains does not oscillate, nor does a table, whose latest rows the mean would take back.
     const shares = this.#layout.tensors.map((_, tensor) => strength * this.#components.rule.overlapOf(tensor));
-    const swing = yield* this.#remainingSwing();
+    const oscillation = yield* this.#remainingOscillation();
     for (const { fraction, delta } of this.#updates()) {
-      const weight = fraction > 1 ? 1 : swing * weightBefore(fraction);
+      const weight = fraction > 1 ? 1 : oscillation * weightBefore(fraction);
       for (const [tensor, part] of partsByTensor(delta, this.#layout))
         addInUnits(residual, part, -unit * weight * shares[tensor]!);
       yield;
@@ -108,10 +108,10 @@ export class TailAverage {
   }
 
   /**
-   * Returns how much of the swing is left at the end of the window, from 0 to 1. If the learning rate decays to zero, the
+   * Returns how much of the oscillation is left at the end of the window, from 0 to 1. If the learning rate decays to zero, the
    * weights settle by themselves, and their mean would undo that.
    */
-  *#remainingSwing(): SlicedTask<number> {
+  *#remainingOscillation(): SlicedTask<number> {
     let [lastPass, total] = [0, 0];
     for (const { fraction, delta } of this.#updates()) {
       if (fraction > 1) break;
@@ -156,18 +156,18 @@ export class TailAverage {
     const { passRounds, localSteps } = engine.rounds.plan;
     const members = engine.node.split.contributing();
     const last = engine.node.metrics.swarm.samples();
-    const swing = members > 1 ? Math.min(1, fairness.swing(engine.rounds.plan) / SKEWED_LABELS) : 0;
+    const oscillation = members > 1 ? Math.min(1, fairness.oscillation(engine.rounds.plan) / SKEWED_LABELS) : 0;
     return {
       first: last - AVERAGED_PASSES * passRounds * localSteps * members,
       last,
       expiry: last + MAX_LATE_PASSES * passRounds * localSteps * (members - 1),
-      // A window without a whole pass of each peer holds no swing, and would only take back the slowest one's latest update.
-      strength: swing > 0 && AVERAGED_PASSES * fairness.slowestSpeed >= 1 ? swing : 0,
+      // A window without a whole pass of each peer holds no oscillation, and would only take back the slowest one's latest update.
+      strength: oscillation > 0 && AVERAGED_PASSES * fairness.slowestSpeed >= 1 ? oscillation : 0,
     };
   }
 }
 
-/** Returns the weight of the window up to this fraction of it. It tapers, so that a swing at either end hardly counts. */
+/** Returns the weight of the window up to this fraction of it. It tapers, so that an oscillation at either end hardly counts. */
 function weightBefore(fraction: number): number {
   return fraction ** 2 * (3 - 2 * fraction);
 }

@@ -10,7 +10,7 @@ import type { Response } from './measured-gain.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 
 /** What has happened to a block since its last sync. */
-export interface BlockHistory extends Pick<SyncedBlock, 'steps' | 'holdsEdit'> {
+export interface BlockHistory extends Pick<SyncedBlock, 'holdsEdit'> {
   /** Whether the change is a jump, that is, far too large to come from training steps. `load_state_dict` causes one. */
   readonly isJump: boolean;
   /** Whether the block has never been synced. */
@@ -33,8 +33,8 @@ export interface AccumulateInput {
    */
   readonly handedOut: Float32Array;
   readonly residual: Float32Array;
-  /** An output array for the setback, which is a temporary offset that is subtracted from the loop's next weights. */
-  readonly setback: Float32Array | null;
+  /** An output array for the shift, which is subtracted from the loop's next weights. */
+  readonly shift: Float32Array | null;
 }
 
 export interface Accumulated {
@@ -62,7 +62,7 @@ export const accumulateJob: Job<AccumulateInput, Accumulated> = {
     const result: Accumulated = { measures: null, isFinite: true, energy, response: rule.response, concluded: [] };
     rule.gain = input.gain;
     rule.gradient = input.gradient;
-    input.setback?.fill(0);
+    input.shift?.fill(0);
     for (const block of input.blocks)
       if (result.isFinite) withWorkspace(() => accumulateBlock(rule, block, input, result));
     return result;
@@ -92,8 +92,8 @@ function accumulateBlock(
   const synced = { ...block, ...difference, residual, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
   if (conditions.soloFactor !== null) rule.keepAll(synced, conditions.soloFactor);
   else if (conditions.finalOthers === null) {
-    const setback = rule.accumulate(synced, conditions);
-    if (setback !== null) partOf(input.setback!).set(setback.values);
+    const shift = rule.accumulate(synced, conditions);
+    if (shift !== null) partOf(input.shift!).set(shift.values);
   } else {
     // If the block holds a jump, weight all peers equally, even those that stopped training long ago. Their shares of
     // the jump then sum to 1.

@@ -10,27 +10,26 @@ import {
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
 import type { SyncedTensor } from '../synced-tensor.ts';
-import { Agreement } from './agreement.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { dominantPart } from './dominant-part.ts';
-import { type BlockKind, factorsOf, GAIN, LINEAR_PEERS, type Swarm, withEdit } from './factors.ts';
+import { type BlockKind, factorsOf, GAIN, LINEAR_PEERS, rowFactorsOf, withEdit } from './factors.ts';
 import type { Response } from './measured-gain.ts';
-import { rowFactorsOf, type Similarity } from './row-factors.ts';
 import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
+import { Similarity } from './similarity.ts';
 import { createTensorState, rowRecord, type TensorState } from './tensor-state.ts';
 
-/** With non-IID shards, a replica starts each pass at `shared weights - SETBACK * its last change`. */
-const SETBACK = 0.5;
+/** With non-IID shards, a replica starts each pass at `shared weights - CENTERING * its last change`. */
+const CENTERING = 0.5;
 
-export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight'> {
+export interface SyncConditions extends SwarmCounts {
+  /** See `fairWeight`. */
+  readonly weight: number;
   /** See `effectivePeers`. */
   readonly effectivePeers: number;
   /** The planned bits per entry of an update. */
   readonly rate: number;
-  /** The number of steps that this peer has taken, including those of this sync. */
-  readonly takenSteps: number;
-  /** See `LoopFairness.swing`. */
-  readonly swing: number;
+  /** See `LoopFairness.oscillation`. */
+  readonly oscillation: number;
   /**
    * The fraction of the other peers' latest updates that will arrive only after the loop has been given its next
    * weights.
@@ -49,8 +48,6 @@ export interface SyncConditions extends SwarmCounts, Pick<Swarm, 'weight'> {
 
 /** A block of the loop's weights in a sync. */
 export interface SyncedBlock extends Block, Difference {
-  /** The number of steps since the block's last sync. */
-  readonly steps: number;
   readonly residual: Float32Array;
   /** Whether the change may be an edit of the weights, such as `load_state_dict`, that all peers have made. */
   readonly isEdit: boolean;
@@ -87,7 +84,7 @@ export class DampedSum {
   /** Nonzero for the rows that are not part of the current upload. */
   readonly skipped: Float32Array;
   readonly sharing: RowSharing;
-  readonly agreement: Agreement;
+  readonly similarity: Similarity;
   /** For each row, the multiple of the residual that the replica adds to the shared weights. */
   readonly lookahead: Float32Array;
   /** Rows of the gradient for the current sync. Null unless the optimizer orthogonalizes its steps, as Muon does. */
@@ -109,37 +106,46 @@ export class DampedSum {
     this.#unit = unit;
     this.view = matrixViewOf(tensor);
     this.sharing = new RowSharing(tensor, unit, state);
-    this.agreement = new Agreement(this.view, state);
+    this.similarity = new Similarity(this.view, state);
     this.lookahead = rowRecord(state, 'lookahead');
     this.skipped = rowRecord(state, 'skipped');
     this.#offered = rowRecord(state, 'offered');
   }
 
-  /** Adds a change to the residual, and updates the lookahead. Returns the setback, if there is one. See `#setback`. */
+  /** Adds a change to the residual, and updates the lookahead. Returns the shift, if there is one. See `#shiftOf`. */
   accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
+    const { members, effectivePeers } = conditions;
     const { peers, shares } = this.#measureRows(block, conditions);
     const kind = this.#kindOf(block, conditions);
     const left = energyOf({ values: block.residual, columns: block.columns });
-    const factors = withEdit(factorsOf(kind, this.#swarmOf(block, conditions, left)), block);
-    const isLargeSwarm = conditions.effectivePeers > LINEAR_PEERS;
+    const published = this.#publishedOf(block, left, conditions.rate);
+    const swarm = { ...conditions, peers: effectivePeers, gain: this.gain, published };
+    const factors = withEdit(factorsOf(kind, swarm), block);
+    const isLargeSwarm = effectivePeers > LINEAR_PEERS;
     const dominant = this.#dominantPartOf(block, kind, factors.knee, isLargeSwarm);
     if (dominant !== block.change && isLargeSwarm)
-      this.#measureResponse(block, dominant, factors.gain, 1 / conditions.effectivePeers);
-    const similarity = this.#measureSimilarity(block, conditions, dominant, left);
+      this.#measureResponse(block, dominant, factors.gain, 1 / effectivePeers);
+    this.similarity.measureCorrelation(block, block.change.values, dominant.values);
+    const { measures } = this.state;
+    const correlation = block.isEdit || conditions.isStalled || this.view.isVector ? 1 : measures.correlation;
+    const similarity = Math.max(correlation, measures.spike);
+    // The lookahead applies to the whole residual, so it moves only by the fraction that this change adds to it.
+    const added = sumOf(block.energies) / lerp(1, members, correlation) ** 2;
+    const freshness = added / (added + left) || 0;
     const lookaheads = this.lookahead.subarray(block.firstRow);
     const offered = addDamped(block.residual, block.change, dominant, (row) => {
-      const rowFactors = rowFactorsOf(factors, similarity, {
+      const rowFactors = rowFactorsOf(factors, {
         peers: peers[row]!,
         share: shares[row]!,
-        commonness: commonnessOf(shares[row]!, conditions.members),
-        lookahead: lookaheads[row]!,
+        commonness: commonnessOf(shares[row]!, members),
+        similarity,
         isWeightDecay: this.sharing.hasDecayed(block, row),
       });
-      lookaheads[row] = rowFactors.lookahead;
+      lookaheads[row] = lerp(lookaheads[row]!, rowFactors.lookahead, freshness);
       return rowFactors;
     });
     if (block.columns === this.view.columns) this.#offered.set(offered, block.firstRow);
-    return this.#setback(block, conditions, dominant, shares);
+    return this.#shiftOf(block, conditions, dominant, shares);
   }
 
   /**
@@ -173,14 +179,9 @@ export class DampedSum {
   }
 
   #measureRows(block: SyncedBlock, conditions: SyncConditions): RowShares {
-    const { energies, change, steps } = block;
-    // Update the surge only if the block has whole rows. A part of a row is too small to compare with earlier changes.
+    // A part of a row is too small to compare with earlier changes.
     if (block.columns === this.view.columns)
-      this.state.measures.surge = this.agreement.surge(
-        sumOf(energies) / change.values.length,
-        steps,
-        conditions.takenSteps,
-      );
+      this.similarity.measureSpike(sumOf(block.energies) / block.change.values.length);
     return this.sharing.measure(block, conditions);
   }
 
@@ -190,11 +191,14 @@ export class DampedSum {
     return this.gradient === null ? 'matrix' : 'muon';
   }
 
-  /** @param left The energy that the last update has left in the block's residual. */
-  #swarmOf({ firstRow, change }: SyncedBlock, conditions: SyncConditions, left: number): Swarm {
-    const offered = sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
-    const backlog = backlogOf(left / offered, conditions.rate);
-    return { ...conditions, peers: conditions.effectivePeers, gain: this.gain, backlog };
+  /**
+   * Returns the formula's `p`. It is at least `1 - exp(-rate)`, because the last update may have been skipped.
+   *
+   * @param left The energy that the last update has left in the block's residual.
+   */
+  #publishedOf({ firstRow, change }: SyncedBlock, left: number, rate: number): number {
+    const unpublished = left / sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
+    return Number.isFinite(unpublished) && rate > 0 ? 1 - Math.min(unpublished, Math.exp(-rate)) : 1;
   }
 
   #dominantPartOf(block: SyncedBlock, kind: BlockKind, knee: number, mayPool: boolean): Matrix {
@@ -207,35 +211,23 @@ export class DampedSum {
 
   #measureResponse(block: SyncedBlock, { values: dominant }: Matrix, gain: number, share: number): void {
     const contributionAt = (at: number) => gain * (block.change.values[at]! - dominant[at]!) + share * dominant[at]!;
-    this.agreement.addResponse(this.response, block, (at) => contributionAt(at) / this.#unit);
-  }
-
-  #measureSimilarity(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, left: number): Similarity {
-    const { measures } = this.state;
-    this.agreement.measure(block, block.change.values, dominant.values, block.residual);
-    const correlation = block.isEdit || conditions.isStalled || this.view.isVector ? 1 : measures.correlation;
-    const added = sumOf(block.energies) / lerp(1, conditions.members, correlation) ** 2;
-    return {
-      averaging: Math.max(correlation, measures.surge),
-      consensus: Math.max(correlation, measures.consensus),
-      renewal: added / (added + left) || 0,
-    };
+    this.similarity.addResponse(this.response, block, (at) => contributionAt(at) / this.#unit);
   }
 
   /**
-   * Overwrites `block.change` with the setback and returns it, or returns null if there is no setback. The setback is
+   * Overwrites `block.change` with the shift and returns it, or returns null if there is no shift. The shift is
    * subtracted from the loop's next weights, and has two terms:
    * - With non-IID shards, a multiple of `change` moves the replica back, so that the next pass is centered on the
    *   shared weights.
    * - While updates are in flight, a negative multiple of `dominant` moves the replica ahead by their expected effect.
    */
-  #setback(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, shares: Float32Array): Matrix | null {
-    const { members, conflict, swing, inFlight } = conditions;
-    const { isTable, surge } = this.state.measures;
-    if ((swing === 0 && inFlight === 0) || block.isEdit || isTable || members === 1) return null;
+  #shiftOf(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, shares: Float32Array): Matrix | null {
+    const { members, conflict, oscillation, inFlight } = conditions;
+    const { isTable, spike } = this.state.measures;
+    if ((oscillation === 0 && inFlight === 0) || block.isEdit || isTable || members === 1) return null;
     addDamped(block.change.values, dominant, dominant, (row) => ({
-      decay: SETBACK * swing * (1 - surge) * commonnessOf(shares[row]!, members),
-      gain: -inFlight * (1 - conflict) * (1 - surge) * (1 - shares[row]!),
+      decay: CENTERING * oscillation * (1 - spike) * commonnessOf(shares[row]!, members),
+      gain: -inFlight * (1 - conflict) * (1 - spike) * (1 - shares[row]!),
     }));
     return block.change;
   }
@@ -244,13 +236,4 @@ export class DampedSum {
 /** Maps a row's share to 0 if only this peer trains the row (`share` is 1), and to 1 if all peers do. */
 function commonnessOf(share: number, members: number): number {
   return members === 1 ? 0 : (1 - share) / (1 - 1 / members);
-}
-
-/**
- * Returns the formula's `1 / p`, where `p = 1 - unpublished`. `unpublished` is the fraction of the residual's energy
- * that the last update left. It is capped at `exp(-rate)`, so that the result stays finite if the last update was
- * skipped.
- */
-function backlogOf(unpublished: number, rate: number): number {
-  return Number.isFinite(unpublished) && rate > 0 ? 1 / (1 - Math.min(unpublished, Math.exp(-rate))) : 1;
 }

@@ -27,123 +27,76 @@ export interface Factors {
   readonly lookahead: number;
   /** Scales the whole change. See `fairWeight`. */
   readonly weight: number;
-  /** The fraction by which the lookahead is reduced, from 0 to 1. */
-  readonly hiding: number;
-  /** The fraction of the non-dominant change that is treated as dominant too, from 0 to 1. */
-  readonly dominance: number;
-}
-
-/** The properties of the swarm that the factors depend on. */
-export interface Swarm {
-  /** The formula's `n`. In a swarm of more than four, slow peers count as less than one. See `effectivePeers`. */
-  readonly peers: number;
-  /** See `MeasuredGain`. */
-  readonly gain: number;
-  /** The formula's `1 / p`: the number of updates that it would take to publish the residual. */
-  readonly backlog: number;
-  readonly weight: number;
-  /** See `LoopFairness.conflict` and `LoopFairness.swing`. Both are 0 for IID shards. */
+  /** From 0 for IID shards to 1. See `LoopFairness.conflict`. */
   readonly conflict: number;
-  readonly swing: number;
 }
 
-/**
- * Selects which case of the learning rule applies. A `table` is a sparsely trained matrix, such as an embedding. A
- * block without singular directions, such as a single row, counts as a `vector`.
- */
+export interface Swarm extends Pick<Factors, 'gain' | 'weight' | 'conflict'> {
+  /** The formula's `n`. See `effectivePeers`. */
+  readonly peers: number;
+  /** The formula's `p`: the fraction of the residual's energy that the last update published. */
+  readonly published: number;
+}
+
+/** A `table` is a sparsely trained matrix, such as an embedding. A block without singular directions is a `vector`. */
 export type BlockKind = 'matrix' | 'muon' | 'table' | 'vector';
 
-/** Returns the factors for a block. The cases are explained in README.md. */
-export function factorsOf(kind: BlockKind, swarm: Swarm): Factors {
+export function factorsOf(kind: BlockKind, { peers, published, gain, weight, conflict }: Swarm): Factors {
+  // A sparse update already damps the sum, so the rule damps less as `published` falls.
+  const knee = KNEE / (Math.min(peers, LINEAR_PEERS) * published);
+  const undamped = 1 / Math.sqrt(published);
+  const vector = { decay: DECAY, gain: 1, dominantGain: 1, knee, lookahead: LOOKAHEAD, weight, conflict };
+  const matrix = { ...vector, lookahead: LOOKAHEAD * crowdingOf(peers) };
   switch (kind) {
-    case 'matrix':
-      return withNonIidShards(ofMatrix(swarm), swarm);
-    case 'muon':
-      return withNonIidShards(ofMuon(swarm), swarm);
-    case 'table':
-      return ofTable(swarm);
     case 'vector':
-      return ofVector(swarm);
+      return vector;
+    case 'table':
+      // No other peer would learn the change of a rarely trained row again, so none of it may be lost.
+      return { ...vector, decay: 1, lookahead: 1, conflict: 0 };
+    case 'matrix':
+      return { ...matrix, gain: lerp(gain, 1, conflict), dominantGain: lerp(1, undamped, conflict) };
+    case 'muon':
+      // Muon's steps are as long in the gradient's weak directions as in its strong ones, so more of them are damped.
+      return { ...matrix, gain: lerp(gain / GAIN, 1, conflict), dominantGain: undamped, knee: MUON_KNEE / peers };
   }
 }
 
-/**
- * Adjusts the factors for an edit of the weights. An edit has to reach the shared sum exactly once, so it is not scaled
- * by `weight` and does not decay.
- */
+/** An edit of the weights has to reach the shared sum exactly once, so it is not weighted and does not decay. */
 export function withEdit(factors: Factors, { isEdit, holdsEdit }: { isEdit: boolean; holdsEdit: boolean }): Factors {
   if (!isEdit && !holdsEdit) return factors;
-  return { ...factors, hiding: 0, weight: isEdit ? 1 : factors.weight, decay: holdsEdit ? 1 : factors.decay };
+  return { ...factors, conflict: 0, weight: isEdit ? 1 : factors.weight, decay: holdsEdit ? 1 : factors.decay };
 }
 
-/**
- * Returns `sqrt(n / 4)`, or 1 for up to four peers. The lookahead is multiplied by this factor, and the initial gain is
- * divided by it.
- */
+/** Returns `sqrt(n / 4)`, or 1 for up to four peers. It multiplies the lookahead, and divides the initial gain. */
 export function crowdingOf(peers: number): number {
   return Math.sqrt(Math.max(1, peers / LINEAR_PEERS));
 }
 
-function ofMatrix(swarm: Swarm): Factors {
-  const { peers, gain, weight } = swarm;
+export interface Row {
+  /** The number of peers that train the row. */
+  readonly peers: number;
+  /** Replaces the formula's `1 / n`. It is 1 for a private row, which no other peer trains. */
+  readonly share: number;
+  /** 0 for a private row, and 1 for a row that all peers train. */
+  readonly commonness: number;
+  /** From 0 for independent steps, which are summed, to 1 for identical changes, which are averaged. */
+  readonly similarity: number;
+  /** Whether the row's change is only weight decay, which all peers apply alike. */
+  readonly isWeightDecay: boolean;
+}
+
+/** Adapts a block's factors to one row. A private row is neither damped nor decayed. */
+export function rowFactorsOf(block: Factors, row: Row): Pick<Factors, 'decay' | 'gain' | 'dominantGain' | 'lookahead'> {
+  const { share, commonness, similarity } = row;
+  const divisor = lerp(1 / lerp(1, block.gain, commonness), row.peers, similarity);
+  const gain = row.isWeightDecay ? share : Math.max(share, 1 / divisor);
+  // If all peers have the same residual, the replica adds its own once for each of them.
+  const lookahead = lerp(lerp(1, block.lookahead, commonness), 1 / (block.weight * share), similarity);
   return {
-    decay: DECAY,
-    gain,
-    dominantGain: 1,
-    knee: KNEE / (Math.min(peers, LINEAR_PEERS) / sparsityOf(swarm)),
-    lookahead: LOOKAHEAD * crowdingOf(peers),
-    weight,
-    hiding: 0,
-    dominance: 0,
+    decay: lerp(1, block.decay, commonness * (1 - similarity)),
+    gain: block.weight * gain,
+    dominantGain: block.weight * Math.min(gain, block.dominantGain * share),
+    // With non-IID shards, a lookahead would let each replica fit its own shard, independently of the shared model.
+    lookahead: lookahead * (1 - block.conflict * Math.min(1, 2 * commonness)),
   };
-}
-
-/**
- * Returns the factors for Muon, which damp more directions than `ofMatrix` does. Muon's steps are as long in the
- * gradient's weak directions as in its strong directions.
- */
-function ofMuon(swarm: Swarm): Factors {
-  const matrix = ofMatrix(swarm);
-  const dominantGain = Math.sqrt(sparsityOf(swarm));
-  return { ...matrix, gain: matrix.gain / GAIN, knee: MUON_KNEE / swarm.peers, dominantGain };
-}
-
-/**
- * Returns the factors for a sparse table. The replica includes its whole residual (`lookahead` is 1), and the residual
- * does not decay. A rarely trained row's change must not be lost, because no other peer would learn it again.
- */
-function ofTable(swarm: Swarm): Factors {
-  const dominantGain = Math.sqrt(sparsityOf(swarm));
-  return { ...ofVector(swarm), decay: 1, lookahead: 1, hiding: 0, dominantGain };
-}
-
-/**
- * Returns the factors for a vector. Its whole change counts as dominant, and is therefore averaged. All peers are
- * assumed to have the same residual for a vector (a `consensus` of 1), so `rowFactorsOf` does not decay that residual.
- */
-function ofVector(swarm: Swarm): Factors {
-  return { ...withNonIidShards(ofMatrix(swarm), swarm), gain: 1, dominantGain: 1, lookahead: LOOKAHEAD };
-}
-
-/**
- * Adjusts the factors for non-IID shards. As the conflict rises, the gain goes to 1 and the lookahead goes to 0. A
- * lookahead would let each replica fit its own shard, independently of the shared model.
- */
-function withNonIidShards(factors: Factors, swarm: Swarm): Factors {
-  const { conflict, swing } = swarm;
-  return {
-    ...factors,
-    gain: lerp(factors.gain, 1, conflict),
-    dominantGain: lerp(factors.dominantGain, Math.sqrt(sparsityOf(swarm)), conflict),
-    hiding: conflict,
-    dominance: conflict - swing,
-  };
-}
-
-/**
- * Returns a factor of at least 1 that grows as updates get sparser. The rule weakens its damping by this factor,
- * because sparse updates already damp the sum.
- */
-function sparsityOf({ peers, backlog }: Swarm): number {
-  return Math.max(1, backlog * Math.min(1, LINEAR_PEERS / peers));
 }

@@ -40,7 +40,7 @@ export class LearningRule {
   readonly #gains: readonly MeasuredGain[];
   /** Buffers the chunks of the loop's weights until they cover one job per thread. */
   readonly #assembly: Scratch;
-  readonly #setbacks: Scratch;
+  readonly #shifts: Scratch;
   /** Maps a tensor's index to its row mask, if this sync skips some of its rows. In the mask, 1 marks a skipped row. */
   readonly #sparse = new Map<number, Float32Array>();
   /** The tensors whose measures a job has already updated in this sync. */
@@ -49,12 +49,8 @@ export class LearningRule {
    * For each tensor, its share in the final sync: the maximum over its blocks of the mean row share. See `RowShares`.
    */
   readonly #finalShares = new Map<number, number>();
-  /**
-   * The setback for the synced range, or null for none. A setback is a temporary offset that is subtracted from the
-   * loop's next weights. With non-IID shards, it centers the next pass on the shared weights. While updates are in
-   * flight, it moves the weights ahead by their expected effect.
-   */
-  #setback: Float32Array | null = null;
+  /** For the synced range, what is subtracted from the loop's next weights only. See `DampedSum.accumulate`. */
+  #shift: Float32Array | null = null;
   #energy = { tables: 0, total: 0 };
   #sync: Sync | null = null;
   /** The jobs of this sync that have not run yet. */
@@ -68,7 +64,7 @@ export class LearningRule {
     );
     this.#gains = layout.tensors.map(() => new MeasuredGain());
     this.#assembly = new Scratch(weights.pool);
-    this.#setbacks = new Scratch(weights.pool);
+    this.#shifts = new Scratch(weights.pool);
   }
 
   gridsIn(range: Range): RowGrid[] {
@@ -83,7 +79,7 @@ export class LearningRule {
   received(delta: MeasuredDelta): void {
     for (const [k, slice] of this.#slices(extentOf(delta)).entries()) {
       slice.rule.sharing.recordUpdate('received', delta, delta.rows?.[k]);
-      slice.rule.agreement.received(delta, slice);
+      slice.rule.similarity.received(delta, slice);
     }
   }
 
@@ -115,8 +111,8 @@ export class LearningRule {
     for (const skipped of this.#sparse.values()) skipped.fill(0);
     this.#sparse.clear();
     this.#sync = sync;
-    const hasSetback = (sync.swing > 0 || sync.inFlight > 0) && sync.finalOthers === null;
-    this.#setback = hasSetback ? this.#setbacks.take(sync.range.high - sync.range.low) : null;
+    const hasShift = (sync.oscillation > 0 || sync.inFlight > 0) && sync.finalOthers === null;
+    this.#shift = hasShift ? this.#shifts.take(sync.range.high - sync.range.low) : null;
     this.#measured.clear();
     this.#groups = this.#slices(sync.range).flatMap(({ rule: { view, state }, tensor, ...range }) =>
       groupBlocks(blocksOf(view, range), view).map((blocks, index) => ({
@@ -160,7 +156,7 @@ export class LearningRule {
     };
     return this.#weights.handOut(
       range,
-      { lookaheadAt, isSparseAt: this.isSparseAt, setbackOf: (part) => this.#setbackOf(part) },
+      { lookaheadAt, isSparseAt: this.isSparseAt, shiftOf: (part) => this.#shiftOf(part) },
       destination,
     );
   }
@@ -231,7 +227,7 @@ export class LearningRule {
         weights: valuesOf(group),
         handedOut: weights.handedOut(group.low, group.high - group.low),
         residual: weights.residual(group),
-        setback: this.#setbackOf(group),
+        shift: this.#shiftOf(group),
       }),
       conclude: (result, group) => {
         if (!result.isFinite) weights.reject(valuesOf(group), group.low);
@@ -260,8 +256,8 @@ export class LearningRule {
     return this.#tensors[tensorIndexAt(this.#layout, position)]!;
   }
 
-  #setbackOf({ low, high }: Range): Float32Array | null {
-    return this.#setback?.subarray(low - this.#sync!.range.low, high - this.#sync!.range.low) ?? null;
+  #shiftOf({ low, high }: Range): Float32Array | null {
+    return this.#shift?.subarray(low - this.#sync!.range.low, high - this.#sync!.range.low) ?? null;
   }
 
   #slices(range: Range): (Range & { readonly rule: DampedSum; readonly tensor: number })[] {

@@ -24,7 +24,7 @@ export interface Response {
 }
 
 /**
- * Lowers a tensor's gain only as far as is needed to keep the sum of a large swarm from overshooting. See README.md.
+ * Lowers a tensor's gain only as far as is needed to keep the sum of a large swarm from overshooting.
  */
 export class MeasuredGain {
   /** Accumulates the dot products of the current pass. */

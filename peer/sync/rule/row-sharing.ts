@@ -85,10 +85,10 @@ export class RowSharing {
     const peers = this.#countPeers(firstRow, energies, swarm);
     const frequency = this.#frequency.subarray(firstRow, firstRow + rows);
     this.#measures.isTable = !this.#isLayer && sumOf(frequency) < rows / 2;
-    const { isTable, surge, overlap } = this.#measures;
-    // As the conflict rises, move the shares of all rows toward one value, `pooled`, except in a table. With non-IID
+    const { isTable, overlap } = this.#measures;
+    // As the conflict rises, move the shares of all rows toward one value, except in a table. With non-IID
     // shards, each peer trains some rows of a layer more than others, but depends on all of them.
-    const [pooling, pooled] = [isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, overlap)];
+    const [conflict, common] = [isTable ? 0 : swarm.conflict, 1 / lerp(1, swarm.members, overlap)];
     // In a table, the share of a rarely trained row depends on `recent`, the number of other peers that have just
     // changed that row.
     const followsUpdates = isTable && mayBeTable;
@@ -96,8 +96,8 @@ export class RowSharing {
       const often = frequency[row]!;
       const rarity = followsUpdates ? 1 - often * often * often * often : (1 - often) * (1 - often);
       const ifRare = followsUpdates ? 1 / Math.min(peers[row]!, 1 + recent[row]!) : 1;
-      const share = lerp(1 / peers[row]!, ifRare, (1 - surge) * rarity);
-      shares[row] = block.isEdit || this.hasDecayed(block, row) ? 1 / swarm.members : lerp(share, pooled, pooling);
+      const share = lerp(1 / peers[row]!, ifRare, rarity);
+      shares[row] = block.isEdit || this.hasDecayed(block, row) ? 1 / swarm.members : lerp(share, common, conflict);
     }
     return { peers, shares };
   }
@@ -130,19 +130,18 @@ export class RowSharing {
     const total = sumOf(received);
     if (total > 0) this.#measures.overlap = Math.min(1, (CAUTION * common) / total);
     const most = (members - 1) * (total > 0 || this.#measures.overlap === 0 ? this.#measures.overlap : 1);
-    // A peer's first pass may skip rows, so missing updates do not yet show that it never trains a row. Use the per-row
-    // estimate only after receiving an average of two passes per peer.
+    // Until about two passes of each peer have arrived, missing updates do not show that it never trains a row.
     const isCovered = receivedPasses >= 2 * (members - 1);
     // Add `prior`, the mass of one entry, to each row for each peer, because a sparse update may miss a row by chance.
     const prior = this.#measures.entryMass;
-    // If no row has changed, for example because the steps were discarded, leave the frequencies as they are (`renewal`
-    // is 0). Such a sync does not show that rows are rarely trained.
-    const [initial, renewal] = trained === 0 ? [1, 0] : [Math.min(1, (2 * trained) / energies.length), 1 - RETENTION];
+    // If no row has changed, for example because the steps were discarded, leave the frequencies as they are. Such a
+    // sync does not show that rows are rarely trained.
+    const [initial, step] = trained === 0 ? [1, 0] : [Math.min(1, (2 * trained) / energies.length), 1 - RETENTION];
     for (let row = 0; row < energies.length; row++) {
       const others = (CAUTION * (received[row]! + (members - 1) * prior)) / (published[row]! + prior);
       const before = Number.isNaN(frequency[row]) ? initial : frequency[row]!;
       peers[row] = 1 + (isCovered ? Math.min(most, others) : most);
-      frequency[row] = before + renewal * (Number(energies[row]! > idle) - before);
+      frequency[row] = before + step * (Number(energies[row]! > idle) - before);
       published[row]! *= RETENTION;
       received[row]! *= RETENTION;
     }

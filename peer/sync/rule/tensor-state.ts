@@ -22,7 +22,7 @@ export interface Measures {
   /** A counter that seeds the random projection in `dominantPart`. */
   syncs: number;
   /** How far the latest change exceeds the recent ones, from 0 for ordinary steps to 1 for a probable edit. */
-  surge: number;
+  spike: number;
   /** Whether most rows of the latest block are trained only now and then, as in an embedding table. */
   isTable: boolean;
   /**
@@ -34,12 +34,8 @@ export interface Measures {
   entryMass: number;
   /** How strongly the non-dominant change repeats or undoes the received updates, from 0 to 1. */
   correlation: number;
-  /** How closely the residual matches the received updates, from 0 to 1. */
-  consensus: number;
   /** The recent peak of a change's mean square. */
   peak: number;
-  /** The relative norm that the latest change would have under a linear learning rate warm-up. */
-  length: number;
 }
 
 /** The learning rule's state for a tensor. A job writes its own rows of `records`, and gets a copy of `measures`. */
@@ -58,14 +54,12 @@ export function createTensorState(tensor: Placed<SyncedTensor>, pool: JobPool = 
   const records = allocateFloats(pool, ROW_RECORDS.length * rows + 2 * Math.min(SAMPLED_RUNS ** 2, tensor.size));
   const measures = {
     syncs: 0,
-    surge: 0,
+    spike: 0,
     isTable: false,
     overlap: 1,
     entryMass: 1,
     correlation: 0,
-    consensus: 0,
     peak: 0,
-    length: 1,
   };
   const state = { records, rows, pooled, measures };
   rowRecord(state, 'frequency').fill(Number.NaN);
@@ -84,11 +78,8 @@ export function sampledRecords({ records, rows }: TensorState): [Float32Array, F
   return [both.subarray(0, both.length / 2), both.subarray(both.length / 2)];
 }
 
-/**
- * Merges the measures of two jobs of one sync. `peak`, `correlation` and `consensus` take the maximum, so that evidence
- * of identical changes counts if either job has found it. The other measures come from `later`.
- */
+/** Merges the measures of two jobs of one sync. Evidence of identical changes counts if either job has found it. */
 export function mergeMeasures(earlier: Measures, later: Measures): Measures {
-  const highest = (name: 'peak' | 'correlation' | 'consensus') => Math.max(earlier[name], later[name]);
-  return { ...later, peak: highest('peak'), correlation: highest('correlation'), consensus: highest('consensus') };
+  const highest = (name: 'peak' | 'correlation') => Math.max(earlier[name], later[name]);
+  return { ...later, peak: highest('peak'), correlation: highest('correlation') };
 }

@@ -91,7 +91,7 @@ test('sixteen peers receive as many bits in a pass as four', () => {
 
 test('with non-IID shards, fast and slow sidecars have the same pass', () => {
   for (const copyMs of [0, 600, 6000])
-    expect(planAt(1e8, 4, { ...costs(600, copyMs), isSkewed: true })).toMatchObject({ steps: 1, passRounds: 12 });
+    expect(planAt(1e8, 4, { ...costs(600, copyMs), isSkewed: true })).toMatchObject({ steps: 1, passRounds: 8 });
 });
 
 const passOf = (more: Partial<StreamConditions>) => {
@@ -135,4 +135,16 @@ test.each([230_000, 124e6])('more peers on the same uplinks do not lengthen a pa
   });
   expect(passes).toEqual(passes.toSorted((a, b) => b - a));
   expect(passes.at(-1)).toBe(8);
+});
+
+test.each([
+  ['non-IID shards', { isSkewed: true }],
+  ['a short run', { maxSteps: 50 }],
+])('costly coding does not make the updates of %s sparse', (_, run) => {
+  const entryRateOf = (more: Partial<StreamConditions>) => {
+    const { rate, passRounds } = planAt(1e8, 4, { ...costs(3000), ...more });
+    return rate * passRounds;
+  };
+  expect(entryRateOf({})).toBeLessThan(1);
+  expect(entryRateOf(run)).toBeGreaterThanOrEqual(1.25);
 });

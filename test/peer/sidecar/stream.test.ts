@@ -116,7 +116,7 @@ scenario(
 );
 
 scenario(
-  'slow syncs do not lengthen the passes of a sparse table',
+  'a loop that trains a sparse table waits for its planned syncs',
   2,
   { size: 2 ** 14, shapes: [[2 ** 11, 8]], streaming: 'always', pauseMs: 5000 },
   async (loops) => {
@@ -124,11 +124,11 @@ scenario(
     const touchRows = ({ weights }: SimulatedLoop) => {
       for (let k = 0; k < 16; k++) weights[Math.floor(random.uniform() * weights.length)]! += 1e-3 * random.normal();
     };
-    await Promise.all(loops.map((loop) => loop.train(6, () => touchRows(loop))));
-    expect(loops[0]!.sidecar.sync.plan.patience).toBe(1);
-    await Promise.all(loops.map((loop) => loop.train(94, () => touchRows(loop))));
-    expect(loops[0]!.sidecar.activity.estimate!.plan).toMatchObject({ steps: 1, passRounds: 8 });
-    expect(loops[0]!.sidecar.sync.plan.patience).toBe(1);
+    for (const steps of [6, 94]) {
+      await Promise.all(loops.map((loop) => loop.train(steps, () => touchRows(loop))));
+      const { sync, activity } = loops[0]!.sidecar;
+      expect(sync.plan.patience).toBe(activity.estimate!.plan.steps);
+    }
   },
 );
 

@@ -1,25 +1,17 @@
 import { describe, expect, test } from 'vitest';
 import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
-import { DampedSum, type SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
+import { DampedSum } from '../../../../peer/sync/rule/damped-sum.ts';
 import { dominantPart, pooledLength } from '../../../../peer/sync/rule/dominant-part.ts';
-import { matrixOf, rowEnergies } from '../../../../src/kernels/matrices.ts';
+import { matrixOf } from '../../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../../src/kernels/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { LoopWorld } from '../../../support/loop-world.ts';
-
-function differenceOf(values: Float32Array, columns: number) {
-  const change = matrixOf(values, columns);
-  return { change, energies: rowEnergies(change), cosines: new Float32Array(change.rows) };
-}
+import { differenceOf, dot, layerOf, multipleOf } from './layer.ts';
 
 const SIDE = 96;
 const SIZE = SIDE ** 2;
 const random = seededRandom('damped sum');
 const normals = (length: number) => Float32Array.from({ length }, () => random.normal());
-const dot = (a: Float32Array, b: Float32Array) => a.reduce((sum, value, at) => sum + value * b[at]!, 0);
-/** Returns the multiple of a direction that a vector contains. */
-const multipleOf = (direction: Float32Array, vector: Float32Array) =>
-  dot(direction, vector) / dot(direction, direction);
 
 describe.each([SIDE, 520])('the dominant part of a matrix with %i rows', (side) => {
   const [left, right, noise] = [normals(side), normals(side), normals(side ** 2)];
@@ -188,34 +180,6 @@ test.each([
   });
 });
 
-/** One peer's rule for a square layer, without a swarm. */
-function layerOf(side: number, conditions: Partial<SyncConditions>, steps = 1) {
-  const size = side ** 2;
-  const tensor = { name: 'w', shape: [side, side], probe: [], offset: 0, size };
-  const rule = new DampedSum({ ...tensor, outputAxis: 'first', precision: 'float32' }, 2 ** -24);
-  const residual = new Float32Array(size);
-  const block = { low: 0, high: size, columns: side, firstRow: 0, steps, holdsEdit: false, residual };
-  const steady = {
-    inFlight: 0,
-    weight: 1,
-    conflict: 0,
-    swing: 0,
-    isStalled: false,
-    soloFactor: null,
-  };
-  const swarm = { ...steady, members: 4, receivedPasses: 1, rate: 0.01, takenSteps: 100, ...conditions };
-  const sync = (values: Float32Array, { isEdit = false, finalOthers = null as number | null } = {}) =>
-    withWorkspace(() => {
-      const synced = { ...block, ...differenceOf(values, side), isEdit };
-      rule[finalOthers === null ? 'accumulate' : 'conclude'](synced, {
-        effectivePeers: swarm.members,
-        ...swarm,
-        finalOthers,
-      });
-    });
-  return { rule, residual, sync };
-}
-
 test('a common edit counts once at the end, even if only the other peer has published its half', () => {
   const { rule, residual, sync } = layerOf(1, { members: 2 });
   sync(Float32Array.of(40), { isEdit: true });
@@ -229,8 +193,8 @@ describe('the factor on a direction', () => {
   const spike = Float32Array.from({ length: SIZE }, (_, at) => left[Math.floor(at / SIDE)]! * right[at % SIDE]!);
 
   /** Syncs noise and a spike, after an update that has published this fraction of the residual's energy. */
-  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false }) {
-    const { rule, residual, sync } = layerOf(SIDE, { members });
+  function factorsOf({ members = 4, published = 1, strength = 3, isOrthogonalized = false, conflict = 0 }) {
+    const { rule, residual, sync } = layerOf(SIDE, { members, conflict });
     const noise = normals(SIZE);
     sync(
       normals(SIZE).map((value) => value * Math.hypot(1, strength)),
@@ -253,14 +217,26 @@ describe('the factor on a direction', () => {
     expect(slow! / fast!).toBeGreaterThan(1.5);
   });
 
-  test('rises with the root of the backlog under Muon', () => {
+  test('is divided by the root of the published fraction under Muon', () => {
     expect(factorsOf({ isOrthogonalized: true }).dominant).toBeCloseTo(1 / 4, 1);
     expect(factorsOf({ isOrthogonalized: true, published: 0.25 }).dominant).toBeCloseTo(1 / 2, 1);
+  });
+
+  test('is divided by the root of the published fraction with non-IID shards', () => {
+    expect(factorsOf({ conflict: 1, published: 0.25 }).dominant).toBeCloseTo(1 / 2, 1);
+  });
+
+  test.each([
+    ['under Muon', { isOrthogonalized: true }],
+    ['with non-IID shards', { conflict: 1 }],
+  ])('stays below 1 if it is weak %s, and is above 1 otherwise', (_, setting) => {
+    expect(factorsOf({}).flat).toBeGreaterThan(1.1);
+    expect(factorsOf(setting).flat).toBeLessThan(1);
   });
 });
 
 test('the residual of a large swarm decays, although its replicas add more than all of it', () => {
-  const { rule, residual, sync } = layerOf(SIDE, { members: 64 }, 8);
+  const { rule, residual, sync } = layerOf(SIDE, { members: 64 });
   for (let pass = 0; pass < 3; pass++) {
     residual.fill(0);
     sync(normals(SIZE));
@@ -276,7 +252,9 @@ test.each([
   { members: 16, isEdit: false, multiple: 1 },
   { members: 16, isEdit: true, multiple: 16 },
 ])('the final model gets a multiple of the mean residual: %o', ({ members, isEdit, multiple }) => {
-  const { residual, sync } = layerOf(SIDE, { members }, 8);
+  const { residual, sync } = layerOf(SIDE, { members });
+  sync(normals(SIZE), { isEdit: true });
+  residual.fill(0);
   sync(normals(SIZE), { isEdit });
   const before = residual.slice();
   sync(new Float32Array(SIZE), { finalOthers: members - 1 });
@@ -290,22 +268,21 @@ describe('a rare row of a table', () => {
   function sharedTable() {
     const tensor = { name: 'table', shape: [rows, columns], size: rows * columns, offset: 0, probe: [] };
     const rule = new DampedSum({ ...tensor, precision: 'float32' }, unit);
-    const swarm = { receivedPasses: 0, rate: 0.1, takenSteps: 100, finalOthers: null };
+    const swarm = { receivedPasses: 0, rate: 0.1, finalOthers: null };
     const steady = {
       inFlight: 0,
       weight: 1,
       conflict: 0,
-      swing: 0,
+      oscillation: 0,
       isStalled: false,
       soloFactor: null,
     };
-    const block = { low: 0, high: tensor.size, columns, firstRow: 0, steps: 1, holdsEdit: false };
-    const sync = ({ members = 2, isEdit = false, cosine = 0, isBacklogged = false } = {}) =>
+    const block = { low: 0, high: tensor.size, columns, firstRow: 0, holdsEdit: false };
+    const sync = ({ members = 2, isEdit = false, cosine = 0 } = {}) =>
       withWorkspace(() => {
         const residual = new Float32Array(tensor.size);
         const difference = differenceOf(residual.slice().fill(1, 0, 2 * columns), columns);
         difference.cosines.fill(cosine);
-        if (isBacklogged) residual.fill(1, 2 * columns);
         rule.accumulate(
           { ...block, ...difference, residual, isEdit },
           { ...swarm, ...steady, members, effectivePeers: members },
@@ -331,7 +308,6 @@ describe('a rare row of a table', () => {
   test.each([
     ['an edit', { isEdit: true }, 0.5],
     ['weight decay', { cosine: -1 }, 0.5],
-    ['updates that are a backlog', { isBacklogged: true }, 1],
     ['the steps of the last remaining peer', { members: 1 }, 1],
   ])('has an exact factor for %s', (_, conditions, factor) => {
     expect(sharedTable()(conditions).shared).toBe(factor);

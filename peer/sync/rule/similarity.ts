@@ -3,30 +3,18 @@ import type { Delta, Range } from '../../../src/sum/delta.ts';
 import type { Response } from './measured-gain.ts';
 import { type Measures, SAMPLED_RUNS, sampledRecords, type TensorState } from './tensor-state.ts';
 
-/**
- * `correlation` is 0 up to this measured correlation, which is normal because even independent steps share a signal. It
- * rises to 1 (the changes are treated as identical) at twice this value.
- */
-const INDEPENDENT = 0.4;
-/**
- * `consensus` is 0 up to this correlation, which is normal because the peers' residuals share their dominant part. It
- * rises to 1 (the residuals are treated as identical) halfway between this value and 1.
- */
-const CONSENSUS = 0.7;
-/**
- * `surge` is 0 if the energy of a change grows by up to this factor between syncs, which is normal in training. It
- * rises to 1 (the change is treated as an edit of the weights) at twice this factor.
- */
-const GROWTH = 3;
-/** The fraction of an earlier measurement that still counts at the next sync. */
+/** Even independent steps share a signal, so a correlation up to this value is normal. */
+const NORMAL_CORRELATION = 0.4;
+/** In training, the energy of a change may grow by up to this factor between syncs. */
+const NORMAL_GROWTH = 3;
+/** The factor by which a measurement decays at each sync. */
 const RETENTION = 0.8;
 
 /**
- * Detects when peers make the same change to a tensor even outside its dominant directions. Summing such changes would
- * overshoot. They occur after an edit of the weights, or if each peer converges on its own between two syncs. All
- * measures range from 0 (ordinary steps, which are summed) to 1 (identical changes, which are averaged).
+ * Detects when peers make the same change to a tensor even outside its dominant directions, which a sum would
+ * overshoot. That happens after an edit of the weights, or if each peer converges on its own between two syncs.
  */
-export class Agreement {
+export class Similarity {
   readonly #offset: number;
   readonly #period: number;
   /** At each sampled entry, the sum of the updates that have arrived since that entry's last sync. */
@@ -55,7 +43,7 @@ export class Agreement {
   }
 
   /**
-   * Adds a block's terms to the dot products in `into`. Call this before `measure`.
+   * Adds a block's terms to the dot products in `into`. Call this before `measureCorrelation`.
    *
    * @param contributionAt Returns what this peer adds to its residual at an index of the block, in fixed-point units.
    */
@@ -70,45 +58,31 @@ export class Agreement {
     }
   }
 
-  /**
-   * Compares a block with the updates received since its last sync, and updates two measures. `correlation` is how
-   * strongly the non-dominant part of the change repeats or undoes the received updates. `consensus` is how closely the
-   * residual matches the received updates.
-   */
-  measure(range: Range, change: Float32Array, dominant: Float32Array, residual: Float32Array): void {
-    const ofChange = this.#alignment(range, (at) => change[at]! - dominant[at]!);
-    const ofResidual = this.#alignment(range, (at) => residual[at]!);
+  /** Updates `correlation`: how strongly the non-dominant change repeats or undoes the updates received meanwhile. */
+  measureCorrelation(range: Range, change: Float32Array, dominant: Float32Array): void {
+    const measures = this.#measures;
+    const correlation = this.#correlationWithReceived(range, (at) => change[at]! - dominant[at]!);
+    if (correlation !== null)
+      measures.correlation = Math.max(RETENTION * measures.correlation, ramp(correlation / NORMAL_CORRELATION));
     for (const { low, high, shift } of this.#runsIn(range)) {
       this.#moved.set(this.#received.subarray(shift + low, shift + high), shift + low);
       this.#received.fill(0, shift + low, shift + high);
     }
+  }
+
+  /** Updates `spike`: how far the mean square of a change exceeds its recent peak. */
+  measureSpike(meanSquare: number): void {
     const measures = this.#measures;
-    if (ofChange !== null)
-      measures.correlation = Math.max(RETENTION * measures.correlation, ramp(Math.abs(ofChange) / INDEPENDENT));
-    if (ofResidual !== null)
-      measures.consensus = Math.max(RETENTION * measures.consensus, ramp((1 - CONSENSUS) / (1 - ofResidual)));
+    measures.spike = meanSquare === 0 ? 0 : ramp(meanSquare / (NORMAL_GROWTH * measures.peak));
+    if (meanSquare > 0) measures.peak = Math.max(RETENTION * measures.peak, meanSquare);
   }
 
   /**
-   * Returns the surge, from 0 to 1: how far `meanSquare` exceeds its recent peak. `meanSquare` is the mean square of
-   * the change in the last `steps` steps. The peak is first scaled up by the growth that a linear learning rate warm-up
-   * over `takenSteps` would cause.
-   */
-  surge(meanSquare: number, steps: number, takenSteps: number): number {
-    if (meanSquare === 0) return 0;
-    const length = Math.max(1, steps * (2 * takenSteps - steps));
-    const expected = this.#measures.peak * Math.max(1, length / this.#measures.length) ** 2;
-    this.#measures.peak = Math.max(RETENTION * this.#measures.peak, meanSquare);
-    this.#measures.length = length;
-    return ramp(meanSquare / (GROWTH * expected));
-  }
-
-  /**
-   * Estimates the correlation between this peer's values and the other peers' residuals. Only the top-k entries of
-   * those residuals have been received. To discount noise, the estimate is moved toward 0 by two standard errors.
+   * Estimates the absolute correlation between this peer's values and the other peers' residuals, of which only the
+   * top-k entries have been received. To discount noise, the estimate is lowered by two standard errors.
    * Returns null if no sampled entry has both a nonzero value and a nonzero received sum.
    */
-  #alignment(range: Range, valueAt: (index: number) => number): number | null {
+  #correlationWithReceived(range: Range, valueAt: (index: number) => number): number | null {
     const products = { signed: 0, absolute: 0, squares: 0 };
     const own = { count: 0, absolute: 0, squares: 0 };
     const received = { count: 0, absolute: 0 };
@@ -135,7 +109,7 @@ export class Agreement {
     const variance = Math.max(0, own.squares / own.count - mean ** 2);
     const largest = mean + Math.sqrt(2 * variance * Math.log(own.count / received.count));
     const significant = Math.max(0, Math.abs(products.signed) - 2 * Math.sqrt(products.squares));
-    return (Math.sign(products.signed) * significant) / Math.max(products.absolute, largest * received.absolute);
+    return significant / Math.max(products.absolute, largest * received.absolute);
   }
 
   /** Yields the stretches of consecutive sampled entries in a range. An entry's sample index is `position + shift`. */
