@@ -4,7 +4,8 @@ import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
 import { VERSION } from '../src/version.ts';
-import { bundledPackages, NOTICES_FILE, noticesOf } from './build-notices.ts';
+import { bundledPackages, NOTICES_FILE, noticesOf, packageIn } from './build-notices.ts';
+import { copyPackages } from './build-packages.ts';
 import { buildConstants, bundleForPython, optionalAddon, PACKAGE, SIMD_ADDONS } from './build-python.ts';
 
 const require = createRequire(import.meta.url);
@@ -49,7 +50,7 @@ const benchmarkEntries = [
   ...['controller', 'lookahead', 'poison'].map((name) => `benchmarks/studies/${name}.ts`),
 ];
 
-/** Packages that stay unbundled, because they read files next to their code or are platform-specific. */
+/** Packages that stay unbundled. npm installs `esbuild` and `tsx`, and `copyPackages` supplies the others. */
 const separate = ['esbuild', 'msgpackr', 'node-api-headers', 'tsx', '@cornerstonejs/*'];
 
 /** Rewrites `import.meta.url` to the module's own path under `dist`, whichever chunk its code ends up in. */
@@ -195,7 +196,8 @@ cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true
 for (const addon of SIMD_ADDONS) cpSync(addon, join(made, addon));
 const external = 'runner/trainer/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
-writeFileSync(join(made, NOTICES_FILE), noticesOf(bundledPackages(metafile)));
+const copied = copyPackages(made).map(packageIn);
+writeFileSync(join(made, NOTICES_FILE), noticesOf([...bundledPackages(metafile), ...copied]));
 await bundleForPython();
 cpSync(join(PACKAGE, 'agent.mjs'), join(made, 'runner/ssh/agent.mjs'));
 chmodSync(join(made, 'bin/murmur.js'), 0o755);

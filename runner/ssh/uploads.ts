@@ -1,6 +1,5 @@
 /** What a launcher brings to its hosts. */
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ignore, { type Ignore } from 'ignore';
@@ -15,20 +14,6 @@ export const MAX_COPY_BYTES = 250_000_000;
 export const MAX_COPY_FILES = 100_000;
 const MAX_IGNORED_FOLDERS = 200;
 
-/** The packages that a peer loads from outside the bundle, with the files that it needs of each. */
-const TENSORFLOW_FILES = /^dist\/[^/]*(\.node\.js|\.wasm|\.worker\.js)$/;
-const RUNTIME_PACKAGES: Readonly<Record<string, RegExp>> = {
-  '@tensorflow/tfjs-core': TENSORFLOW_FILES,
-  '@tensorflow/tfjs-layers': TENSORFLOW_FILES,
-  '@tensorflow/tfjs-backend-cpu': TENSORFLOW_FILES,
-  '@tensorflow/tfjs-backend-wasm': TENSORFLOW_FILES,
-  '@cornerstonejs/codec-libjpeg-turbo-8bit': /\.(js|wasm|mem)$/,
-  '@jsquash/webp': /dec\.wasm$/,
-  msgpackr: /^([^/]*\.js|dist\/node\.cjs)$/,
-  'node-api-headers': /\.(js|h)$/,
-  seedrandom: /\.js$/,
-};
-
 export function agentModule(): Uint8Array {
   return readFileSync(new URL(FILES.agent, import.meta.url));
 }
@@ -37,19 +22,9 @@ export function agentModule(): Uint8Array {
 export function packageArchive(): Uint8Array {
   const root = fileURLToPath(new URL('../../..', import.meta.url));
   const files = new Map([['package.json', join(root, 'package.json')]]);
-  const add = (prefix: string, folder: string, isWanted: (name: string) => boolean) => {
-    for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' }))
-      if (isWanted(name) && lstatSync(join(folder, name)).isFile()) files.set(`${prefix}/${name}`, join(folder, name));
-  };
-  add('dist', join(root, 'dist'), (name) => !/^(test|benchmarks)\/|\.d\.ts$/.test(name));
-  for (const [name, wanted] of Object.entries(RUNTIME_PACKAGES)) {
-    const folder = createRequire(import.meta.url)
-      .resolve.paths(name)!
-      .map((each) => join(each, name))
-      .find(existsSync);
-    if (folder === undefined)
-      throw configError('--murmur', `cannot find ${name} to send it`, 'install murmur on the hosts');
-    add(`node_modules/${name}`, folder, (file) => wanted.test(file) || /^(package\.json|LICENSE.*)$/.test(file));
+  for (const name of readdirSync(join(root, 'dist'), { recursive: true, encoding: 'utf8' })) {
+    const path = join(root, 'dist', name);
+    if (!/^(test|benchmarks)\/|\.d\.c?ts$/.test(name) && lstatSync(path).isFile()) files.set(`dist/${name}`, path);
   }
   return packArchive(files);
 }

@@ -9,12 +9,18 @@ import { expectApiToWork } from '../api/installed.ts';
 import { shellOf } from '../support/container-file.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-/** Packing and installing 30 MB is slow on a busy machine. */
+const MAX_UNPACKED_BYTES = 50e6;
+/** Packing and installing is slow on a busy machine. */
 const TIMEOUT_MS = 1_200_000;
 
 /** A command that hangs is killed before the test times out, so that the failure names it and shows its output. */
 const run = (command: string, args: string[], options: ExecFileOptions) =>
   promisify(execFile)(command, args, { ...options, encoding: 'utf8', timeout: TIMEOUT_MS / 2, killSignal: 'SIGKILL' });
+
+interface Archive {
+  readonly unpackedSize: number;
+  readonly files: readonly { readonly path: string }[];
+}
 
 interface Lock {
   readonly packages: Readonly<Record<string, { readonly version: string; readonly resolved?: string }>>;
@@ -38,17 +44,22 @@ test('the locked packages support this version of Node and are not tied to one r
   expect(Object.values(lock.packages).filter(({ resolved }) => resolved !== undefined)).toEqual([]);
 });
 
-test('the packed package bundles every dependency that is not pinned', async () => {
-  const { dependencies, bundleDependencies } = JSON.parse(await readFile(join(checkout, 'package.json'), 'utf8'));
-  const unpinned = Object.keys(dependencies).filter((name) => dependencies[name].startsWith('^'));
-  expect(bundleDependencies).toEqual(unpinned);
+test('npm installs only pinned dependencies with the package', async () => {
+  const { dependencies } = JSON.parse(await readFile(join(checkout, 'package.json'), 'utf8'));
+  for (const [name, version] of Object.entries(dependencies))
+    expect(version).toBe(lock.packages[`node_modules/${name}`]!.version);
 });
 
 test('a container installs the tested dependency versions from the packed package, and runs it', {
   tags: 'registries',
   timeout: TIMEOUT_MS,
 }, async () => {
-  await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder], { cwd: checkout });
+  const pack = ['pack', '--json', '--ignore-scripts', '--pack-destination', folder];
+  const [archive] = Object.values<Archive>(
+    JSON.parse((await run('npm', pack, { cwd: checkout, maxBuffer: 1e8 })).stdout),
+  );
+  expect(archive!.unpackedSize).toBeLessThan(MAX_UNPACKED_BYTES);
+  expect(archive!.files.filter(({ path }) => path.endsWith('.map'))).toEqual([]);
   const root = join(folder, 'root');
   await mkdir(join(root, 'tmp'), { recursive: true });
   // By default, npm waits five minutes for a stalled request before it tries again.
@@ -62,7 +73,7 @@ test('a container installs the tested dependency versions from the packed packag
 
   const tested = new Set(Object.entries(lock.packages).map(([path, { version }]) => `${nameIn(path)}@${version}`));
   const installed = await installedBelow(place);
-  expect(installed).toContain(`libp2p@${lock.packages['node_modules/libp2p']?.version}`);
+  expect(installed).toContain(`msgpackr@${lock.packages['node_modules/msgpackr']?.version}`);
   expect(installed.filter((each) => !each.startsWith('murmuration@') && !tested.has(each))).toEqual([]);
 
   const murmur = (...args: string[]) => run('sh', ['-ec', shellOf('cpu', root), 'sh', ...args], { cwd: folder });

@@ -4,8 +4,7 @@ import { type BackendName, isGpu } from './compute.ts';
 
 /** The result of testing a backend. An `absent` backend is not installed, and is skipped silently. */
 export type Trial =
-  | { readonly outcome: 'passed' | 'absent' | 'no device' }
-  | { readonly outcome: 'failed'; readonly problem: string };
+  { readonly outcome: 'passed' | 'absent' | 'no device' } | { readonly outcome: 'failed'; readonly problem: string };
 
 export interface ProbeRequest {
   readonly backend: BackendName;

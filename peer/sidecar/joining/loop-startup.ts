@@ -16,8 +16,7 @@ import { type AgreementComponents, agreeOnStart } from './start-agreement.ts';
  * folder's `checkpoint`, or a `swarm` that had trained already.
  */
 export type StartSource =
-  | { readonly kind: 'own' | 'checkpoint' | 'swarm' }
-  | { readonly kind: 'shard'; readonly shard: number };
+  { readonly kind: 'own' | 'checkpoint' | 'swarm' } | { readonly kind: 'shard'; readonly shard: number };
 
 export interface LoopStartupComponents extends AgreementComponents {
   readonly engine: Engine;

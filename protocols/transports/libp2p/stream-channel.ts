@@ -17,7 +17,6 @@ export class StreamChannel implements Channel {
   #remoteEnded: boolean;
   #lost: string | null;
   #wakeReader = () => {};
-  #waitingSenders: (() => void)[] = [];
   readonly #outgoing = new OutgoingQueue();
   #flushing = false;
   /** The bytes written to the stream and read from it. */
@@ -42,10 +41,10 @@ export class StreamChannel implements Channel {
     this.#outgoing.push(pieces);
     while (this.#outgoing.bytes >= CHUNK_BYTES) this.#write(CHUNK_BYTES);
     this.#flushSoon();
-    // Avoid stream.onDrain(): its promise stays resolved after the first drain, so it applies no backpressure.
-    while (this.#stream.writableNeedsDrain) {
-      await new Promise<void>((resolve) => this.#waitingSenders.push(resolve));
-      if (this.#lost !== null) throw this.#closed();
+    try {
+      while (this.#stream.writableNeedsDrain) await this.#stream.onDrain();
+    } catch (error) {
+      throw streamClosed(this.remote, (error as Error).message);
     }
   }
 
@@ -116,10 +115,7 @@ export class StreamChannel implements Channel {
       for (const chunk of data instanceof Uint8Array ? [data] : data) this.#decoder.push(chunk);
       this.#wakeReader();
     });
-    this.#stream.addEventListener('drain', () => {
-      this.#wakeSenders();
-      this.#flushSoon();
-    });
+    this.#stream.addEventListener('drain', () => this.#flushSoon());
     this.#stream.addEventListener('remoteCloseWrite', () => {
       this.#remoteEnded = true;
       this.#wakeReader();
@@ -127,7 +123,6 @@ export class StreamChannel implements Channel {
     this.#stream.addEventListener('close', ({ error }) => {
       this.#lost = error?.message ?? 'the connection was lost';
       this.#wakeReader();
-      this.#wakeSenders();
       signal?.removeEventListener('abort', abort);
     });
     signal?.addEventListener('abort', abort, { once: true });
@@ -158,10 +153,6 @@ export class StreamChannel implements Channel {
 
   #pause(): void {
     if (this.#stream.readStatus === 'readable') this.#stream.pause();
-  }
-
-  #wakeSenders(): void {
-    for (const wake of this.#waitingSenders.splice(0)) wake();
   }
 
   #closed() {

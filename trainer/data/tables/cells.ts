@@ -3,8 +3,7 @@ export type DecimalMark = '.' | ',';
 
 /** The format in which a column's cells are parsed as numbers. Dates are converted to days since 1970. */
 export type CellFormat =
-  | { readonly kind: 'number'; readonly decimal: DecimalMark }
-  | { readonly kind: 'date'; readonly dayFirst: boolean };
+  { readonly kind: 'number'; readonly decimal: DecimalMark } | { readonly kind: 'date'; readonly dayFirst: boolean };
 
 export const cellFormats: readonly CellFormat[] = [
   { kind: 'number', decimal: '.' },
