@@ -10,6 +10,12 @@ import { takesOverrides } from './scenario-flags.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
+const EXAMPLES = `
+Examples:
+  murmur compare scenario.ts --strategies adaptive,ako,one-machine --links 20mbit --steps 50ms
+  murmur compare scenario.ts --strategies adaptive,one-machine --peers 2,4,8
+  murmur compare --target loss=2.1 --links 20mbit --steps 300ms -- python train.py`;
+
 export const compareCommand = takesOverrides(
   takesComparison(
     new Command('compare')
@@ -23,6 +29,7 @@ export const compareCommand = takesOverrides(
   .option('--tune', "tune every strategy's learning rate first (default: only that of one machine)")
   .option('--no-tune', "keep the scenario's learning rate on one machine too")
   .option('--jobs <n>', 'simulated runs to make at once (default: one per core, if the memory allows)', parseJobs)
+  .addHelpText('after', EXAMPLES)
   .action(async (named: string[], flags: CompareFlags & Pick<TrainerCompareOptions, 'set'>, command: Command) => {
     const script = await scriptIn(named, flags.set);
     if (script !== null) {

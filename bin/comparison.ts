@@ -65,15 +65,21 @@ export function takesComparison(command: Command): Command {
     .option('--json', 'print the results as JSON on standard output, and progress on standard error');
 }
 
+const EXAMPLES = `
+Examples:
+  murmur compare --target loss=2.1 --links 5mbit,50mbit --steps 300ms -- python train.py`;
+
 /** The command of the Python package. */
 export const compareScriptCommand = takesComparison(
   new Command('compare')
     .description('measure whether your training script reaches a target faster in a swarm than on one machine')
     .usage('--target <name=value> [options] -- <command...>')
     .argument('<command...>', 'the program and its arguments, such as python train.py; no shell is used'),
-).action(async (command: string[], flags: CompareFlags) => {
-  process.exitCode = await compareScript({ command }, flags);
-});
+)
+  .addHelpText('after', EXAMPLES)
+  .action(async (command: string[], flags: CompareFlags) => {
+    process.exitCode = await compareScript({ command }, flags);
+  });
 
 /** Returns the exit status. */
 export function compareScript(definition: ScriptScenarioDefinition, flags: CompareFlags): Promise<number> {

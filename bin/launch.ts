@@ -17,6 +17,12 @@ type LaunchFlags = HostFlags & TrainerLaunchOptions & { set?: string[] };
 /** The largest model takes 1.5 GiB. */
 const MAX_START_BYTES = 2 ** 31 - 1;
 
+const EXAMPLES = `
+Examples:
+  murmur launch scenario.ts --hosts hosts
+  murmur launch scenario.ts --hosts hosts --resume runs/NAME
+  murmur launch --hosts hosts --copy -- python train.py`;
+
 export const launchCommand: Command = takesOverrides(
   takesHosts(
     new Command('launch')
@@ -29,6 +35,7 @@ export const launchCommand: Command = takesOverrides(
     '--murmur <command>',
     'command that runs murmur on the hosts (default: this version, which is sent to a host that lacks it)',
   )
+  .addHelpText('after', EXAMPLES)
   .action(async (args: string[], flags: LaunchFlags) => {
     const script = await scriptIn(args, flags.set);
     if (script !== null) {

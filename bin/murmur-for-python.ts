@@ -3,34 +3,38 @@ import '../src/system/polyfill.ts';
 import { CommanderError } from 'commander';
 import { guardOutput } from '../src/support/printable.ts';
 import { printError } from './exit-status.ts';
-import { type CommandGroups, programFor } from './program.ts';
+import { type CommandGroups, OTHERS, programFor } from './program.ts';
 import { exitOnBrokenOutput } from './stop-on-signals.ts';
 
 const PARENT_POLL_MS = 500;
 
 const commands: CommandGroups = {
-  'Train on this machine:': {
+  'Main commands:': {
     exec: async () => (await import('./exec.ts')).execCommand,
     compare: async () => (await import('./comparison.ts')).compareScriptCommand,
-  },
-  'Train on many machines:': {
-    estimate: async () => (await import('./estimate.ts')).estimateCommand,
-    key: async () => (await import('./key.ts')).keyCommand,
     launch: async () => (await import('./launch/start.ts')).launchScriptCommand,
+    estimate: async () => (await import('./estimate.ts')).estimateCommand,
+  },
+  'Runs and their results:': {
+    watch: async () => (await import('./watch.ts')).watchCommand,
+    report: async () => (await import('./report.ts')).reportCommand,
     attach: async () => (await import('./launch/reattach.ts')).attachCommand,
     status: async () => (await import('./launch/reattach.ts')).statusCommand,
     stop: async () => (await import('./launch/reattach.ts')).stopCommand,
     fetch: async () => (await import('./launch/reattach.ts')).fetchCommand,
     clean: async () => (await import('./launch/clean.ts')).cleanCommand,
-    relay: async () => (await import('./relay.ts')).relayCommand,
-    invite: async () => (await import('./invite.ts')).inviteCommand,
-    doctor: async () => (await import('./doctor.ts')).doctorCommand(null),
-    watch: async () => (await import('./watch.ts')).watchCommand,
-    report: async () => (await import('./report.ts')).reportCommand,
   },
-  'Use a trained model:': {
+  'Peers that you start yourself:': {
+    key: async () => (await import('./key.ts')).keyCommand,
+    invite: async () => (await import('./invite.ts')).inviteCommand,
+    relay: async () => (await import('./relay.ts')).relayCommand,
+  },
+  'Trained models:': {
     inspect: async () => (await import('./inspect.ts')).inspectCommand,
     export: async () => (await import('./export.ts')).exportCommand,
+  },
+  [OTHERS]: {
+    doctor: async () => (await import('./doctor.ts')).doctorCommand(null),
   },
 };
 

@@ -1,7 +1,8 @@
 import { Command } from 'commander';
 import { VERSION } from '../src/version.ts';
+import { withFlagGroups } from './flag-groups.ts';
 
-export const OTHERS = 'Other commands:';
+export const OTHERS = 'Setup and help:';
 
 /** The commands of each group in `murmur --help`. Each is imported on demand to keep startup fast. */
 export type CommandGroups = Readonly<Record<string, Readonly<Record<string, () => Promise<Command>>>>>;
@@ -18,6 +19,7 @@ export async function programFor(
   const program = new Command('murmur')
     .description('Train one neural network on many machines with no server.')
     .version(VERSION)
+    .configureHelp({ subcommandTerm: (command) => command.name() })
     // The group of the built-in `help` command.
     .commandsGroup(OTHERS)
     .helpCommand(true)
@@ -27,7 +29,7 @@ export async function programFor(
   );
   const wanted = listed.filter(({ name }) => name === named);
   for (const { group, load } of wanted.length > 0 ? wanted : listed) {
-    program.addCommand((await load()).helpGroup(group));
+    program.addCommand(withFlagGroups(await load()).helpGroup(group));
   }
   for (const command of [program, ...program.commands]) {
     command.exitOverride().configureOutput({ writeErr: () => {} });

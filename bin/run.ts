@@ -20,6 +20,12 @@ interface RunFlags extends ScenarioFlags {
   json?: boolean;
 }
 
+const EXAMPLES = `
+Examples:
+  murmur run flock
+  murmur run scenario.ts --mode simulated --set training.learningRate=0.05
+  murmur run --data houses.csv`;
+
 export const runCommand: Command = takesScenario(
   new Command('run').description(
     "train a scenario on this machine, with real or simulated peers, or repeat the run in a run's folder",
@@ -31,6 +37,7 @@ export const runCommand: Command = takesScenario(
   .option('--mode <name>', 'real: peers run in child processes; simulated: peers run in one process on a virtual clock')
   .option('--out <folder>', "parent folder for the run's results", 'runs')
   .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
+  .addHelpText('after', EXAMPLES)
   .action(async (nameOrFile: string | undefined, flags: RunFlags) => {
     if (nameOrFile === undefined && flags.data === undefined)
       runCommand.error("error: missing required argument 'name|file'");

@@ -27,15 +27,21 @@ import {
 } from './flags.ts';
 import { showing } from './showing.ts';
 
+const EXAMPLES = `
+Examples:
+  murmur launch --hosts hosts --copy -- python train.py`;
+
 /** The command of the Python package. */
 export const launchScriptCommand = takesHosts(
   new Command('launch')
     .description('start your training script on other machines over ssh, and report on the run')
     .usage('--hosts <file> [options] -- <command...>')
     .argument('<command...>', 'the program and its arguments, such as python train.py; no shell is used'),
-).action(async (command: string[], flags: HostFlags) => {
-  process.exitCode = await launchScript({ command }, flags);
-});
+)
+  .addHelpText('after', EXAMPLES)
+  .action(async (command: string[], flags: HostFlags) => {
+    process.exitCode = await launchScript({ command }, flags);
+  });
 
 /** Returns the exit status. */
 export async function launchScript(definition: ScriptScenarioDefinition, flags: HostFlags): Promise<number> {
