@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { MurmurError } from '../src/support/errors.ts';
+import { formatCount } from '../src/support/format.ts';
 import { nearest } from '../src/support/nearest-name.ts';
 
 /** The subset of JSON Schema that our schemas produce. Error messages and the reference are generated from it. */
@@ -61,12 +62,20 @@ export function check<S extends z.ZodType>(schema: S, value: unknown, { name, hi
   const expected = path === issue.path ? node : nodeAt(root, path);
   // A custom rule without a description supplies its own message.
   const isOwnRule = issue.code === 'custom' && expected?.description === undefined;
+  const wanted = expected === null || isOwnRule ? issue.message : expectation(expected);
   throw new MurmurError({
     code: 'CONFIG_INVALID',
     field: field(path),
-    problem: `expected ${expected === null || isOwnRule ? issue.message : expectation(expected)}, got ${shown(found)}`,
+    problem: lengthProblem(issue, found) ?? `expected ${wanted}, got ${shown(found)}`,
     hint: hint(field(path.filter((key) => typeof key === 'string'))),
   });
+}
+
+/** Names the limit that a list or a string exceeds. Returns null for any other issue. */
+function lengthProblem(issue: z.core.$ZodIssue, found: unknown): string | null {
+  if (issue.code !== 'too_big' || issue.exact || !(Array.isArray(found) || typeof found === 'string')) return null;
+  const unit = Array.isArray(found) ? 'items' : 'characters';
+  return `has ${formatCount(found.length)} ${unit}, but the limit is ${formatCount(Number(issue.maximum))}`;
 }
 
 /** The path from a missing section to its first required field. */

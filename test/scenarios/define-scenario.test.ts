@@ -193,3 +193,11 @@ test.each<[object, string]>([
 ])('the default strategy of %j is %s', (fields, strategy) => {
   expect(resolveScenario({ ...least, ...fields }).exchange.strategy).toBe(strategy);
 });
+
+test.each([
+  [{ simulation: { faults: Array(10_001).fill({ kind: 'slow', atMs: 0, peer: 0, slowness: 1 }) } }, '10,000'],
+  [{ simulation: { links: { latencyMs: Array(65).fill(Array(65).fill(1)) } } }, '64'],
+  [{ exchange: { warmup: Array(17).fill(0.5) } }, '16'],
+])('a list that is too long is refused with its limit (%#)', (fields, limit) => {
+  expect(() => resolveScenario({ ...least, ...fields })).toThrow(`items, but the limit is ${limit};`);
+});

@@ -1,7 +1,8 @@
 import * as z from 'zod';
 import { isTrainable, type Layout, layoutOf, type VariableSpec } from '../../src/config/variable-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { type GraphLayer, isChain, layerGraph } from './layer-graph.ts';
+import { formatCount } from '../../src/support/format.ts';
+import { type GraphLayer, isChain, layerGraph, MAX_LAYERS } from './layer-graph.ts';
 import { elementCount, type Layer, type LayerSpec, outputShapeSchema, shapeSchema } from './layers/layer.ts';
 import { layers } from './layers/layers.ts';
 
@@ -259,6 +260,11 @@ function checked<T>(where: string, check: () => T, hint: string): T {
     if (!(error instanceof z.ZodError)) throw error;
     const [issue] = error.issues;
     const path = issue!.path.join('.');
+    if (path === 'config.layers' && issue!.code === 'too_big')
+      throw invalidTopology(
+        `the model has more than the limit of ${formatCount(MAX_LAYERS)} layers`,
+        'use fewer layers',
+      );
     throw invalidTopology(`${where}: ${path ? `${path}: ` : ''}${issue!.message}`, hint);
   }
 }

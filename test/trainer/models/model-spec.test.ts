@@ -98,6 +98,10 @@ describe('untrusted topologies', () => {
     expect(refused(() => modelSpecOf(topology))).toBe('model.topology');
   });
 
+  it('names the limit on layers, and the fix', () => {
+    expect(() => modelSpecOf(cases['too many layers'])).toThrow('limit of 1,024 layers; use fewer layers');
+  });
+
   it('accepts what is just within the bounds', () => {
     expect(modelSpecOf(chain(inputOf(4), ...Array(MAX_LAYERS - 1).fill(dense(4)))).layout.tensors).toHaveLength(
       2 * (MAX_LAYERS - 1),

@@ -6,7 +6,7 @@ import { fileChunks, openExisting } from '../read-file.ts';
 import { readNpy, readNpyHeader } from './npy.ts';
 import { corrupt, elementBytes, isText, type NpyArray, type NpyHeader } from './npy-array.ts';
 
-/** The maximum number of arrays read from one file. Real data sets have far fewer. */
+/** The maximum number of arrays in one file. Real data sets have far fewer. */
 const MAX_ARRAYS = 256;
 
 /** Deflate's maximum compression ratio. A zip directory that declares a higher one is wrong. */
@@ -58,7 +58,10 @@ async function openZip(file: LargeFile): Promise<StoredArray[]> {
   const arrays: StoredArray[] = [];
   for await (const entry of zip.eachEntry()) {
     if (!entry.fileName.endsWith('.npy')) continue;
-    if (arrays.length === MAX_ARRAYS) break;
+    if (arrays.length === MAX_ARRAYS) {
+      const hint = 'save only the samples and their targets, each as one array';
+      throw corrupt(file.path, 'arrays', `the file has more than the limit of ${MAX_ARRAYS} arrays`, hint);
+    }
     const name = entry.fileName.slice(0, -'.npy'.length);
     const stored = { name, file: `${file.path}/${name}`, bytes: entry.uncompressedSize, fileBytes: file.size };
     arrays.push(await storedArray(stored, () => zip.openReadStreamPromise(entry)));

@@ -47,3 +47,9 @@ test.each<[string, Record<string, Uint8Array>, string]>([
 ])('refuses %s from the header alone', async (_, arrays, problem) => {
   expect((await failureOf(() => open(arrays), 'DATA_CORRUPT')).message).toContain(problem);
 });
+
+test('refuses a file with too many arrays, and names the file and the limit', async () => {
+  const others = Object.fromEntries(Array.from({ length: 255 }, (_, index) => [`a${index}`, y]));
+  const { message } = await failureOf(() => open({ ...others, x, y }), 'DATA_CORRUPT');
+  expect(message).toMatch(/set\.npz.*limit of 256 arrays/);
+});
