@@ -167,7 +167,7 @@ export class Checkpointer {
     } catch (error) {
       // Only warn: the previous checkpoint is intact, and the next write may succeed.
       if (!isFailure(error)) throw error;
-      reporter.warn(error.code, error.message);
+      reporter.warnOfFailure(error);
     }
     if (checkpoint instanceof Uint8Array) return;
     this.#nextMs = Math.max(this.#nextMs, startMs + MIN_INTERVAL_RATIO * (clock.nowMs() - startMs));

@@ -115,6 +115,7 @@ async function startAccumulator(
   onStarted?.();
   conflicts.dataDigest = info.dataDigest;
   if (info.countsBySize) sites.samples = info.shardSamples;
-  for (const { code, message } of info.warnings ?? []) reporter.warn(code, message);
+  // A custom learner may have codes of its own.
+  for (const { code, message } of info.warnings ?? []) reporter.emit({ type: 'warning', code, message });
   return info;
 }

@@ -140,7 +140,7 @@ export class SwarmNode {
           init.onStatus?.(peer);
         },
         onMentioned: (origin, sequence) => this.exchange.onMissing(origin, sequence),
-        onRefused: (peer, error) => reporter.warn(error.code, `rejected peer ${peer}: ${error.message}`),
+        onRefused: (peer, error) => reporter.warnOfFailure(error, `rejected peer ${peer}`),
         onOutOfReach: (peer) => reporter.unreachable(members.get(peer)!),
         onBanned: (peer) =>
           reporter.warn('PEER_SHUNNED', `temporarily banned peer ${peer} for sending invalid messages`),

@@ -1,5 +1,7 @@
 import type { Status } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
+import type { MurmurError } from '../../src/support/errors.ts';
+import type { WarningCode } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { PeerEvent } from './events.ts';
 import { TransferMeter } from './transfer-meter.ts';
@@ -65,8 +67,13 @@ export class EventReporter {
     this.#emit({ atMs: this.#clock.nowMs(), peer: this.#self, ...body } as PeerEvent);
   }
 
-  warn(code: string, message: string): void {
+  warn(code: WarningCode, message: string): void {
     this.emit({ type: 'warning', code, message });
+  }
+
+  /** Reports a failure that the peer survives. The warning has the failure's error code. */
+  warnOfFailure(error: MurmurError, context?: string): void {
+    this.emit({ type: 'warning', code: error.code, message: context ? `${context}: ${error.message}` : error.message });
   }
 
   /** Reports that another peer has joined, gone silent, come back or left. */

@@ -294,7 +294,7 @@ export class Exchange {
     } catch (error) {
       if (isFailure(error, 'STATE_UNUSABLE') && !this.#isSnapshotUnwritable) {
         this.#isSnapshotUnwritable = true;
-        reporter.warn(error.code, `cannot write a snapshot for a peer that is catching up: ${error.message}`);
+        reporter.warnOfFailure(error, 'cannot write a snapshot for a peer that is catching up');
       }
       if (this.#accumulatorRuns) throw error;
       throw new MurmurError({

@@ -172,7 +172,7 @@ export class Peer {
     const { isDuplicate, reporter } = this.engine.node;
     // After an identity clash, the components have already stopped and the model file belongs to the other process.
     if (isDuplicate) throw error;
-    if (isFailure(error, 'TRAINING_DIVERGED')) reporter.warn(error.code, `stopped training: ${error.message}`);
+    if (isFailure(error, 'TRAINING_DIVERGED')) reporter.warn('TRAINING_DIVERGED', `stopped training: ${error.message}`);
     if (isMethodFailure(error)) reporter.warn('METHOD_FAILED', `stopped training: ${error.message}`);
     // The failure may have broken the compute backend. Whatever else fails now, the first error is the one to report.
     const steps = [() => this.#rounds.leave(null), () => this.engine.checkpoints.saveNow(), () => learner.rollBack()];

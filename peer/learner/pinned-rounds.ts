@@ -2,6 +2,7 @@ import { MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import { contributionFactor, peerRandom } from '../../src/config/swarm-config.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { ResidualAge } from '../accumulator/residual-age.ts';
 import { ResidualSelector } from '../accumulator/residual-selector.ts';
@@ -59,7 +60,7 @@ export class PinnedRounds implements Rounds {
     this.#strategy = strategy;
     this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.accumulator);
     this.#cursor = measuresLink(strategy, config.exchange) ? new PartitionCursor(config.layout.size) : null;
-    const warn = (code: string, message: string) => this.engine.node.reporter.warn(code, message);
+    const warn: Warn = (code, message) => this.engine.node.reporter.warn(code, message);
     this.engine = new Engine(
       { ...components, accumulator: host, reader: host, yieldThread: pause },
       {

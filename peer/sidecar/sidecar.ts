@@ -163,7 +163,7 @@ export class Sidecar {
 
   /** Emits a warning that only the loop's client can know about. */
   warn(code: string, message: string): void {
-    this.#node.reporter.warn(code, message);
+    this.#node.reporter.emit({ type: 'warning', code, message });
   }
 
   /** Emits a `logged` event. `steps` is the number of steps since the last sync. Only pooled scores have a `weight`. */

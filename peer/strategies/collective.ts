@@ -20,6 +20,7 @@ import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
@@ -85,7 +86,7 @@ export interface CollectiveInit {
   readonly outerStep: OuterStep | null;
   readonly admits: (peer: PeerName) => Promise<boolean>;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
-  readonly warn: (code: string, message: string) => void;
+  readonly warn: Warn;
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { Warn } from '../../src/support/warnings.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { Delivery, DeliveryComponents } from '../exchange/delivery.ts';
 
@@ -16,7 +17,7 @@ export interface Coordinator extends Delivery {
 
 export interface CoordinatorComponents extends DeliveryComponents {
   readonly accumulator: AccumulatorHost;
-  readonly warn: (code: string, message: string) => void;
+  readonly warn: Warn;
 }
 
 export type CreateCoordinator = (components: CoordinatorComponents) => Coordinator;

@@ -1,8 +1,7 @@
-/** More than there are, but a log from elsewhere may contain any text. */
-const MAX_WARNINGS = 64;
+import { warningKind } from '../../src/support/warnings.ts';
 
-/** Each of these names another problem in every message. Other codes repeat one problem. */
-const LISTING_CODES: readonly string[] = ['DATA_VALUES', 'SETTINGS_IGNORED'];
+/** Far more than a run gives, but a log from elsewhere may contain any text. */
+const MAX_WARNINGS = 64;
 
 /** A warning that a run has given at least once. */
 export interface RunWarning {
@@ -18,7 +17,7 @@ export class RunWarnings {
   readonly #warnings = new Map<string, Omit<RunWarning, 'peers'> & { readonly peers: Set<number> }>();
 
   add({ code, message }: Omit<RunWarning, 'peers'>, peer?: number): void {
-    const key = LISTING_CODES.includes(code) ? message : code;
+    const key = warningKind(code)?.listsProblems ? message : code;
     if (!this.#warnings.has(key) && this.#warnings.size < MAX_WARNINGS)
       this.#warnings.set(key, { code, message, peers: new Set() });
     if (peer !== undefined) this.#warnings.get(key)?.peers.add(peer);

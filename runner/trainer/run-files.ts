@@ -2,9 +2,8 @@ import { createReadStream } from 'node:fs';
 import type { RunFile } from '../../protocols/run-files/run-files.ts';
 import { withStoredNames } from '../../src/config/former-names.ts';
 import { withoutSource } from '../../src/methods/method-code.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
-
-type Warn = (code: string, message: string) => void;
 
 /** Yields a file for a peer that joins with an invitation. Throws if the run has no such file. */
 export async function* readRunFile(manifest: Manifest, file: RunFile, warn: Warn): AsyncIterable<Uint8Array> {

@@ -20,6 +20,7 @@ import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { type MemoryUse, memoryOfProcess } from '../../src/system/process-memory.ts';
@@ -186,7 +187,7 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
     options.emit(event);
   };
   const network = await createNetwork(options, state);
-  const warn = (code: string, message: string) =>
+  const warn: Warn = (code, message) =>
     emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message });
   if (options.key !== null) serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file, warn));
   const shard = new OwnShard(wanted);
@@ -240,11 +241,7 @@ async function createNetwork(
  *
  * @param warn Null if this peer has resumed, so that the model continues the one in the file.
  */
-async function storeModel(
-  file: string | null,
-  bytes: Uint8Array,
-  warn: ((code: string, message: string) => void) | null,
-): Promise<SavedModel> {
+async function storeModel(file: string | null, bytes: Uint8Array, warn: Warn | null): Promise<SavedModel> {
   const replicaBytes = bytes.length;
   if (file === null) return { file, replicaBytes };
   try {

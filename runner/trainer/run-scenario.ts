@@ -7,6 +7,7 @@ import { startFileOf } from '../../scenarios/start.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';
+import type { RunWarningCode } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
@@ -141,7 +142,7 @@ export async function runPrepared(
 }
 
 /** The message is null if the warning does not apply. */
-type Warning = readonly [code: string, message: string | null];
+type Warning = readonly [code: RunWarningCode, message: string | null];
 
 type Ended = Pick<ScenarioOutcome, 'ending' | 'summary' | 'metrics' | 'missing'>;
 

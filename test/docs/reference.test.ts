@@ -1,6 +1,7 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { resolveScenario } from '../../scenarios/define-scenario.ts';
+import { PEER_WARNINGS } from '../../src/support/warnings.ts';
 import { generateReference, readReference, scenarioFields } from './reference.ts';
 
 test('the reference is current; `npm run docs:reference` updates it', async () => {
@@ -27,4 +28,14 @@ test('every error code is documented', () => {
   expect(codes.length).toBeGreaterThan(10);
   const page = readReference('events.md');
   for (const code of codes) expect(page).toMatch(new RegExp(`^\\| \`${code}\` \\| [12] \\|`, 'm'));
+});
+
+test("the Python clients' warning codes are registered", () => {
+  const folder = new URL('../../python/src/murmuration/', import.meta.url);
+  const codes = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.py'))
+    .flatMap((file) => [...readFileSync(new URL(file, folder), 'utf8').matchAll(/warn\(\s*"([A-Z_]+)"/g)])
+    .map(([, code]) => code);
+  expect(codes).toContain('FOLDER_SHARED');
+  expect(Object.keys(PEER_WARNINGS)).toEqual(expect.arrayContaining(codes));
 });

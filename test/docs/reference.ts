@@ -8,6 +8,7 @@ import { type SchemaNode, schemaNode } from '../../scenarios/check.ts';
 import { scenarioSchema } from '../../scenarios/schema.ts';
 import { scriptScenarioSchema } from '../../scenarios/script-scenario.ts';
 import { type Failure, MurmurError } from '../../src/support/errors.ts';
+import { PEER_WARNINGS, RUN_WARNINGS, type WarningKind } from '../../src/support/warnings.ts';
 import { zooNames } from '../../trainer/models/zoo.ts';
 import { declarationOf, reExportsOf } from './declarations.ts';
 import { pythonSections } from './python-declarations.ts';
@@ -37,7 +38,11 @@ export async function generateReference(): Promise<Map<string, string>> {
   const blocksByPage = {
     'commands.md': { commands: commands.map(commandSection).join('\n\n') },
     'scenario-fields.md': { 'scenario-fields': scenarioSection(), 'script-fields': scriptSection() },
-    'events.md': { errors: errorTable() },
+    'events.md': {
+      'run-warnings': warningTable('run warning', RUN_WARNINGS),
+      warnings: warningTable('warning', PEER_WARNINGS),
+      errors: errorTable(),
+    },
     'python.md': { python: pythonSections() },
     'typescript.md': { api: apiSections() },
   };
@@ -96,6 +101,13 @@ function scriptSection(): string {
 function scenarioSection(): string {
   const fields = scenarioFields().filter(({ path }) => !OMITTED_FIELDS.includes(path));
   return `${fieldTable(fields)}\n\nThe built-in models are ${zooNames.map(code).join(', ')}.`;
+}
+
+function warningTable(heading: string, kinds: Record<string, WarningKind>): string {
+  return markdownTable([
+    [heading, 'meaning'],
+    ...Object.entries(kinds).map(([name, { meaning }]) => [code(name), meaning]),
+  ]);
 }
 
 function errorTable(): string {

@@ -1,6 +1,7 @@
 import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { sumOf } from '../../src/kernels/matrices.ts';
+import type { Warning } from '../../src/support/warnings.ts';
 import { largestTensorOf, maxMicroBatchSize, requireDeviceMemory } from '../machine/memory-needs.ts';
 import {
   type BackendName,
@@ -75,7 +76,7 @@ export async function createCompute(init: ComputeInit): Promise<Compute> {
   return new TensorFlowCompute(backend, spec, init.task ?? taskOf(), init);
 }
 
-export function splitWarning(samples: number): { readonly code: string; readonly message: string } {
+export function splitWarning(samples: number): Warning {
   const effect = `batches are now split into parts of at most ${samples} samples, which is slower and changes batch norm`;
   return {
     code: 'DEVICE_MEMORY_LOW',

@@ -1,5 +1,6 @@
 import type { LearnerInfo } from '../../peer/accumulator/accumulator-client.ts';
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
+import type { Warning } from '../../src/support/warnings.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { excessSkew } from '../data/sampling/split-shards.ts';
@@ -14,7 +15,7 @@ const MAX_BATCH_NORM_SKEW = 0.25;
 
 const MAX_COUNTED_CLASSES = 32;
 
-const BATCH_NORM_WARNING = {
+const BATCH_NORM_WARNING: Warning = {
   code: 'BATCH_NORM_NON_IID',
   message:
     'the peers have different classes, so batch norm sees other statistics in training than in inference, and the model ' +
@@ -39,7 +40,7 @@ export function describeTrainer(
     testSamples: dataset.test.count,
     dataDigest: dataset.digest,
     warnings: [
-      ...messages.map((message) => ({ code: 'DATA_VALUES', message })),
+      ...messages.map((message): Warning => ({ code: 'DATA_VALUES', message })),
       ...(isMisled ? [BATCH_NORM_WARNING] : []),
       ...splitWarnings(compute, manifest),
       ...hostCopyWarnings({ compute }, manifest, shard),
@@ -72,7 +73,7 @@ function isSkewed(
   return excessSkew(own, all, outputShape.at(-1)!) > MAX_BATCH_NORM_SKEW;
 }
 
-function splitWarnings({ backend, layout }: Compute, { model, training }: Manifest) {
+function splitWarnings({ backend, layout }: Compute, { model, training }: Manifest): Warning[] {
   const fits = usesBatchStatistics(layout) ? maxMicroBatchSize(backend, modelSpecOf(model.topology)) : null;
   if (fits === null || training.batchSize <= fits) return [];
   const message = `batches are split to fit into memory, so batch norm sees at most ${fits} samples at a time`;

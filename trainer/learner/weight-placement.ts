@@ -1,4 +1,5 @@
 import { strategyOf } from '../../peer/strategies/registry.ts';
+import type { Warning } from '../../src/support/warnings.ts';
 import { budgetOf, hostOnlyMethod } from '../compression/model/budget.ts';
 import { type Compute, hasDeviceMemory, isGpu } from '../compute/compute.ts';
 import type { Manifest } from '../manifest.ts';
@@ -20,11 +21,7 @@ export function keepsWeightsOnDevice(device: Device, manifest: Manifest, shard: 
 }
 
 /** Returns a warning if only its compression method makes a GPU peer copy its model in every step. */
-export function hostCopyWarnings(
-  device: Device,
-  manifest: Manifest,
-  shard: number,
-): { code: string; message: string }[] {
+export function hostCopyWarnings(device: Device, manifest: Manifest, shard: number): Warning[] {
   const method = hostOnlyMethod(budgetOf(manifest, shard));
   if (method === null || !isGpu(device.compute.backend) || !prefersDevice(device, manifest)) return [];
   const problem = `${method} runs on the host, so every step copies all weights and gradients to and from the GPU`;

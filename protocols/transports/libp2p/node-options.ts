@@ -5,6 +5,7 @@ import type { ConnectionGater, PeerId, PrivateKey } from '@libp2p/interface';
 import { yamux } from '@libp2p/yamux';
 import type { Libp2pOptions } from 'libp2p';
 import type { PeerName } from '../../../src/sum/origin.ts';
+import type { Warn } from '../../../src/support/warnings.ts';
 import { limitConnects } from './connect-limit.ts';
 import * as limits from './constants.ts';
 import { countedTcp, type SocketCounter } from './counted-tcp.ts';
@@ -50,7 +51,7 @@ export interface Libp2pNetworkInit {
   /** The limit on the average rate of all uploads, in bytes per second. By default, there is none. */
   readonly budget?: number | null;
   /** Called when a relay is lost or regained, and if WebRTC is unavailable. */
-  readonly onWarning?: (code: string, message: string) => void;
+  readonly onWarning?: Warn;
 }
 
 const multiplexer = yamux({

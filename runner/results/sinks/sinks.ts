@@ -1,24 +1,11 @@
+import { warningKind } from '../../../src/support/warnings.ts';
 import { combineSinks, type EventSink, isRunnerEvent, type RunEvent } from '../../events/event-sink.ts';
 import type { RunMetrics } from '../../events/run-metrics.ts';
 import { ThinnedSink } from '../../events/thinned-sink.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
 import type { LiveView } from './live-view.ts';
 
-/** The warnings that `murmur run` prints. Other warnings are routine in a swarm, or are reported by the runner. */
-const PRINTED_CODES: readonly string[] = [
-  'BACKEND_FALLBACK',
-  'UPDATE_DISCARDED',
-  'TRAINING_DIVERGED',
-  'LAST_GOOD_MODEL',
-  'COMPRESSION_UNFINISHED',
-  'BATCH_NORM_NON_IID',
-  'BATCH_NORM_SPLIT',
-  'DEVICE_MEMORY_LOW',
-  'COMPRESSION_ON_HOST',
-  'CUT_OFF',
-];
-
-/** Prints the runner's warnings, and those of the peers at most once per code and peer. A message that several peers report is printed once. */
+/** Prints the runner's warnings, and the urgent ones of the peers at most once per code and peer. A message that several peers report is printed once. */
 class PeerWarnings implements EventSink {
   readonly #print: (line: string) => void;
   readonly #seen = new Set<string>();
@@ -32,7 +19,7 @@ class PeerWarnings implements EventSink {
     if (event.type === 'run-warning') this.#print(`warning: ${event.message}`);
     if (isRunnerEvent(event) || event.type !== 'warning' || event.index === undefined) return;
     const key = `${event.index} ${event.code}`;
-    if (!PRINTED_CODES.includes(event.code) || this.#seen.has(key) || this.#messages.has(event.message)) return;
+    if (warningKind(event.code)?.level !== 'urgent' || this.#seen.has(key) || this.#messages.has(event.message)) return;
     this.#seen.add(key);
     this.#messages.add(event.message);
     this.#print(`warning: peer ${event.index}: ${event.message}`);

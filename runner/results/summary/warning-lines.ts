@@ -1,11 +1,9 @@
 import { formatList } from '../../../src/support/format.ts';
+import { warningKind } from '../../../src/support/warnings.ts';
 import type { RunWarning } from '../../events/run-warnings.ts';
 import type { SummaryLine } from './summary-line.ts';
 
-/** These report an ordinary event, or the end of a problem. Only `summary.json` lists them. */
-const ROUTINE_CODES: readonly string[] = ['TARGET_LOST', 'RECONNECTED', 'RUN_FINISHED'];
-
-export const isRoutine = (code: string): boolean => ROUTINE_CODES.includes(code);
+export const isRoutine = (code: string): boolean => warningKind(code)?.level === 'routine';
 
 /** The lines with which a summary opens. */
 export function warningLines(warnings: readonly RunWarning[]): SummaryLine[] {

@@ -1,6 +1,7 @@
 import { traceLine } from '../../../protocols/transports/simulated/trace.ts';
 import { SIMULATION_FILE, type Simulation } from '../../../scenarios/simulation.ts';
 import { isFailure } from '../../../src/support/errors.ts';
+import type { RunWarningCode } from '../../../src/support/warnings.ts';
 import type { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
@@ -65,7 +66,7 @@ async function simulate(
     const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
     const startMs = time.nowMs();
     const skipped = new Set(simulation.faults);
-    const warn = (code: string, message: string) =>
+    const warn = (code: RunWarningCode, message: string) =>
       emit({ atMs: time.nowMs(), peer: 'runner', type: 'run-warning', code, message });
     const lose = (index: number) =>
       emit({ atMs: time.nowMs(), peer: 'runner', type: 'peer-exited', index, code: null, signal: null });

@@ -2,12 +2,13 @@ import type { Worker } from 'node:worker_threads';
 import type { HostedLearnerComponents } from '../../../peer/learner/hosted-learner.ts';
 import { transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
+import type { Warning } from '../../../src/support/warnings.ts';
 import { startWorker, ThreadCalls } from '../../../src/system/thread-calls.ts';
 import { type BackendName, computesInThreads } from '../../compute/compute.ts';
 import type { AddressedCall, LearnerThreadInit } from './learner-worker.ts';
 
 /** Called with a warning that concerns all learners of a thread. */
-type OnWarning = (warning: { readonly code: string; readonly message: string }) => void;
+type OnWarning = (warning: Warning) => void;
 
 /** Workers that were started early, so that they load their modules before the manifest is known. */
 const prepared: Worker[] = [];

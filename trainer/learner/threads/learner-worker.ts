@@ -1,6 +1,7 @@
 import type { LearnerInfo } from '../../../peer/accumulator/accumulator-client.ts';
 import { answerCall, type LearnerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner, type LearnerTraits } from '../../../peer/learner/learner-runner.ts';
+import type { Warning } from '../../../src/support/warnings.ts';
 import { requireDeviceMemory } from '../../machine/memory-needs.ts';
 import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
@@ -91,7 +92,7 @@ async function loadComponents(): Promise<TrainerResources> {
 
 /** Adds the warnings about backends that no peer of this thread has reported yet. */
 function withFallbacks(info: LearnerInfo): LearnerInfo {
-  const fallbacks = backendFallbacks.splice(0).map((message) => ({ code: 'BACKEND_FALLBACK', message }));
+  const fallbacks = backendFallbacks.splice(0).map((message): Warning => ({ code: 'BACKEND_FALLBACK', message }));
   return { ...info, warnings: [...fallbacks, ...(info.warnings ?? [])] };
 }
 

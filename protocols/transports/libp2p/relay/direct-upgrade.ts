@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../../src/sum/origin.ts';
+import type { Warn } from '../../../../src/support/warnings.ts';
 import { sleep } from '../../../../src/system/clock.ts';
 import { systemClock } from '../../../../src/system/system-clock.ts';
 import { STATUS_MAX_ADDRESSES } from '../../../status/constants.ts';
@@ -23,7 +24,7 @@ export interface DirectUpgradeComponents {
 export interface DirectUpgradeInit {
   /** Returns the relays in use. Those with a TCP address are the only STUN servers. */
   readonly relays: () => readonly Multiaddr[];
-  readonly onWarning: (code: string, message: string) => void;
+  readonly onWarning: Warn;
 }
 
 /**

@@ -4,6 +4,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../../src/sum/origin.ts';
 import { firstNotified, Notifier, Timeout } from '../../../../src/support/notifier.ts';
+import type { Warn } from '../../../../src/support/warnings.ts';
 import { sleep } from '../../../../src/system/clock.ts';
 import { systemClock } from '../../../../src/system/system-clock.ts';
 import { hostAndPortOf, withoutName } from '../addresses.ts';
@@ -26,7 +27,7 @@ export interface RelayClientInit {
   readonly named: readonly Multiaddr[];
   /** False for a visitor, which only dials out. */
   readonly reserves: boolean;
-  readonly onWarning: (code: string, message: string) => void;
+  readonly onWarning: Warn;
 }
 
 /**

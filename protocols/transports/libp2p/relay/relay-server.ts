@@ -5,6 +5,7 @@ import {
   circuitRelayServer,
 } from '@libp2p/circuit-relay-v2';
 import type { Libp2p, PeerId, Stream } from '@libp2p/interface';
+import type { Warn } from '../../../../src/support/warnings.ts';
 import { systemClock } from '../../../../src/system/system-clock.ts';
 import { hostAndPortOf, isTcp, parseListenAddress } from '../addresses.ts';
 import { pace } from '../budget/paced-stream.ts';
@@ -55,7 +56,7 @@ export interface RelayServerInit {
   readonly listen: readonly string[];
   /** Returns the TCP ports that the node listens on. */
   readonly boundPorts: () => readonly number[];
-  readonly onWarning: (code: string, message: string) => void;
+  readonly onWarning: Warn;
 }
 
 /**

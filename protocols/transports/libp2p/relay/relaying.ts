@@ -1,6 +1,7 @@
 import type { CircuitRelayService } from '@libp2p/circuit-relay-v2';
 import type { Libp2p } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
+import type { Warn } from '../../../../src/support/warnings.ts';
 import type { UploadShaper } from '../budget/upload-shaper.ts';
 import type { SocketCounter } from '../counted-tcp.ts';
 import type { AddressDialer } from '../dialer.ts';
@@ -19,7 +20,7 @@ export interface RelayingInit {
   readonly counter: SocketCounter;
   /** Paces the forwarded bytes along with the node's other uploads. Null for a node without a budget. */
   readonly shaper: UploadShaper | null;
-  readonly onWarning: (code: string, message: string) => void;
+  readonly onWarning: Warn;
 }
 
 /** Both sides of relaying for one node: it relays for others, and it uses relays to be reachable itself. */

@@ -1,0 +1,243 @@
+/** Every warning by its code. `npm run docs:reference` writes the tables of docs/reference/events.md from this file. */
+
+export interface WarningKind {
+  /** The manual's description, in Markdown. Links are relative to docs/reference. */
+  readonly meaning: string;
+  /**
+   * By default, a peer's warning is printed in the summary. An `urgent` one is also printed during `murmur run`. A
+   * `routine` one reports an ordinary event or the end of a problem, and only `summary.json` lists it.
+   */
+  readonly level?: 'urgent' | 'routine';
+  /** Whether each message names another problem. By default, a summary keeps only the first message of a code. */
+  readonly listsProblems?: true;
+}
+
+/** The codes of `run-warning` events, which concern a run as a whole. */
+export const RUN_WARNINGS = {
+  SETTINGS_IGNORED: {
+    meaning:
+      'A setting has no effect, such as `exchange.density` with the `local-sgd` strategy, or a `simulation` setting with real peers. The message names it.',
+    listsProblems: true,
+  },
+  FAULTS_SKIPPED: { meaning: 'The run ended before some of its simulated faults were due.' },
+  JOIN_FAILED: { meaning: 'A peer was started by a simulated `start` fault, but found no other peer.' },
+  TARGET_EASY: { meaning: 'A constant prediction meets or nearly meets the target.' },
+  EXCHANGE_UNSTABLE: {
+    meaning:
+      "The pinned plan's settings can make the swarm's final score far worse than the score of one peer training alone.",
+  },
+} as const satisfies Record<string, WarningKind>;
+
+/** The codes of a peer's `warning` events. */
+export const PEER_WARNINGS = {
+  NO_KEY: { meaning: 'The peer is reachable from other machines and has no [key](../concepts/security.md).' },
+  BACKEND_FALLBACK: { meaning: 'A backend failed its trial step, so the next backend is used.', level: 'urgent' },
+  PEERS_MISSING: { meaning: 'Training started without all planned peers.' },
+  METHOD_FAILED: {
+    meaning:
+      "One of the scenario's own methods has thrown or returned something invalid, so the peer has stopped. On one machine, the run then fails.",
+  },
+  METHOD_STATE_LOST: {
+    meaning:
+      "The peer has resumed, and [the scenario's own methods](../guides/own-methods.md#mistakes-and-faults) start with new state.",
+  },
+  OUTER_OPTIMIZER_STOPPED: {
+    meaning: 'A peer has left or joined, so `diloco` or your own strategy goes on with the plain average.',
+  },
+  MODEL_KEPT: {
+    meaning:
+      'The `--models` folder had a model from a run that this peer did not resume. That model was kept under another name.',
+  },
+  RESTART_OUTRAN: {
+    meaning: "A restarted loop has passed the other peers' last step, so its further steps are ignored.",
+  },
+  PEER_LATE: { meaning: "Another peer is keeping this peer waiting. Check the other peer's output." },
+  PEER_UNREACHABLE: { meaning: 'Two peers cannot connect, so their updates are relayed. Check the firewall.' },
+  CUT_OFF: {
+    meaning: 'The peer has [lost contact with the majority](../guides/internet.md) of its swarm.',
+    level: 'urgent',
+  },
+  RECONNECTED: { meaning: 'The peer has regained contact with the majority of its swarm.', level: 'routine' },
+  INCOMPLETE: { meaning: 'The final model lacks the later updates of peers that could not be reached.' },
+  RELAY_UNREACHABLE: { meaning: "A relay cannot be used. Check the relay's port and key." },
+  RELAY_REACHED: { meaning: 'A relay works again.' },
+  STUN_UNAVAILABLE: { meaning: 'A relay cannot use its UDP port, so peers behind NATs may stay relayed.' },
+  WEBRTC_UNAVAILABLE: {
+    meaning: 'The optional WebRTC transport could not be loaded, so connections between NATs stay relayed.',
+  },
+  START_UNREADABLE: { meaning: 'The file with the initial weights could not be sent to a joining peer.' },
+  START_DIFFERS: {
+    meaning: 'In your own loop, the final models differ, because some tensors differed from the start.',
+  },
+  BUFFERS_DIFFER: {
+    meaning:
+      'In your own loop, the final models differ, because the peers changed some buffers or frozen tensors differently.',
+  },
+  FROZEN_TENSORS_DIFFER: { meaning: 'Frozen tensors differ between peers, and are too large to copy.' },
+  FROZEN_TENSORS_CHANGED: {
+    meaning: 'Frozen tensors have changed during the run, so all peers copy them from one peer.',
+  },
+  STEP_SIZE_DIFFERS: {
+    meaning:
+      'The named peer takes far larger steps than another peer. Use the same learning rate and schedule on all peers.',
+  },
+  LINK_TOO_SLOW: {
+    meaning:
+      'The swarm may be slower than one machine, because the link or the budget allows too few bits per parameter and step. See `murmur estimate`.',
+  },
+  SLOWER_THAN_ONE_MACHINE: {
+    meaning:
+      'A peer that streams its model expects the swarm to take longer than one machine with all the data. The message names the main cause.',
+  },
+  SIDECAR_TOO_SLOW: {
+    meaning:
+      'Syncs cannot keep up with the steps, so the peer sends less than its link allows. Give the job more cores, or accumulate gradients.',
+  },
+  TRAINING_UNPUBLISHED: {
+    meaning:
+      'The final model lacks much of what this peer has learned, because [delivering it](../guides/own-loop.md#finishing) would have taken too long.',
+  },
+  SAME_BATCHES: {
+    meaning:
+      'Another peer trains on the same batches. Give each peer [different data](../guides/own-loop.md#different-data-on-each-peer).',
+  },
+  SPLIT_DATA_DIFFERS: {
+    meaning:
+      'Another peer splits a different data set. The message names [what differs](../guides/own-loop.md#different-data-on-each-peer).',
+  },
+  SCHEDULE_UNFINISHED: {
+    meaning:
+      "The learning rate schedule is longer than the run. If the schedule's length comes from `len(loader)`, create the scheduler after `join`.",
+  },
+  FOLDER_SHARED: { meaning: 'Two copies of a script may save to the same files. Save only if `swarm.is_main`.' },
+  GROUP_ALONE: {
+    meaning:
+      'A DDP job has called `join`, so the whole job counts as a single peer. Call [`join_ddp`](../guides/ddp.md) instead.',
+  },
+  TRAINING_ALONE: {
+    meaning:
+      'The other peers have finished, and this peer is still training. Pass [`max_steps`](../guides/own-loop.md#unequal-machines) on all peers.',
+  },
+  MAX_STEPS_DIFFER: {
+    meaning: 'Another peer has a different `max_steps`, or none. The run ends at the lowest `max_steps`.',
+  },
+  COMPRESSION_UNFINISHED: {
+    meaning:
+      'The run ended before the [compression schedule](../guides/compression.md#in-your-own-loop) did. In your own loop, the remaining compression was applied without training, so the batch norm statistics may not match the compressed weights. The built-in trainer skips the remaining compression and saves a larger file.',
+    level: 'urgent',
+  },
+  COMPRESSION_ON_HOST: {
+    meaning:
+      "A GPU peer's pruner or quantizer [runs on the host](../guides/backends.md#gpus), so every step copies all weights and gradients.",
+    level: 'urgent',
+  },
+  DEVICE_MEMORY_LOW: {
+    meaning:
+      'The device has run out of memory, so batches are now [split](../guides/backends.md#large-batches) further.',
+    level: 'urgent',
+  },
+  BATCH_NORM_SPLIT: {
+    meaning:
+      'A batch is [split](../guides/backends.md#large-batches) to fit into memory, so batch norm sees fewer samples at a time.',
+    level: 'urgent',
+  },
+  BATCH_NORM_NON_IID: {
+    meaning:
+      'The peers have different classes, so [batch norm fails](../guides/private-data.md#simulating-sites). Use group or layer norm.',
+    level: 'urgent',
+  },
+  STEPS_UNCOUNTED: {
+    meaning:
+      "The weights changed without a counted step, so the peers' weights were only averaged at the end. Call `swarm.step()`.",
+  },
+  WEIGHTS_UNCHANGED: {
+    meaning:
+      'The loop never changed the model that it passed to `join`. The loop may have trained a copy of that model.',
+  },
+  STATISTICS_REPLACED: {
+    meaning:
+      "A [Keras](../guides/frameworks.md#keras) peer's statistics from `adapt()` were replaced with another peer's statistics.",
+  },
+  CLASSES_DIFFER: { meaning: "An Ultralytics peer's class names differ from the swarm's." },
+  GRADIENTS_UNCORRECTED: {
+    meaning:
+      "The sites' data differs, but this peer has no [control variates](../guides/private-data.md#sites-in-your-own-loop). The message says why. In your own loop, this warning appears in the log and in the result of `finish`, but not in the events.",
+  },
+  SCORES_LEFT_OUT: {
+    meaning:
+      "The pooled scores of an [evaluation](../guides/private-data.md#sites-in-your-own-loop) do not include this peer's scores, because this peer was too slow.",
+  },
+  BEST_MODEL_MISSING: {
+    meaning: 'No evaluation has returned the score that `keep_best` names, or the best model could not be saved.',
+  },
+  SITES_MISSING: {
+    meaning:
+      'An evaluation covers fewer sites than the [best evaluation so far](../guides/private-data.md#the-best-model), so its model cannot become the best model.',
+  },
+  BEST_MODEL_PARTIAL: {
+    meaning: 'Some tensors keep their latest values, because they were not part of the best evaluation.',
+  },
+  BEST_CHECKPOINT_DIFFERS: {
+    meaning:
+      "The Hugging Face `Trainer`'s best checkpoint scores better than the final model, so the checkpoint was not replaced. This warning appears in the log and in the result of `finish`, but not in the events.",
+  },
+  STEPS_STALLED: {
+    meaning:
+      "This peer's steps have become tiny, so the other peers take over its share of `max_steps`. The cause is a bad batch or the peer's learning rate schedule.",
+  },
+  SCRIPT_DIFFERS: {
+    meaning: 'The rest of the swarm runs a different script than this peer, and the run has no `name`.',
+  },
+  RUN_FINISHED: { meaning: 'The peer resumed a finished run from its state folder.', level: 'routine' },
+  WEIGHTS_REPLACED: {
+    meaning:
+      'The weights of [your own checkpoint](../guides/own-loop-recovery.md#your-own-checkpoints) were replaced with weights from a much earlier or much later step. The new weights came from another peer or from the state folder.',
+  },
+  FINISH_TIMED_OUT: { meaning: '`finish` reached its timeout, so the peer left with its own replica.' },
+  SHARD_TAKEN: { meaning: 'Two peers have the same shard. Give `--shard` to all peers or to none.' },
+  DATA_DIFFERS: { meaning: 'Another peer has a different data set.' },
+  DATA_VALUES: {
+    meaning: 'Some data values do not match the training data. For example, they are far outside its range.',
+    listsProblems: true,
+  },
+  MANIFEST_MISMATCH: { meaning: 'A peer with a different manifest or an incompatible version was rejected.' },
+  MESSAGE_INVALID: { meaning: 'A malformed message was dropped.' },
+  PEER_SHUNNED: { meaning: 'The sender of malformed messages was banned for ten minutes.' },
+  PEER_EXPELLED: { meaning: 'Another peer was voted out for harmful updates. Check its data.' },
+  EXPELLED: { meaning: 'This peer was voted out for harmful updates. Check its data.' },
+  UPDATE_DISCARDED: { meaning: 'A round [diverged](training.md#divergence), and was discarded.', level: 'urgent' },
+  TRAINING_DIVERGED: { meaning: 'The peer has stopped, because its rounds kept diverging.', level: 'urgent' },
+  LAST_GOOD_MODEL: { meaning: 'The peer failed, and saved its current or best weights.', level: 'urgent' },
+  TOO_FAR_BEHIND: {
+    meaning:
+      'This peer is missing updates that the other peers have already dropped from their update logs. If this recurs, the link is overloaded: send less, or raise `--log-bytes` of `murmur peer`.',
+  },
+  REPLICA_DRIFTED: { meaning: 'A fingerprint check failed, which indicates a bug or faulty memory.' },
+  TARGET_LOST: {
+    meaning: 'The score no longer meets the target after the last updates, so training resumes.',
+    level: 'routine',
+  },
+  NOT_COVERED: {
+    meaning:
+      'This peer timed out while waiting for outstanding updates to be delivered. Some peers may lack the last updates.',
+  },
+  STATE_UNUSABLE: { meaning: 'A checkpoint could not be written. Check the disk.' },
+  REPLICA_NOT_WRITTEN: { meaning: 'The model file could not be written. Check the disk.' },
+} as const satisfies Record<string, WarningKind>;
+
+export type RunWarningCode = keyof typeof RUN_WARNINGS;
+export type WarningCode = keyof typeof PEER_WARNINGS;
+
+export interface Warning {
+  readonly code: WarningCode;
+  readonly message: string;
+}
+
+export type Warn = (code: WarningCode, message: string) => void;
+
+const kinds = new Map<string, WarningKind>(Object.entries({ ...RUN_WARNINGS, ...PEER_WARNINGS }));
+
+/** Returns undefined for an unknown code, which may come from a custom learner or from another version's log. */
+export function warningKind(code: string): WarningKind | undefined {
+  return kinds.get(code);
+}
