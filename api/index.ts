@@ -8,11 +8,11 @@ export type { RunEvent } from '../runner/events/event-sink.ts';
 export type { PeerSummary, RunSummary } from '../runner/results/summary/summary.ts';
 export type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
 export type { Summary } from '../runner/trainer/results/trainer-summary.ts';
-export { definePruner, defineQuantizer, defineStrategy } from '../scenarios/define-methods.ts';
-export { defineScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
-export type { ModelSource } from '../scenarios/schema.ts';
-export type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
-export * as tf from '../scenarios/tensorflow.ts';
+export { definePruner, defineQuantizer, defineStrategy } from '../scenarios/resolution/define-methods.ts';
+export { defineScenario, type ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
+export type { ModelSource } from '../scenarios/resolution/schema.ts';
+export type { ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
+export * as tf from '../scenarios/resolution/tensorflow.ts';
 export { topK } from '../src/codecs/top-k.ts';
 export type {
   PrunerDefinition,

@@ -20,7 +20,7 @@ export function openCompute({ backend, onWarning = () => {} }: BackendOptions): 
   return async (topology, task) => {
     // The environment must be set before TensorFlow.js loads.
     const showOtherGpus = setTensorFlowEnvironment();
-    const { createCompute } = await import('../trainer/compute/tensorflow-compute.ts');
+    const { createCompute } = await import('../trainer/compute/tensorflow/tensorflow-compute.ts');
     const compute = await createCompute({
       topology,
       task,

@@ -1,5 +1,5 @@
 import type { RunEvent } from '../runner/events/event-sink.ts';
-import type { ScenarioDefinition } from '../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
 import type { BackendName } from '../trainer/compute/compute.ts';
 
 /** A scenario definition, the name of a built-in scenario, or the path of a scenario script. */

@@ -1,6 +1,6 @@
 import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
 import type { Summary } from '../runner/trainer/results/trainer-summary.ts';
-import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
+import type { ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioSource } from './run-options.ts';
 

@@ -5,14 +5,14 @@ import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.t
 import { reportScript, runScript } from '../runner/script/run-script.ts';
 import { NO_OUTPUT, type ScriptComponents } from '../runner/script/script-run.ts';
 import { given } from '../runner/script/simulation/simulation-options.ts';
-import { loadScenario } from '../scenarios/load.ts';
-import { applyScriptOverrides } from '../scenarios/overrides.ts';
+import { loadScenario } from '../scenarios/resolution/load.ts';
+import { applyScriptOverrides } from '../scenarios/resolution/overrides.ts';
 import {
   besideScenario,
   hasCommand,
   resolveScriptScenario,
   type ScriptScenarioDefinition,
-} from '../scenarios/script-scenario.ts';
+} from '../scenarios/resolution/script-scenario.ts';
 import { configError, MurmurError } from '../src/support/errors.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioOptions } from './run-options.ts';

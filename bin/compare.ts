@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { type TrainerCompareOptions, trainerWorkload } from '../runner/trainer/compare/workload.ts';
-import { besideScenario } from '../scenarios/script-scenario.ts';
+import { besideScenario } from '../scenarios/resolution/script-scenario.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
 import { parseJobs } from './flags.ts';

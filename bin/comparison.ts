@@ -8,7 +8,7 @@ import { MAX_SEEDS } from '../runner/compare/remedies.ts';
 import { type Section, sweepsOf, sweepTable } from '../runner/compare/sweep.ts';
 import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../runner/script/compare/workload.ts';
-import type { ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
+import type { ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
 import { configError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
 import { exitStatus } from './exit-status.ts';

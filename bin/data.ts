@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import { resolveScenario, type ScenarioDefinition } from '../scenarios/define-scenario.ts';
-import { applyOverrides, parseOverride } from '../scenarios/overrides.ts';
+import { resolveScenario, type ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
+import { applyOverrides, parseOverride } from '../scenarios/resolution/overrides.ts';
 import { storedDataKind } from '../src/config/former-names.ts';
 import { formatCount, formatList, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';

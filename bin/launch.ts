@@ -4,7 +4,7 @@ import { launchedTrainer, type TrainerLaunchOptions } from '../runner/trainer/la
 import { readRunnableManifest } from '../runner/trainer/methods-file.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { planRun } from '../runner/trainer/write-plan.ts';
-import { builtInNames } from '../scenarios/load.ts';
+import { builtInNames } from '../scenarios/resolution/load.ts';
 import type { Manifest } from '../trainer/manifest.ts';
 import { type HostFlags, readHostFlags, readWhole, refuseLineBreaks, takesHosts } from './launch/flags.ts';
 import { copiedFiles, launch, launchScript } from './launch/start.ts';

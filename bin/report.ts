@@ -5,7 +5,7 @@ import { directionWarning, parseLoggedTarget } from '../runner/script/results/lo
 import { scriptWorkload } from '../runner/script/results/script-workload.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { trainerWorkload } from '../runner/trainer/results/trainer-workload.ts';
-import type { LoggedTarget } from '../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../scenarios/resolution/script-scenario.ts';
 import { printReport } from './exit-status.ts';
 import { printNotice } from './output.ts';
 

@@ -4,10 +4,10 @@ import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-p
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { given } from '../runner/script/simulation/simulation-options.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
-import { DATA_ONLY_SCENARIO } from '../scenarios/data-defaults.ts';
-import type { ScenarioDefinition } from '../scenarios/define-scenario.ts';
-import { builtInNames } from '../scenarios/load.ts';
-import { besideScenario, type ScriptScenarioDefinition } from '../scenarios/script-scenario.ts';
+import { DATA_ONLY_SCENARIO } from '../scenarios/resolution/data-defaults.ts';
+import type { ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
+import { builtInNames } from '../scenarios/resolution/load.ts';
+import { besideScenario, type ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
 import { parseProcesses } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { runAndPrint } from './run-trainer.ts';

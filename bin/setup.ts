@@ -8,7 +8,7 @@ import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { proxiedFetch } from '../src/system/proxied-fetch.ts';
 import { systemClock } from '../src/system/system-clock.ts';
-import type { NativeBackend } from '../trainer/compute/native-builds.ts';
+import type { NativeBackend } from '../trainer/compute/tensorflow/native-builds.ts';
 import { unsupportedGpuError } from '../trainer/machine/nvidia-gpus.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 import { exitStatus } from './exit-status.ts';
@@ -89,7 +89,7 @@ async function checkInNewProcess(backend: InstalledBackend): Promise<void> {
 async function check(backend: InstalledBackend | 'native'): Promise<void> {
   setTensorFlowEnvironment();
   const { GRADIENT_TOLERANCE, gradientError } = await import('../trainer/compute/gradient-check.ts');
-  const { NoGpu } = await import('../trainer/compute/native-tensorflow.ts');
+  const { NoGpu } = await import('../trainer/compute/tensorflow/native-tensorflow.ts');
   const folder = tensorflowFolder();
   let where = '';
   const error = await gradientError(backend, folder).catch((problem) => {

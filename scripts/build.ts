@@ -40,7 +40,7 @@ const entries = [
   'runner/trainer/simulator/remote-trainers.ts',
   'runner/trainer/simulator/start-thread.ts',
   'runner/trainer/compare/start-thread.ts',
-  ...readdirSync('scenarios/scripts').map((name) => `scenarios/scripts/${name}`),
+  ...readdirSync('scenarios').flatMap((name) => (name.endsWith('.ts') ? `scenarios/${name}` : [])),
 ];
 
 /** With `--benchmarks`, these are bundled too, so that they measure the code as users run it. */

@@ -50,7 +50,7 @@ const entries = (path: string) =>
     'runner/sidecar/model-file-process.ts',
     'api/index.ts',
     'api/swarm.ts',
-  ].includes(path) || path.startsWith('scenarios/scripts/');
+  ].includes(path) || dirname(path) === 'scenarios';
 
 interface Source {
   readonly path: string;

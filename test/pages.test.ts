@@ -114,9 +114,9 @@ test('every scenario script on a page resolves to a manifest', { tags: 'slow' },
     await writeFile(join(folder, 'wine.csv'), table);
     const module = (path: string) => JSON.stringify(join(checkout, path));
     const program = `
-      const { loadScenario } = await import(${module('scenarios/load.ts')});
-      const { resolveScenario } = await import(${module('scenarios/define-scenario.ts')});
-      const { manifestOf } = await import(${module('scenarios/manifest.ts')});
+      const { loadScenario } = await import(${module('scenarios/resolution/load.ts')});
+      const { resolveScenario } = await import(${module('scenarios/resolution/define-scenario.ts')});
+      const { manifestOf } = await import(${module('scenarios/resolution/manifest.ts')});
       for (let index = 0; index < ${scripts.length}; index++) {
         const definition = await loadScenario(index + '.ts');
         // A scenario with a command has no manifest, and loading has validated it.

@@ -3,8 +3,8 @@ import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { CreateLearner, LearnerSetup } from '../../peer/learner/learner.ts';
 import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
-import { check } from '../../scenarios/check.ts';
-import { withExchangeDefaults } from '../../scenarios/exchange-defaults.ts';
+import { check } from '../../scenarios/resolution/check.ts';
+import { withExchangeDefaults } from '../../scenarios/resolution/exchange-defaults.ts';
 import type { Goal } from '../../src/config/metrics.ts';
 import {
   type ExchangeConfig,

@@ -6,7 +6,7 @@
 
 import { isFailure } from '../../src/support/errors.ts';
 import type { BackendName, Compute } from '../../trainer/compute/compute.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { topologyOf, zooNames } from '../../trainer/models/zoo.ts';
 import type { Row } from './report.ts';

@@ -1,6 +1,6 @@
 import { seededRandom } from '../../src/support/random.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Minibatch } from '../../trainer/data/dataset.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';

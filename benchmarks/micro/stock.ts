@@ -24,7 +24,7 @@ import {
 } from '@tensorflow/tfjs-core';
 import { layersModel } from '../../test/support/layers-model.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 import type { Row } from './report.ts';

@@ -1,10 +1,10 @@
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../scenarios/manifest.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
+import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { runVirtualSwarm } from '../../test/support/trainer-swarm.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { loadDataset } from '../../trainer/data/load.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { run } from '../../api/run.ts';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import type { Cell, CurvePoint, Measurement, SwarmCost } from './cells.ts';
 import { mean } from './mean.ts';
 import type { Inputs, SimulatedWorkload } from './workloads.ts';

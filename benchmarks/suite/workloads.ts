@@ -1,4 +1,4 @@
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { transformer } from '../../trainer/models/transformer.ts';
 import type { Datasets } from '../benchmark.ts';
 

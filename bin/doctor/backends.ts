@@ -5,7 +5,7 @@ import type { Clock } from '../../src/system/clock.ts';
 import { failedTrial } from '../../trainer/compute/backend-selection.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { type BackendName, backendNames, hasDeviceMemory, isGpu } from '../../trainer/compute/compute.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { unsupportedGpuError } from '../../trainer/machine/nvidia-gpus.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';

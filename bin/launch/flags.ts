@@ -6,7 +6,7 @@ import { FIRST_PORT } from '../../runner/local/launcher-environment.ts';
 import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
 import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
 import { MAX_COPY_BYTES } from '../../runner/ssh/uploads.ts';
-import type { LoggedTarget } from '../../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../../scenarios/resolution/script-scenario.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';

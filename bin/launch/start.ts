@@ -10,7 +10,7 @@ import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import { Launcher, type LaunchInit } from '../../runner/ssh/launcher.ts';
 import { type WorkingCopy, workingCopyOf } from '../../runner/ssh/uploads.ts';
 import { openLaunch, openWorkload } from '../../runner/workloads/open-launch.ts';
-import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
+import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/resolution/script-scenario.ts';
 import { formatBytes, formatQuantity } from '../../src/support/format.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
 import { exitStatus } from '../exit-status.ts';

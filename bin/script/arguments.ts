@@ -1,8 +1,8 @@
 import { constants, statSync } from 'node:fs';
 import type { Command } from 'commander';
-import { builtInNames, loadScenario } from '../../scenarios/load.ts';
-import { applyScriptOverrides } from '../../scenarios/overrides.ts';
-import { hasCommand, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
+import { builtInNames, loadScenario } from '../../scenarios/resolution/load.ts';
+import { applyScriptOverrides } from '../../scenarios/resolution/overrides.ts';
+import { hasCommand, type ScriptScenarioDefinition } from '../../scenarios/resolution/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** Returns a script's scenario, or null if the arguments are meant for the built-in trainer. Throws CONFIG_INVALID. */

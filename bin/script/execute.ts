@@ -1,7 +1,7 @@
 import { INTERRUPTED } from '../../runner/results/workload.ts';
 import { reportScript, runScript } from '../../runner/script/run-script.ts';
 import type { ScriptComponents } from '../../runner/script/script-run.ts';
-import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
+import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/resolution/script-scenario.ts';
 import { exitStatus, printReport } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import yauzl from 'yauzl';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { type FetchComponents, fetchFile, rootMessage } from '../../src/system/download.ts';
-import { type NativeBackend, nativeBuilds } from '../../trainer/compute/native-builds.ts';
+import { type NativeBackend, nativeBuilds } from '../../trainer/compute/tensorflow/native-builds.ts';
 import { buildBinding, compiler } from './binding.ts';
 import { FileDraft } from './file-draft.ts';
 import { install, installPackages } from './installation.ts';

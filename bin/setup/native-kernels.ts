@@ -2,7 +2,7 @@ import { mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { MurmurError } from '../../src/support/errors.ts';
-import { nativeKernelsFile } from '../../trainer/compute/native-builds.ts';
+import { nativeKernelsFile } from '../../trainer/compute/tensorflow/native-builds.ts';
 import { compiler } from './binding.ts';
 import { runTool } from './tool.ts';
 

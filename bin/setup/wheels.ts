@@ -1,6 +1,6 @@
 import { MurmurError } from '../../src/support/errors.ts';
 import type { PublishedFile } from '../../src/system/download.ts';
-import { type NativeBackend, nativeBuilds } from '../../trainer/compute/native-builds.ts';
+import { type NativeBackend, nativeBuilds } from '../../trainer/compute/tensorflow/native-builds.ts';
 
 /** A Python wheel that contains native libraries. Its Python code is not used. */
 export interface Wheel extends PublishedFile {

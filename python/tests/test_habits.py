@@ -13,10 +13,10 @@ from torch.optim.lr_scheduler import ConstantLR, ExponentialLR, LambdaLR, MultiS
 from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
 
 import murmuration
-from murmuration._torch.data_sketch import sketch_of
+from murmuration._torch.data.data_sketch import sketch_of
+from murmuration._torch.data.split import split
 from murmuration._torch.schedule_check import ScheduleCheck
 from murmuration._torch.schedulers import schedulers_of
-from murmuration._torch.split import split
 from support import ROOT, TIMEOUT, finish_all, in_threads, in_two_processes, mlp, places, sgd, train
 
 POINTS = torch.randn(64, 8, generator=torch.Generator().manual_seed(0))
@@ -50,7 +50,7 @@ class Augmented(Dataset):
 def test_peers_compare_the_data_that_they_split(loader_of, difference, caplog, monkeypatch):
     # The sketch seeds the global generators, which these peers share.
     sketches = {}
-    monkeypatch.setattr("murmuration._torch.data_check.sketch_of", lambda data: sketches[id(data)])
+    monkeypatch.setattr("murmuration._torch.data.data_check.sketch_of", lambda data: sketches[id(data)])
     loaders = [split(loader_of(shard), shard, 2, 0) for shard in range(2)]
     sketches.update({id(each): sketch_of(each) for each in loaders})
     swarms = in_threads(lambda loader, place: murmuration.join(mlp(), loader=loader, **place), loaders, places(2))

@@ -16,8 +16,8 @@ from torch.distributed.tensor import DTensor, Partial, Replicate, Shard, distrib
 from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, parallelize_module
 
 import murmuration
-from murmuration._torch import shards
 from murmuration._torch.group import Group
+from murmuration._torch.sharding import shards
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
 from support import assert_agree, assert_same_bits, free_port, in_process, places, streamed

@@ -19,8 +19,8 @@ from torch.utils.data import (
 )
 
 import murmuration
-from murmuration._torch.sampler import CyclingShardSampler
-from murmuration._torch.split import cycle_loader, split
+from murmuration._torch.data.sampler import CyclingShardSampler
+from murmuration._torch.data.split import cycle_loader, split
 from support import finish_all, in_threads, mlp, places, sgd, train
 
 SIZE = 50

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { dirname, join, parse } from 'node:path';
-import { START_FILE } from '../../scenarios/manifest.ts';
+import { START_FILE } from '../../scenarios/resolution/manifest.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { formatSharedKey, KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
-import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
+import type { ScriptScenario } from '../../scenarios/resolution/script-scenario.ts';
 import type { MachineParts } from '../local/machine-shares.ts';
 import { machineShares } from '../local/machine-shares.ts';
 

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import type { ScriptScenario } from '../../scenarios/script-scenario.ts';
+import type { ScriptScenario } from '../../scenarios/resolution/script-scenario.ts';
 import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { parseEvent } from '../events/event-schema.ts';

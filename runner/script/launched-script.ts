@@ -1,5 +1,5 @@
 import { relative } from 'node:path';
-import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.ts';
+import { runNameOf, type ScriptScenario } from '../../scenarios/resolution/script-scenario.ts';
 import { localModules } from '../local/local-modules.ts';
 import { RUN_PLACEHOLDER } from '../sidecar/loop-options.ts';
 import { sourceDigest } from '../ssh/agent/check-script.ts';

@@ -1,4 +1,4 @@
-import type { LoggedTarget, ScriptScenario } from '../../scenarios/script-scenario.ts';
+import type { LoggedTarget, ScriptScenario } from '../../scenarios/resolution/script-scenario.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import type { MergedLogs } from '../results/logs/merge-logs.ts';
 import { readRun } from '../results/logs/read-run.ts';

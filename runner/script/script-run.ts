@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
-import { runNameOf, type ScriptScenario } from '../../scenarios/script-scenario.ts';
+import { runNameOf, type ScriptScenario } from '../../scenarios/resolution/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import type { RunEvent } from '../events/event-sink.ts';

@@ -1,6 +1,10 @@
 /** Stores a script's scenario in its run's folder, and reads it again to repeat the run. */
 import { resolve } from 'node:path';
-import { hasCommand, type ScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/script-scenario.ts';
+import {
+  hasCommand,
+  type ScriptScenario,
+  type ScriptScenarioDefinition,
+} from '../../scenarios/resolution/script-scenario.ts';
 import { configError } from '../../src/support/errors.ts';
 import { statsOf } from '../local/file-stamps.ts';
 import { localModules } from '../local/local-modules.ts';

@@ -11,7 +11,7 @@ import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts
 import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
 import { dataFieldsSchema, MAX_DATA_FIELDS } from '../../protocols/status/messages.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
-import { check } from '../../scenarios/check.ts';
+import { check } from '../../scenarios/resolution/check.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
 import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';

@@ -1,7 +1,7 @@
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import type { Activity } from '../../peer/sidecar/sidecar.ts';
-import type { Coding } from '../../scenarios/simulation.ts';
+import type { Coding } from '../../scenarios/resolution/simulation.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import { referenceCosts } from '../sidecar/estimate-loop.ts';
 

@@ -4,7 +4,7 @@ import { streamCodingCost } from '../../peer/planner/round-plan.ts';
 import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../peer/strategies/strategy.ts';
-import type { Coding } from '../../scenarios/simulation.ts';
+import type { Coding } from '../../scenarios/resolution/simulation.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import { referenceCosts } from '../sidecar/estimate-loop.ts';

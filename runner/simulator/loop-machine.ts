@@ -1,5 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { Coding } from '../../scenarios/simulation.ts';
+import type { Coding } from '../../scenarios/resolution/simulation.ts';
 import type { LoopSimulator } from './loop-simulator.ts';
 import type { Machine } from './run-under-faults.ts';
 import { virtualDisk } from './virtual-disk.ts';

@@ -1,6 +1,6 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
-import { type Coding, START_MS } from '../../scenarios/simulation.ts';
+import { type Coding, START_MS } from '../../scenarios/resolution/simulation.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { seededRandom } from '../../src/support/random.ts';

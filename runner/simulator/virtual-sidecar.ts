@@ -3,7 +3,7 @@ import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { modelLayoutOf } from '../../peer/sidecar/model-layout.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
-import type { Coding } from '../../scenarios/simulation.ts';
+import type { Coding } from '../../scenarios/resolution/simulation.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import { sleep } from '../../src/system/clock.ts';

@@ -1,5 +1,5 @@
 import { basename, posix, relative, resolve, sep } from 'node:path';
-import { START_FILE } from '../../scenarios/manifest.ts';
+import { START_FILE } from '../../scenarios/resolution/manifest.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
 import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import type { Manifest } from '../../trainer/manifest.ts';

@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { sourceOfMethods } from '../../scenarios/bundle-methods.ts';
-import { loadScenario } from '../../scenarios/load.ts';
+import { sourceOfMethods } from '../../scenarios/resolution/bundle-methods.ts';
+import { loadScenario } from '../../scenarios/resolution/load.ts';
 import { codeChecksum, type MethodCode } from '../../src/methods/method-code.ts';
 import { configError } from '../../src/support/errors.ts';
 import type { Manifest } from '../../trainer/manifest.ts';

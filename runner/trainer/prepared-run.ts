@@ -1,7 +1,7 @@
-import type { Scenario } from '../../scenarios/define-scenario.ts';
-import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../../scenarios/ignored-settings.ts';
-import { manifestOf } from '../../scenarios/manifest.ts';
-import type { Simulation } from '../../scenarios/simulation.ts';
+import type { Scenario } from '../../scenarios/resolution/define-scenario.ts';
+import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../../scenarios/resolution/ignored-settings.ts';
+import { manifestOf } from '../../scenarios/resolution/manifest.ts';
+import type { Simulation } from '../../scenarios/resolution/simulation.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 
 /** All that a run on this machine needs. It is plain data, which can be stored or sent to another thread. */

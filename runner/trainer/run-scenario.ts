@@ -1,9 +1,9 @@
-import { privateDataFolders } from '../../scenarios/data.ts';
-import type { Scenario } from '../../scenarios/define-scenario.ts';
-import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
-import { peersCounted, requireData } from '../../scenarios/manifest.ts';
-import { machinesOf, START_MS } from '../../scenarios/simulation.ts';
-import { startFileOf } from '../../scenarios/start.ts';
+import { privateDataFolders } from '../../scenarios/resolution/data.ts';
+import type { Scenario } from '../../scenarios/resolution/define-scenario.ts';
+import { exchangeWarning } from '../../scenarios/resolution/exchange-warning.ts';
+import { peersCounted, requireData } from '../../scenarios/resolution/manifest.ts';
+import { machinesOf, START_MS } from '../../scenarios/resolution/simulation.ts';
+import { startFileOf } from '../../scenarios/resolution/start.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { printable } from '../../src/support/printable.ts';

@@ -1,10 +1,10 @@
-import { withDataPath } from '../../scenarios/data-defaults.ts';
-import type { Scenario, ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { withEpochsAsSamples } from '../../scenarios/epochs.ts';
-import { loadScenario } from '../../scenarios/load.ts';
-import { applyOverrides, type Override, parseOverride } from '../../scenarios/overrides.ts';
-import { resolveScenarioForData } from '../../scenarios/resolve-for-data.ts';
-import { hasCommand } from '../../scenarios/script-scenario.ts';
+import { withDataPath } from '../../scenarios/resolution/data-defaults.ts';
+import type { Scenario, ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
+import { withEpochsAsSamples } from '../../scenarios/resolution/epochs.ts';
+import { loadScenario } from '../../scenarios/resolution/load.ts';
+import { applyOverrides, type Override, parseOverride } from '../../scenarios/resolution/overrides.ts';
+import { resolveScenarioForData } from '../../scenarios/resolution/resolve-for-data.ts';
+import { hasCommand } from '../../scenarios/resolution/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** The fields that have a flag of their own. These take precedence over the scenario and over `set`. */

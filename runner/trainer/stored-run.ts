@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { check } from '../../scenarios/check.ts';
-import { START_FILE } from '../../scenarios/manifest.ts';
-import { SIMULATION_FILE, type Simulation, simulationSchema } from '../../scenarios/simulation.ts';
+import { check } from '../../scenarios/resolution/check.ts';
+import { START_FILE } from '../../scenarios/resolution/manifest.ts';
+import { SIMULATION_FILE, type Simulation, simulationSchema } from '../../scenarios/resolution/simulation.ts';
 import { withCurrentNames } from '../../src/config/former-names.ts';
 import { configError } from '../../src/support/errors.ts';
 import { tokenizerCandidates } from '../../trainer/data/text/text.ts';

@@ -1,9 +1,9 @@
 import { dirname, join } from 'node:path';
-import type { Scenario } from '../../scenarios/define-scenario.ts';
-import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
-import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../../scenarios/ignored-settings.ts';
-import { manifestOf, requireData, requireEnoughLabels } from '../../scenarios/manifest.ts';
-import { startFileOf } from '../../scenarios/start.ts';
+import type { Scenario } from '../../scenarios/resolution/define-scenario.ts';
+import { exchangeWarning } from '../../scenarios/resolution/exchange-warning.ts';
+import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../../scenarios/resolution/ignored-settings.ts';
+import { manifestOf, requireData, requireEnoughLabels } from '../../scenarios/resolution/manifest.ts';
+import { startFileOf } from '../../scenarios/resolution/start.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
 import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import type { Manifest } from '../../trainer/manifest.ts';

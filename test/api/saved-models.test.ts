@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { answersOf, api, compressionOf, largestDifference, ScenarioRuns, STILL } from './scenario-runs.ts';
 

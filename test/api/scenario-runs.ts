@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { encode } from 'fast-png';
 import { afterAll } from 'vitest';
 import type * as Api from '../../api/index.ts';
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { parametersOf } from '../../trainer/formats/mur/container.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';

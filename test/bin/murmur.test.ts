@@ -6,8 +6,8 @@ import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
 import { MAX_MANIFEST_BYTES } from '../../runner/trainer/manifest-file.ts';
-import { resolveScenario } from '../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../scenarios/manifest.ts';
+import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
+import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { murmur } from './murmur.ts';
 

@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
-import { START_MS } from '../../scenarios/simulation.ts';
+import { START_MS } from '../../scenarios/resolution/simulation.ts';
 import { formatSeconds } from '../../src/support/format.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { Workplace } from '../end-to-end/workplace.ts';

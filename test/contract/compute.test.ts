@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
 import { type BackendName, type Compute, isGpu } from '../../trainer/compute/compute.ts';
 import { gradientError } from '../../trainer/compute/gradient-check.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Minibatch } from '../../trainer/data/dataset.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';
@@ -58,7 +58,7 @@ async function ask(compute: Compute, parameters: Float32Array, batch: Minibatch)
   return { losses: [loss, await compute.loss(parameters, batch), evaluation.loss, mean], ...evaluation, gradient };
 }
 
-// Backend-specific behavior is tested in test/trainer/compute/tensorflow-compute.test.ts.
+// Backend-specific behavior is tested in test/trainer/compute/tensorflow/tensorflow-compute.test.ts.
 describeOn(testedBackends, 'compute', (backend) => {
   it('computes the same gradient as the reference', async () => {
     expect(await gradientError(backend)).toBeLessThan(1e-5);

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { seededRandom } from '../../src/support/random.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
 import { onBackend } from '../../trainer/compute/backends.ts';
 import { type Compute, isGpu } from '../../trainer/compute/compute.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Minibatch } from '../../trainer/data/dataset.ts';
 import { parametersOf } from '../../trainer/formats/mur/container.ts';
 import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';

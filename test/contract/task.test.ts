@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type MetricName, metrics, type Scores } from '../../src/config/metrics.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 import { withSoftTargets } from '../../trainer/tasks/soft-targets.ts';
 import type { TaskName, TaskSettings } from '../../trainer/tasks/task.ts';

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { resolveScenario } from '../../scenarios/define-scenario.ts';
+import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
 import { PEER_WARNINGS } from '../../src/support/warnings.ts';
 import { generateReference, readReference, scenarioFields } from './reference.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { imagePreparation } from '../../trainer/data/images/normalization.ts';
 import { tokenizerOf } from '../../trainer/data/text/tokens.ts';
 import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';

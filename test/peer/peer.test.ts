@@ -8,7 +8,7 @@ import { Identity } from '../../src/sum/identity.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { sleep } from '../../src/system/clock.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';

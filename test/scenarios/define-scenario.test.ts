@@ -1,5 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { defineScenario, resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import {
+  defineScenario,
+  resolveScenario,
+  type ScenarioDefinition,
+} from '../../scenarios/resolution/define-scenario.ts';
 
 const least: ScenarioDefinition = {
   name: 'least',

@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest';
-import { defineScenario, resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../scenarios/manifest.ts';
-import { applyOverrides, parseOverride } from '../../scenarios/overrides.ts';
+import {
+  defineScenario,
+  resolveScenario,
+  type ScenarioDefinition,
+} from '../../scenarios/resolution/define-scenario.ts';
+import { manifestOf } from '../../scenarios/resolution/manifest.ts';
+import { applyOverrides, parseOverride } from '../../scenarios/resolution/overrides.ts';
 
 const base = { name: 'a', data: { train: 400, test: 50 }, target: { value: 0.9 } };
 const manifestWith = (limits: ScenarioDefinition['limits'], ...overrides: string[]) =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { exchangeWarning } from '../../scenarios/exchange-warning.ts';
+import { exchangeWarning } from '../../scenarios/resolution/exchange-warning.ts';
 import { testManifest } from '../support/manifest.ts';
 
 test.each([

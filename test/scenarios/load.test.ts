@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { resolveScenario } from '../../scenarios/define-scenario.ts';
-import { builtInNames, builtInSources, loadScenario } from '../../scenarios/load.ts';
-import { manifestOf } from '../../scenarios/manifest.ts';
+import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
+import { builtInNames, builtInSources, loadScenario } from '../../scenarios/resolution/load.ts';
+import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { isGossip } from '../../src/config/swarm-config.ts';
 
 let folder: string;
@@ -49,9 +49,9 @@ test('the built-in scenarios do what their names say', async () => {
 
 describe('a script outside the package', () => {
   // In a process of its own: the test runner has its own way of loading modules.
-  const load = fileURLToPath(new URL('../../scenarios/load.ts', import.meta.url));
-  const manifest = fileURLToPath(new URL('../../scenarios/manifest.ts', import.meta.url));
-  const define = fileURLToPath(new URL('../../scenarios/define-scenario.ts', import.meta.url));
+  const load = fileURLToPath(new URL('../../scenarios/resolution/load.ts', import.meta.url));
+  const manifest = fileURLToPath(new URL('../../scenarios/resolution/manifest.ts', import.meta.url));
+  const define = fileURLToPath(new URL('../../scenarios/resolution/define-scenario.ts', import.meta.url));
   const tsx = fileURLToPath(import.meta.resolve('tsx'));
 
   test.each([

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { applyOverrides, parseOverride } from '../../scenarios/overrides.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
+import { applyOverrides, parseOverride } from '../../scenarios/resolution/overrides.ts';
 
 const script: ScenarioDefinition = {
   name: 'script',

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { loadScenario } from '../../scenarios/load.ts';
+import { loadScenario } from '../../scenarios/resolution/load.ts';
 
 let folder: string;
 beforeAll(async () => {

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { resolveScenario } from '../../scenarios/define-scenario.ts';
-import { modelOf } from '../../scenarios/model.ts';
-import { startFileOf } from '../../scenarios/start.ts';
+import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
+import { modelOf } from '../../scenarios/resolution/model.ts';
+import { startFileOf } from '../../scenarios/resolution/start.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-hub-start-'));
 writeFileSync(join(folder, 'config.json'), '{"model_type":"llama"}');

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../scenarios/manifest.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
+import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { manifestDigests } from '../../src/config/run-identity.ts';
 import { dataSources } from '../../trainer/data/data-sources.ts';
 import { stripes } from '../support/stripes.ts';

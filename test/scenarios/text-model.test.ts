@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { requireLogitsFit, textTopologyOf } from '../../scenarios/text-model.ts';
+import { requireLogitsFit, textTopologyOf } from '../../scenarios/resolution/text-model.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 
 const shapes = (context: number, vocabulary: number) => ({

@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, test } from 'vitest';
-import { resolveScenario } from '../../scenarios/define-scenario.ts';
+import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
 import { zooTraining } from '../../trainer/models/zoo.ts';
 
 const trainingOf = (training?: unknown, model = 'mlp-100') =>

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { PeerReport } from '../../peer/events/events.ts';
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { expectOneModel, type Outcome, runAudited } from './law.ts';

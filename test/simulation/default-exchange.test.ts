@@ -5,7 +5,7 @@ import type { LocalRound } from '../../peer/learner/learner.ts';
 import { unpackTuple } from '../../protocols/flat-tuple.ts';
 import type { Network } from '../../protocols/network.ts';
 import { VARIATES_PROTOCOL } from '../../protocols/variates/messages.ts';
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { quantizers } from '../../src/compression/quantizers/quantizers.ts';
 import { pruners } from '../../trainer/compression/pruners/pruners.ts';
 import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';

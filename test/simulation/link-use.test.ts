@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { simulateLoop } from '../../api/swarm.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { ScenarioDefinition } from '../../scenarios/define-scenario.ts';
+import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';

@@ -1,7 +1,7 @@
 import type { CodedTensor } from '../../src/compression/coded-tensor.ts';
 import { toHalf } from '../../src/entropy-coding/half.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { createCompute } from '../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
 import { Minibatches } from '../../trainer/data/sampling/minibatches.ts';
 import type { Container } from '../../trainer/formats/mur/container.ts';

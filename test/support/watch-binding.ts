@@ -1,6 +1,6 @@
 import { findBackend } from '@tensorflow/tfjs-core';
-import { NATIVE_ENGINE } from '../../trainer/compute/native-builds.ts';
-import type { Handle, NodeBackend } from '../../trainer/compute/tensorflow-binding.ts';
+import { NATIVE_ENGINE } from '../../trainer/compute/tensorflow/native-builds.ts';
+import type { Handle, NodeBackend } from '../../trainer/compute/tensorflow/tensorflow-binding.ts';
 
 type Binding = NodeBackend['binding'];
 

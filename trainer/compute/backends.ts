@@ -2,9 +2,9 @@ import { enableProdMode, getBackend, setBackend } from '@tensorflow/tfjs-core';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { type BackendName, backendNames } from './compute.ts';
 import { loadKernels, useKernels } from './kernel-set.ts';
-import { NATIVE_ENGINE } from './native-builds.ts';
-import { loadNativeTensorFlow } from './native-tensorflow.ts';
-import { WASM } from './wasm-backend.ts';
+import { NATIVE_ENGINE } from './tensorflow/native-builds.ts';
+import { loadNativeTensorFlow } from './tensorflow/native-tensorflow.ts';
+import { WASM } from './wasm/wasm-backend.ts';
 import { loadWebGpu } from './webgpu/webgpu-backend.ts';
 
 /** Matches TensorFlow's errors, and captures the tensor's shape if one is named. */
@@ -31,7 +31,7 @@ let wasmLoaded = false;
 async function loadWasm(): Promise<void> {
   if (wasmLoaded) return;
   await import('@tensorflow/tfjs-backend-wasm');
-  (await import('./wasm-kernels.ts')).installWasmKernels();
+  (await import('./wasm/wasm-kernels.ts')).installWasmKernels();
   wasmLoaded = true;
 }
 

@@ -8,8 +8,8 @@ import type { Task } from '../tasks/task.ts';
 import { GradientAccumulator } from './backpropagation.ts';
 import type { Differentiate } from './compute.ts';
 import { forwardPass, inputsOf } from './forward-pass.ts';
-import { isNodeBackend } from './tensorflow-binding.ts';
-import { TensorFlowGraph } from './tensorflow-graph.ts';
+import { isNodeBackend } from './tensorflow/tensorflow-binding.ts';
+import { TensorFlowGraph } from './tensorflow/tensorflow-graph.ts';
 
 /** The number of batch sizes for which a recorded step is cached. */
 const MAX_GRAPHS = 4;

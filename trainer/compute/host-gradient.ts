@@ -16,7 +16,7 @@ import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { forwardPass, inputsOf, variablesOf } from './forward-pass.ts';
 import { Recording } from './recorded-step.ts';
-import type { WasmBackend } from './wasm-backend.ts';
+import type { WasmBackend } from './wasm/wasm-backend.ts';
 
 /** Maximum number of batch sizes for which a recorded step is cached. */
 const MAX_RECORDINGS = 4;

@@ -5,7 +5,7 @@ import { type NativeVectors, useNativeVectors } from '../../src/kernels/float-ve
 import { isNative, run } from '../../src/kernels/workspace.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { loadAddon } from './native-loop.ts';
-import { WASM, type WasmBackend } from './wasm-backend.ts';
+import { WASM, type WasmBackend } from './wasm/wasm-backend.ts';
 
 /** The exports of `kernels/kernels.cc`. Pointer arguments are addresses in the `wasm` backend's heap, or 0 for null. */
 const kernelNames = [

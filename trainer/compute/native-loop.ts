@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { nativeKernelsFile } from './native-builds.ts';
+import { nativeKernelsFile } from './tensorflow/native-builds.ts';
 
 type Argument = Float32Array | Float64Array | Int32Array | Uint32Array | Uint8Array | number;
 type Loop = (...given: never[]) => unknown;

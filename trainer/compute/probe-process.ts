@@ -6,7 +6,7 @@ import { NoAdapter, openGpu, WEBGPU } from './webgpu/adapter.ts';
 async function tryBackend({ backend, topology, tensorflowFolder }: ProbeRequest): Promise<Trial> {
   // Check for a GPU first, so that a machine without one does not wait for TensorFlow.js to load.
   if (backend === WEBGPU) await openGpu(tensorflowFolder, false);
-  const { tryModel } = await import('./tensorflow-compute.ts');
+  const { tryModel } = await import('./tensorflow/tensorflow-compute.ts');
   const trial = await tryModel({ backend, topology, tensorflowFolder });
   if (trial.outcome !== 'passed') return trial;
   // A kernel that fails to launch can leave finite but meaningless numbers.

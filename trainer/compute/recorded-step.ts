@@ -5,7 +5,7 @@ import {
   type TensorInfo,
   unregisterKernel,
 } from '@tensorflow/tfjs-core';
-import { WASM, type WasmBackend } from './wasm-backend.ts';
+import { WASM, type WasmBackend } from './wasm/wasm-backend.ts';
 
 type Arguments = Parameters<KernelFunc>[0];
 

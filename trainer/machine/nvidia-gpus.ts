@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { MurmurError } from '../../src/support/errors.ts';
 import { type BackendName, isGpu } from '../compute/compute.ts';
 import { gpuForRank, parseGpuList, parseVisibleDevices } from '../compute/gpu-assignment.ts';
-import { nativeBuilds } from '../compute/native-builds.ts';
+import { nativeBuilds } from '../compute/tensorflow/native-builds.ts';
 
 /** `nvidia-smi` can hang if a GPU has fallen off the bus. */
 const TIMEOUT_MS = 20_000;

@@ -5,7 +5,7 @@ import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ProbeRequest, Trial } from '../compute/backend-selection.ts';
 import { gpuForRank, parseVisibleDevices, processesOnGpu } from '../compute/gpu-assignment.ts';
-import { locateBuild, nativeEnvironment } from '../compute/native-builds.ts';
+import { locateBuild, nativeEnvironment } from '../compute/tensorflow/native-builds.ts';
 import { computeGpus, GPU_PROCESSES_VARIABLE, runsTensorFlow } from './nvidia-gpus.ts';
 
 /** Generous, because a driver may need to compile kernels for a new GPU. A slower probe is treated as hung. */

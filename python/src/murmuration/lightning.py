@@ -12,12 +12,12 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from ._torch.callback import JoiningCallback
-from ._torch.lightning_validation import PooledValidation, directions_of, refuse_weight_averaging
 from ._torch.model import owner_of_weights
-from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import follow
 from ._torch.swarm import Swarm
+from ._torch.trainers.callback import JoiningCallback
+from ._torch.trainers.lightning_validation import PooledValidation, directions_of, refuse_weight_averaging
+from ._torch.trainers.output_folder import OutputFolder
 
 __all__ = ["SwarmCallback"]
 

@@ -13,11 +13,11 @@ from transformers import TrainerCallback, TrainerControl, TrainerState, Training
 from ._core.logging import warn
 from ._torch import trainer_best_model as best_model
 from ._torch import trainer_hooks as hooks
-from ._torch.callback import JoiningCallback
 from ._torch.model import owner_of_weights
-from ._torch.output_folder import OutputFolder
 from ._torch.schedulers import count_of, follow, is_counting
 from ._torch.swarm import Swarm
+from ._torch.trainers.callback import JoiningCallback
+from ._torch.trainers.output_folder import OutputFolder
 
 __all__ = ["SwarmCallback"]
 

@@ -12,11 +12,11 @@ from typing import Any
 
 import torch
 
-from ._torch.callback import JoiningCallback
+from ._torch.data.split import cycle_loader
 from ._torch.group import Group
-from ._torch.output_folder import OutputFolder
-from ._torch.split import cycle_loader
 from ._torch.swarm import Swarm
+from ._torch.trainers.callback import JoiningCallback
+from ._torch.trainers.output_folder import OutputFolder
 
 __all__ = ["SwarmCallback", "attach"]
 

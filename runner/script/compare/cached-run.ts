@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { ScriptScenario } from '../../../scenarios/script-scenario.ts';
+import type { ScriptScenario } from '../../../scenarios/resolution/script-scenario.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { gpuShare } from '../../../trainer/compute/gpu-assignment.ts';

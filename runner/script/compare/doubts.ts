@@ -1,5 +1,5 @@
 /** Finds the ways in which a script's runs alone and in a swarm may not be alike. */
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import { formatCount } from '../../../src/support/format.ts';
 import type { Doubt, MeasuredSystem } from '../../compare/comparison.ts';
 import { shortfallOf } from '../../compare/crossing.ts';

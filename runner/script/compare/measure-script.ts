@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import type { OwnLoopRun, PeerEvent } from '../../../peer/events/events.ts';
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../../src/support/score-names.ts';
 import type { ReplicaResult, Run } from '../../compare/comparison.ts';
 import { crossingOf, majorityCrossing, noiseOf } from '../../compare/crossing.ts';

@@ -1,5 +1,5 @@
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
-import type { ScriptSimulation } from '../../../scenarios/simulation.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
+import type { ScriptSimulation } from '../../../scenarios/resolution/simulation.ts';
 import type { MeasuredSystem } from '../../compare/comparison.ts';
 import type { SpeedUp } from '../../compare/contrast.ts';
 import { mainResultOf } from '../../compare/rows.ts';

@@ -1,5 +1,5 @@
 import { join } from 'shlex';
-import { runNameOf, type ScriptScenario } from '../../../scenarios/script-scenario.ts';
+import { runNameOf, type ScriptScenario } from '../../../scenarios/resolution/script-scenario.ts';
 import type { Runner, Setting, TrialPlan } from '../../compare/comparison.ts';
 import { orDefault } from '../../compare/grid.ts';
 import { LENGTH_PLACEHOLDER } from '../../compare/lengths.ts';

@@ -1,5 +1,9 @@
 import { join } from 'node:path';
-import { resolveScriptScenario, runNameOf, type ScriptScenarioDefinition } from '../../../scenarios/script-scenario.ts';
+import {
+  resolveScriptScenario,
+  runNameOf,
+  type ScriptScenarioDefinition,
+} from '../../../scenarios/resolution/script-scenario.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { ComparedWorkload, GridOptions, TrialPlan } from '../../compare/comparison.ts';

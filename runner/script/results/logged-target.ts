@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { isLowerBetter, knownGreaterIsBetter, POOLED_PREFIX } from '../../../src/support/score-names.ts';
 import { type EvaluationPoint, RunMetrics } from '../../events/run-metrics.ts';

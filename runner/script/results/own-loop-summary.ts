@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import type { RunMetrics } from '../../events/run-metrics.ts';
 import type { MergedLogs } from '../../results/logs/merge-logs.ts';
 import { loggedNames, peersLogging } from '../../results/summary/logged-values.ts';

@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { formatCount, formatList, formatQuantity } from '../../../src/support/format.ts';
 import { printable } from '../../../src/support/printable.ts';

@@ -1,6 +1,6 @@
 import { traceLine } from '../../../protocols/transports/simulated/trace.ts';
-import type { ScriptScenario } from '../../../scenarios/script-scenario.ts';
-import { machinesOf, START_MS } from '../../../scenarios/simulation.ts';
+import type { ScriptScenario } from '../../../scenarios/resolution/script-scenario.ts';
+import { machinesOf, START_MS } from '../../../scenarios/resolution/simulation.ts';
 import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import { formatQuantity } from '../../../src/support/format.ts';

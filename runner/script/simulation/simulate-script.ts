@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { ScriptScenario } from '../../../scenarios/script-scenario.ts';
+import type { ScriptScenario } from '../../../scenarios/resolution/script-scenario.ts';
 import { linkedAbort } from '../../../src/support/linked-abort.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
 import type { SimulatedSetup } from '../../results/summary/simulation-lines.ts';

@@ -1,5 +1,5 @@
-import type { ScriptScenarioDefinition } from '../../../scenarios/script-scenario.ts';
-import type { Coding } from '../../../scenarios/simulation.ts';
+import type { ScriptScenarioDefinition } from '../../../scenarios/resolution/script-scenario.ts';
+import type { Coding } from '../../../scenarios/resolution/simulation.ts';
 import { BYTES_PER_MBIT } from '../../../src/support/units.ts';
 
 export interface SimulationFlags {

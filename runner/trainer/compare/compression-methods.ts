@@ -1,6 +1,6 @@
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { peersCounted } from '../../../scenarios/manifest.ts';
-import { modelOf } from '../../../scenarios/model.ts';
+import type { Scenario } from '../../../scenarios/resolution/define-scenario.ts';
+import { peersCounted } from '../../../scenarios/resolution/manifest.ts';
+import { modelOf } from '../../../scenarios/resolution/model.ts';
 import { MAX_LEVELS } from '../../../src/compression/coded-tensor.ts';
 import { DEFAULT_QUANTIZER, quantizers } from '../../../src/compression/quantizers/quantizers.ts';
 import { codersByName } from '../../../src/compression/tensor-coders/tensor-coders.ts';

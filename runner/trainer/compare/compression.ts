@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import type { Scenario } from '../../../scenarios/resolution/define-scenario.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { formatBytes, formatPercent, formatSeconds } from '../../../src/support/format.ts';
 import { encodeContainer } from '../../../trainer/formats/mur/encode-container.ts';

@@ -1,10 +1,10 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { allStrategies, type StrategyName } from '../../../peer/strategies/registry.ts';
-import { privateDataFolders, resolveDataPaths } from '../../../scenarios/data.ts';
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { peersCounted } from '../../../scenarios/manifest.ts';
-import { simulationSchema } from '../../../scenarios/simulation.ts';
+import { privateDataFolders, resolveDataPaths } from '../../../scenarios/resolution/data.ts';
+import type { Scenario } from '../../../scenarios/resolution/define-scenario.ts';
+import { peersCounted } from '../../../scenarios/resolution/manifest.ts';
+import { simulationSchema } from '../../../scenarios/resolution/simulation.ts';
 import type { ScenarioComponents } from '../run-scenario.ts';
 import { type ExternalName, externalRun } from './external/external-run.ts';
 import { type Cell, type MeasuredRun, measuredRun } from './measured-run.ts';

@@ -1,11 +1,11 @@
 /** Resolves the scenario of each system in a comparison. */
 import { isDeepStrictEqual } from 'node:util';
-import { dependsOnSeed, openScenarioData } from '../../../scenarios/data.ts';
-import type { Scenario, ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import { withEpochsAsSamples } from '../../../scenarios/epochs.ts';
-import { type IgnoredSettings, ignoredSettings } from '../../../scenarios/ignored-settings.ts';
-import { parseOverride } from '../../../scenarios/overrides.ts';
-import { type Coding, simulationSchema } from '../../../scenarios/simulation.ts';
+import { dependsOnSeed, openScenarioData } from '../../../scenarios/resolution/data.ts';
+import type { Scenario, ScenarioDefinition } from '../../../scenarios/resolution/define-scenario.ts';
+import { withEpochsAsSamples } from '../../../scenarios/resolution/epochs.ts';
+import { type IgnoredSettings, ignoredSettings } from '../../../scenarios/resolution/ignored-settings.ts';
+import { parseOverride } from '../../../scenarios/resolution/overrides.ts';
+import { type Coding, simulationSchema } from '../../../scenarios/resolution/simulation.ts';
 import { currentPath } from '../../../src/config/former-names.ts';
 import type { ComparedLink } from '../../compare/links.ts';
 import { machinesWith, type StepTime } from '../../compare/step-times.ts';

@@ -1,5 +1,5 @@
-import { ignoredText } from '../../../scenarios/ignored-settings.ts';
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import { ignoredText } from '../../../scenarios/resolution/ignored-settings.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { MeasuredSystem, Review, TrialPlan } from '../../compare/comparison.ts';
 import { costOf, type Row, rowsOf } from '../../compare/rows.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { usedExchangeSettings } from '../../../peer/strategies/exchange-settings.ts';
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
-import { requireTarget } from '../../../scenarios/task.ts';
+import type { Scenario } from '../../../scenarios/resolution/define-scenario.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
+import { requireTarget } from '../../../scenarios/resolution/task.ts';
 import { metrics } from '../../../src/config/metrics.ts';
 import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';

@@ -1,6 +1,6 @@
 import { join, relative } from 'node:path';
 import * as z from 'zod';
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
+import type { Scenario } from '../../../scenarios/resolution/define-scenario.ts';
 import { withPlainWeights } from '../../../trainer/formats/interchange/plain-weights.ts';
 import { type Container, parametersOf } from '../../../trainer/formats/mur/container.ts';
 import { openContainer } from '../../../trainer/machine/container-file.ts';

@@ -1,5 +1,5 @@
 import { strategyOf } from '../../../peer/strategies/registry.ts';
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import type { ReplicaResult, Run } from '../../compare/comparison.ts';
 import { shortfallOf } from '../../compare/crossing.ts';

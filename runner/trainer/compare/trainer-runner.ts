@@ -1,8 +1,8 @@
 import { resolveExchange } from '../../../peer/strategies/exchange-settings.ts';
 import { allStrategies } from '../../../peer/strategies/registry.ts';
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { peersCounted } from '../../../scenarios/manifest.ts';
-import type { LoggedTarget } from '../../../scenarios/script-scenario.ts';
+import type { Scenario } from '../../../scenarios/resolution/define-scenario.ts';
+import { peersCounted } from '../../../scenarios/resolution/manifest.ts';
+import type { LoggedTarget } from '../../../scenarios/resolution/script-scenario.ts';
 import type { LengthRange, Runner, Setting, Trial, TrialPlan } from '../../compare/comparison.ts';
 import { shortfallOf } from '../../compare/crossing.ts';
 import { candidateLengths, placeOf } from '../../compare/length-search.ts';

@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { strategies } from '../../../peer/strategies/registry.ts';
-import type { Scenario, ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import type { Coding } from '../../../scenarios/simulation.ts';
+import type { Scenario, ScenarioDefinition } from '../../../scenarios/resolution/define-scenario.ts';
+import type { Coding } from '../../../scenarios/resolution/simulation.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { lookUpRegistered } from '../../../src/support/registered.ts';
 import type { ComparedWorkload, GridOptions, TrialPlan } from '../../compare/comparison.ts';

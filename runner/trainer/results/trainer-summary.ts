@@ -1,6 +1,6 @@
 import { strategyOf } from '../../../peer/strategies/registry.ts';
-import type { Scenario } from '../../../scenarios/define-scenario.ts';
-import { START_MS } from '../../../scenarios/simulation.ts';
+import type { Scenario } from '../../../scenarios/resolution/define-scenario.ts';
+import { START_MS } from '../../../scenarios/resolution/simulation.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { trainableLayout } from '../../../src/config/variable-layout.ts';
 import { budgetOf, describeBudget } from '../../../trainer/compression/model/budget.ts';

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { START_FILE } from '../../../scenarios/manifest.ts';
+import { START_FILE } from '../../../scenarios/resolution/manifest.ts';
 import type { MetricName } from '../../../src/config/metrics.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { isGossip } from '../../../src/config/swarm-config.ts';

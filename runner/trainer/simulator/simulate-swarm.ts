@@ -1,5 +1,5 @@
 import { traceLine } from '../../../protocols/transports/simulated/trace.ts';
-import { SIMULATION_FILE, type Simulation } from '../../../scenarios/simulation.ts';
+import { SIMULATION_FILE, type Simulation } from '../../../scenarios/resolution/simulation.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import type { RunWarningCode } from '../../../src/support/warnings.ts';
 import type { VirtualClock } from '../../../src/system/virtual-clock.ts';

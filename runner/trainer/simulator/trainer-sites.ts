@@ -3,7 +3,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { dataCacheFolder } from '../../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../../src/system/disk.ts';
 import type { BackendName, Compute } from '../../../trainer/compute/compute.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../../../trainer/data/check-sample-shape.ts';
 import type { Dataset } from '../../../trainer/data/dataset.ts';
 import { loadDataset } from '../../../trainer/data/load.ts';

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { installTensorFlow } from '../../../bin/setup/install-tensorflow.ts';
 import { wheelsOf } from '../../../bin/setup/wheels.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
-import type { NativeBackend } from '../../../trainer/compute/native-builds.ts';
+import type { NativeBackend } from '../../../trainer/compute/tensorflow/native-builds.ts';
 import { failureOf } from '../../support/failures.ts';
 import { httpServers } from '../../support/http-server.ts';
 

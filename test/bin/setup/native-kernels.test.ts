@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { buildNativeKernels, hasNativeKernels } from '../../../bin/setup/native-kernels.ts';
-import { nativeKernelsFile } from '../../../trainer/compute/native-builds.ts';
+import { nativeKernelsFile } from '../../../trainer/compute/tensorflow/native-builds.ts';
 
 const sources = fileURLToPath(new URL('../../../trainer/compute/kernels', import.meta.url));
 let folder: string;

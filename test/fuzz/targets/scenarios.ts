@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { resolveScenario, type ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import { applyOverrides, parseOverride } from '../../../scenarios/overrides.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../../scenarios/resolution/define-scenario.ts';
+import { applyOverrides, parseOverride } from '../../../scenarios/resolution/overrides.ts';
 import type { Random } from '../../../src/support/random.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { mutatedText, mutatedValue, pick } from '../mutations.ts';

@@ -3,7 +3,7 @@ import { joinOn } from '../../../api/swarm/simulate-loop.ts';
 import type { Sidecar } from '../../../peer/sidecar/sidecar.ts';
 import { CodingTime, syncWorkMs } from '../../../runner/simulator/coding-time.ts';
 import { VirtualLoops } from '../../../runner/simulator/virtual-loops.ts';
-import type { Coding } from '../../../scenarios/simulation.ts';
+import type { Coding } from '../../../scenarios/resolution/simulation.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { sleep } from '../../../src/system/clock.ts';
 import { VirtualClock } from '../../../src/system/virtual-clock.ts';

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { strategies } from '../../../peer/strategies/registry.ts';
 import { manifestJson, readManifest } from '../../../runner/trainer/manifest-file.ts';
-import type { ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
-import { resolveScenario } from '../../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../../scenarios/manifest.ts';
+import type { ScenarioDefinition } from '../../../scenarios/resolution/define-scenario.ts';
+import { resolveScenario } from '../../../scenarios/resolution/define-scenario.ts';
+import { manifestOf } from '../../../scenarios/resolution/manifest.ts';
 import { manifest } from '../results/logs/swarm-logs.ts';
 
 let folder: string;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { runScenario } from '../../../runner/trainer/run-scenario.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../../scenarios/define-scenario.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../../scenarios/resolution/define-scenario.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { bundledModule } from '../../support/bundled-module.ts';

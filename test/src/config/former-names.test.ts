@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { defineScenario, resolveScenario } from '../../../scenarios/define-scenario.ts';
-import { applyOverrides, parseOverride } from '../../../scenarios/overrides.ts';
+import { defineScenario, resolveScenario } from '../../../scenarios/resolution/define-scenario.ts';
+import { applyOverrides, parseOverride } from '../../../scenarios/resolution/overrides.ts';
 import { withCurrentNames, withStoredNames } from '../../../src/config/former-names.ts';
 
 const former = {

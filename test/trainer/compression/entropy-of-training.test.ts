@@ -13,7 +13,7 @@ import { riceCoder } from '../../../src/compression/tensor-coders/rice.ts';
 import { PROBABILITY_SCALE, RangeEncoder } from '../../../src/entropy-coding/range-coder.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { CompressedModel } from '../../../trainer/compression/model/compressed-model.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { Minibatches } from '../../../trainer/data/sampling/minibatches.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { selectBackend } from '../../../trainer/compute/backend-selection.ts';
-import { locatePackage } from '../../../trainer/compute/native-builds.ts';
 import { runProbe } from '../../../trainer/compute/probe-process.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { locatePackage } from '../../../trainer/compute/tensorflow/native-builds.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { probeBackend } from '../../../trainer/machine/tensorflow-home.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
 

@@ -4,7 +4,7 @@ import { TrialTraining } from '../../../bin/doctor/trial-training.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import type { BackendName } from '../../../trainer/compute/compute.ts';
 import { GRADIENT_TOLERANCE, gradientError } from '../../../trainer/compute/gradient-check.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { network } from '../../../trainer/models/network.ts';

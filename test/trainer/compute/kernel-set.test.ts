@@ -6,7 +6,7 @@ import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { chooseBackend } from '../../../trainer/compute/backends.ts';
 import { useKernelThreads } from '../../../trainer/compute/kernel-set.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';

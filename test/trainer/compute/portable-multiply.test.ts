@@ -4,7 +4,7 @@ import { type Build, withBuild } from '../../../src/kernels/workspace.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { chooseBackend, onBackend } from '../../../trainer/compute/backends.ts';
 import { kernels } from '../../../trainer/compute/kernel-set.ts';
-import { WASM, type WasmBackend } from '../../../trainer/compute/wasm-backend.ts';
+import { WASM, type WasmBackend } from '../../../trainer/compute/wasm/wasm-backend.ts';
 
 test('a matrix product of the wasm backend has the same bits with every build of the kernels', async () => {
   await chooseBackend('wasm');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Preparation } from '../../../trainer/data/preparation.ts';
 import { tokenizerOf } from '../../../trainer/data/text/tokens.ts';
 import type { Container } from '../../../trainer/formats/mur/container.ts';

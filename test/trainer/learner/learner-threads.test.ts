@@ -8,7 +8,7 @@ import type { VirtualMachine } from '../../../runner/simulator/virtual-machine.t
 import { inlineTrainers, onVirtualTime } from '../../../runner/simulator/virtual-trainers.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/system/virtual-clock.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';

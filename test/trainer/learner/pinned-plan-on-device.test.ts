@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { type BackendName, isGpu } from '../../../trainer/compute/compute.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../../trainer/machine/tensorflow-home.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
 import { copyOfBytes } from '../../../src/support/spool.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { classificationFields, type Dataset, type Split } from '../../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';

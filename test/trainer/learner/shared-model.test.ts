@@ -4,7 +4,7 @@ import { isTrainable, trainableLayout } from '../../../src/config/variable-layou
 import { fixedPointUnit } from '../../../src/sum/fixed-point.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import type { Compute } from '../../../trainer/compute/compute.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { parametersOf } from '../../../trainer/formats/mur/container.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
 import { foldNorms } from '../../../trainer/compression/model/fold-norms.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { type Container, parametersOf } from '../../../trainer/formats/mur/container.ts';
 import { encodeContainer } from '../../../trainer/formats/mur/encode-container.ts';
 import { readStart, startValues } from '../../../trainer/learner/start-values.ts';

@@ -1,5 +1,5 @@
 import { seededRandom } from '../../../src/support/random.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';

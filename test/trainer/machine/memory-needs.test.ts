@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
-import { resolveScenario } from '../../../scenarios/define-scenario.ts';
-import { manifestOf } from '../../../scenarios/manifest.ts';
-import quickstart from '../../../scenarios/scripts/quickstart.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import quickstart from '../../../scenarios/quickstart.ts';
+import { resolveScenario } from '../../../scenarios/resolution/define-scenario.ts';
+import { manifestOf } from '../../../scenarios/resolution/manifest.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { describeTrainer } from '../../../trainer/learner/trainer-info.ts';
 import { maxMicroBatchSize, requireDeviceMemory, requireHostMemory } from '../../../trainer/machine/memory-needs.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { createCompute } from '../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 
 it.each(['cpu', 'wasm'] as const)('fully pruned weights stay zero with weight normalization: %s', async (backend) => {
   const input = { class_name: 'InputLayer', config: { batch_input_shape: [null, 2] } };

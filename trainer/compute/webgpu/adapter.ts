@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MurmurError } from '../../../src/support/errors.ts';
-import { locatePackage } from '../native-builds.ts';
+import { locatePackage } from '../tensorflow/native-builds.ts';
 
 /** The backend's name in TensorFlow.js. */
 export const WEBGPU = 'webgpu';

@@ -17,7 +17,7 @@ import { systemClock } from '../../../src/system/system-clock.ts';
 import { sendNotice, serve, withTransfer } from '../../../src/system/thread-calls.ts';
 import type { BackendName } from '../../compute/compute.ts';
 import { useKernelThreads } from '../../compute/kernel-set.ts';
-import { createCompute, splitWarning } from '../../compute/tensorflow-compute.ts';
+import { createCompute, splitWarning } from '../../compute/tensorflow/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../../data/check-sample-shape.ts';
 import { loadDataset } from '../../data/load.ts';
 import { evaluationSamples } from '../../data/sampling/evaluation-samples.ts';

@@ -17,7 +17,7 @@ def split(data: Any, shard: int, peers: int, seed: int) -> Any:
     """See `ArraySwarm.split`."""
     loading = sys.modules.get("torch.utils.data")
     if loading is not None and isinstance(data, (loading.DataLoader, loading.Dataset)):
-        return importlib.import_module("murmuration._torch.split").split(data, shard, peers, seed)
+        return importlib.import_module("murmuration._torch.data.split").split(data, shard, peers, seed)
     if isinstance(data, (str, bytes, Mapping)) or not (isinstance(data, Iterable) or hasattr(data, "__getitem__")):
         raise TypeError(f"data must be an array, a dataset or an iterable, but got {type(data).__name__}")
     # A streaming dataset of Hugging Face has `__getitem__` for its columns, but no length.

@@ -14,14 +14,14 @@ from .._core.logging import info
 from .._core.loss_probe import LossProbe, Untrusted
 from .._core.seeds import own_seed
 from .._core.shared_folder import warn_if_shared
-from . import zero
 from .averages import MovingAverage
+from .data.sampler import length_of, seed_host_generators
+from .data.split import inner_loader, split_loader
 from .group import Group
 from .model import evaluating, is_optimizer
-from .sampler import length_of, seed_host_generators
 from .schedule_check import ScheduleCheck
 from .schedulers import follow, schedulers_of
-from .split import inner_loader, split_loader
+from .sharding import zero
 from .swarm import Swarm
 
 Addresses = str | Sequence[str]

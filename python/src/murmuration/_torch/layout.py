@@ -1,4 +1,4 @@
-"""Where the weights of a site live. Here, every rank holds all of them; shards.py has the other case."""
+"""Where the weights of a site live. Here, every rank holds all of them; sharding/ has the other case."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from torch.optim import Optimizer
 
 from .._core.errors import MurmurationError
 from .model_tensor import ModelTensor
-from .zero import ZeroTensor, is_engine, is_partitioned, shape_of
+from .sharding.zero import ZeroTensor, is_engine, is_partitioned, shape_of
 
 # Classes that split a model in ways that are not supported, by name, so that their packages need not be imported.
 UNSUPPORTED = {"FullyShardedDataParallel": "FSDP1", "PipelineEngine": "pipeline parallelism"}

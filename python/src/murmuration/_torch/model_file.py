@@ -13,14 +13,14 @@ from torch import Tensor, nn
 from .._core.concatenation import Slice
 from .._core.errors import MurmurationError
 from .._core.model_file import reading, writing
-from .boxes import overlaps
 from .group import Group
 from .layout import Layout
 from .model import tensors_of
 from .model_tensor import ModelTensor
-from .shards import ShardedLayout
+from .sharding.boxes import overlaps
+from .sharding.shards import ShardedLayout
+from .sharding.zero import copy_masters_to_model
 from .tracked_model import TrackedModel
-from .zero import copy_masters_to_model
 
 CHUNK_VALUES = 2**18
 _DTYPES = {

@@ -10,9 +10,9 @@ import torch
 from torch import Tensor, nn
 
 from .._core.samples import PROBE_VALUES, probe_positions
-from .boxes import Box
 from .quantized_base import describe_4bit, is_4bit
 from .samples import checksum
+from .sharding.boxes import Box
 
 PRECISIONS = {torch.bfloat16: "bfloat16", torch.float16: "float16"}
 

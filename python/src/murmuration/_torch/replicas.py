@@ -11,7 +11,7 @@ from .._core.logging import warn
 from .group import Group
 from .model_tensor import ModelTensor, is_dtensor
 from .samples import checksum
-from .zero import is_engine
+from .sharding.zero import is_engine
 
 
 def require_replicas(model: nn.Module, tensors: Iterable[ModelTensor], group: Group) -> None:

@@ -17,14 +17,14 @@ from .._core.peer import BestModel
 from .._core.share import Splitter
 from . import departures, model_file
 from .averages import MovingAverage
-from .data_check import DataCheck
-from .data_sketch import Rows
+from .data.data_check import DataCheck
+from .data.data_sketch import Rows
+from .data.split import split
 from .gradient_hook import GradientHook
 from .group import Group
 from .private_noise import PrivateNoise, shared_noise_error
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
-from .split import split
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
 from .uncounted_steps import watch_for_uncounted_steps

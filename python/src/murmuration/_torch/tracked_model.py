@@ -15,7 +15,7 @@ from .device import CPU
 from .model import extra_tensors, pruning_masks, tensors_of
 from .model_tensor import ModelTensor
 from .samples import checksum
-from .zero import shape_of
+from .sharding.zero import shape_of
 
 
 class TrackedModel:

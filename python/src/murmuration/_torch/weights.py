@@ -24,7 +24,7 @@ from .momentum import clear_momentum
 from .overwrite_check import OverwriteCheck
 from .regions import ModelRegion, concatenate
 from .samples import checksum, sample
-from .shards import ShardedLayout
+from .sharding.shards import ShardedLayout
 from .staging import Stage
 from .step_size import StepSize
 from .touched_rows import RowSelection, TouchedRows

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { openData } from '../../../../scenarios/data.ts';
+import { openData } from '../../../../scenarios/resolution/data.ts';
 import { fixedPointUnit } from '../../../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../../../src/support/errors.ts';
 import { type Dataset, type Split, sampleSize } from '../../../../trainer/data/dataset.ts';

@@ -4,7 +4,7 @@ import { restoreTensors, type StoredTensor } from '../../../../src/compression/c
 import { seededRandom } from '../../../../src/support/random.ts';
 import { CompressedModel } from '../../../../trainer/compression/model/compressed-model.ts';
 import { foldNorms, type StoredModel } from '../../../../trainer/compression/model/fold-norms.ts';
-import { createCompute } from '../../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { encodeContainer } from '../../../../trainer/formats/mur/encode-container.ts';
 import { readContainer } from '../../../../trainer/formats/mur/read-container.ts';
 import { modelSpecOf } from '../../../../trainer/models/model-spec.ts';

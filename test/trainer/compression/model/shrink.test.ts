@@ -2,7 +2,7 @@ import { beforeAll, expect, test } from 'vitest';
 import { restoreTensors, type StoredTensor } from '../../../../src/compression/coded-tensor.ts';
 import type { CurvatureSource } from '../../../../trainer/compression/model/curvature.ts';
 import { shrink } from '../../../../trainer/compression/model/shrink.ts';
-import { createCompute } from '../../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../../../trainer/data/builtin/digits.ts';
 import type { Container } from '../../../../trainer/formats/mur/container.ts';
 import { encodeContainer } from '../../../../trainer/formats/mur/encode-container.ts';

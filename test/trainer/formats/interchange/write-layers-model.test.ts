@@ -2,7 +2,7 @@ import { type Tensor, tensor } from '@tensorflow/tfjs-core';
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { onBackend } from '../../../../trainer/compute/backends.ts';
-import { createCompute } from '../../../../trainer/compute/tensorflow-compute.ts';
+import { createCompute } from '../../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { layersModelJson } from '../../../../trainer/formats/interchange/write-layers-model.ts';
 import { initialParameters } from '../../../../trainer/models/initial-parameters.ts';
 import { elementCount } from '../../../../trainer/models/layers/layer.ts';

@@ -1,0 +1,1 @@
+"""What the integrations with the Hugging Face `Trainer` and Lightning need."""

@@ -1,0 +1,79 @@
+"""What the callbacks for the Hugging Face `Trainer` and for Lightning have in common."""
+
+from __future__ import annotations
+
+import inspect
+import math
+import warnings
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from torch import nn
+from torch.optim import Optimizer
+from torch.utils.data import DataLoader
+
+from ..._core.errors import MurmurationError
+from ..._core.evaluation import with_direction
+from ..._core.membership import Summary
+from ..data.sampler import length_of
+from ..data.split import cycle_loader, is_splittable, is_stream, split_stream
+from ..join import join
+from ..swarm import Swarm
+
+
+class JoiningCallback:
+    swarm: Swarm | None = None
+    """This peer's membership, once training has begun."""
+    summary: Summary | None = None
+    """The result of `Swarm.finish`, once training has ended."""
+
+    def __init__(self, *, split: bool | None = None, **options: Any) -> None:
+        # Report a misspelled option now, not after the model and the data have loaded.
+        inspect.signature(join).bind(None, None, **options)
+        for name in options.keys() & {"scheduler", "loader", "step"}:
+            raise TypeError(f"the callback takes the {name} from the trainer, so it has no option {name!r}")
+        self._split = split
+        self._max_steps = options.pop("max_steps", None)
+        self._options = options
+
+    def _join(
+        self,
+        model: nn.Module,
+        optimizers: Sequence[Optimizer],
+        step: int,
+        planned_steps: float,
+        batch_size: int | None,
+        directions: Mapping[str, bool],
+    ) -> Swarm:
+        """Takes the trainer's own step count, its total, its samples per step, and what `with_direction` needs."""
+        max_steps = self._max_steps
+        if max_steps == "auto":
+            if not 0 < planned_steps < math.inf:
+                raise MurmurationError(
+                    "CONFIG_INVALID", "max_steps: the trainer has no limit on its steps; pass a number"
+                )
+            max_steps = int(planned_steps)
+        if self.swarm is not None:
+            # A trainer begins again after an error, for example to try a smaller batch size.
+            self.swarm._leave("the trainer has begun again")
+        self.summary = None
+        options = with_direction({"batch_size": batch_size, **self._options}, directions)
+        self.swarm = join(model, optimizers, step=step, max_steps=max_steps, **options)
+        # The trainer knows best what a step is. Some of its optimizers update the weights in the backward pass.
+        self.swarm._counter.is_manual = True
+        return self.swarm
+
+    def _split_loader(self, loader: Any, swarm: Swarm, seed: int, skipped_batches: int, stream_unit: int = 1) -> None:
+        if self._split is False:
+            return
+        is_supported = isinstance(loader, DataLoader) and is_splittable(loader)
+        if is_supported and not is_stream(loader) and length_of(loader) > 0:
+            cycle_loader(loader, swarm.shard, swarm.peers, seed, skipped_batches)
+        elif is_supported and is_stream(loader) and self._split:
+            split_stream(loader, swarm.shard, swarm.peers, stream_unit)
+        elif swarm.peers > 1:
+            warnings.warn(
+                "SwarmCallback has not split the training data, because it has no sampler that can be replaced. Pass "
+                "split=True if all peers read the same iterable dataset, or split=False if each reads its own data.",
+                stacklevel=1,
+            )

@@ -1,0 +1,82 @@
+import {
+  _FusedMatMul,
+  AvgPoolGrad,
+  BatchMatMul,
+  Conv2D,
+  Conv2DBackpropFilter,
+  Conv2DBackpropInput,
+  DepthwiseConv2dNativeBackpropFilter,
+  DepthwiseConv2dNativeBackpropInput,
+  FusedConv2D,
+  GatherV2,
+  getKernel,
+  Identity,
+  type KernelFunc,
+  MaxPoolGrad,
+  registerKernel,
+  Sum,
+  type TensorInfo,
+  UnsortedSegmentSum,
+  unregisterKernel,
+} from '@tensorflow/tfjs-core';
+import { type FusedOperation, gradientKernelOf } from '../../models/layers/fused.ts';
+import { watchKernels } from '../recorded-step.ts';
+import { registeredKernel, WASM, type WasmBackend } from './wasm-backend.ts';
+import { convolution, filterGradient, inputGradient } from './wasm-convolution.ts';
+import { depthwiseFilterGradient, depthwiseInputGradient } from './wasm-depthwise.ts';
+import { fusedKernels } from './wasm-fused.ts';
+import { batchedProduct, fusedProduct, orthogonalization } from './wasm-matmul.ts';
+import { averagePoolingGradient, maxPoolingGradient } from './wasm-pooling.ts';
+import { addingRows, gatheringRows, segmentSum } from './wasm-sum.ts';
+
+/** Kernels that handle the common cases and fall back to the stock kernel for the rest. */
+const wrappers: readonly [string, (stock: KernelFunc) => KernelFunc][] = [
+  [BatchMatMul, batchedProduct],
+  [Conv2D, convolution],
+  [FusedConv2D, convolution],
+  [GatherV2, gatheringRows],
+  [Sum, addingRows],
+];
+/** Kernels that replace the stock kernel or that the backend lacks. */
+const replacements: readonly [string, KernelFunc][] = [
+  [_FusedMatMul, fusedProduct],
+  [Conv2DBackpropFilter, filterGradient],
+  [Conv2DBackpropInput, inputGradient],
+  [MaxPoolGrad, maxPoolingGradient],
+  [AvgPoolGrad, averagePoolingGradient],
+  [DepthwiseConv2dNativeBackpropFilter, depthwiseFilterGradient],
+  [DepthwiseConv2dNativeBackpropInput, depthwiseInputGradient],
+  [UnsortedSegmentSum, segmentSum],
+  [Identity, aliasingIdentity],
+  ['Orthogonalise', orthogonalization],
+  ...Object.entries(fusedKernels).flatMap(([name, { forward, gradient }]): [string, KernelFunc][] => [
+    [name, forward],
+    [gradientKernelOf(name as FusedOperation), gradient],
+  ]),
+];
+
+/** Registers the training kernels that `wasm` lacks or runs slowly. Call it once, before the backend starts. */
+export function installWasmKernels(): void {
+  for (const [kernelName, wrap] of wrappers) {
+    const stock = registeredKernel(kernelName);
+    unregisterKernel(kernelName, WASM);
+    registerKernel({ ...stock, kernelFunc: wrap(stock.kernelFunc) });
+  }
+  for (const [kernelName, kernelFunc] of replacements) {
+    const stock = getKernel(kernelName, WASM);
+    if (stock) unregisterKernel(kernelName, WASM);
+    // Keep the stock kernel's setup function, so that benchmarks can restore the stock kernel.
+    registerKernel({ ...stock, kernelName, backendName: WASM, kernelFunc });
+  }
+  watchKernels();
+}
+
+/**
+ * An `Identity` kernel that shares its input's memory, which is safe because tensors are immutable. The stock kernel
+ * copies every activation and weight that is saved for the backward pass.
+ */
+function aliasingIdentity(args: Parameters<KernelFunc>[0]): TensorInfo {
+  const { x } = args.inputs as { x: TensorInfo };
+  (args.backend as WasmBackend).incRef(x.dataId);
+  return { dataId: x.dataId, shape: x.shape, dtype: x.dtype };
+}
