@@ -1,5 +1,5 @@
 import { PlanCache } from './plan-cache.ts';
-import { ROUND_OVERHEAD_BYTES } from './round-plan.ts';
+import { ROUND_OVERHEAD_BYTES, type RoundPlan } from './round-plan.ts';
 import type { StreamConditions } from './time-to-result.ts';
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
@@ -11,6 +11,7 @@ export class DensityCeiling {
   /** The most bytes per step and receiver, as of the last `update`. */
   bytesPerStep = UNLIMITED;
   readonly #plans = new PlanCache();
+  #densePlan: RoundPlan | null = null;
   #unlimitedPassSteps = UNLIMITED;
 
   update(conditions: StreamConditions): void {
@@ -32,7 +33,8 @@ export class DensityCeiling {
     const link = { latencyMs: conditions.link.latencyMs, bytesPerMs: UNLIMITED, maxRoundBytes: UNLIMITED };
     // The ceiling is that of IID shards, whatever this peer's data.
     const dense = { ...conditions, link, measuredBytesPerMs: UNLIMITED, budget: null, isSkewed: false };
-    const { rate, steps } = this.#plans.plan(dense);
+    this.#densePlan = this.#plans.plan(dense, this.#densePlan);
+    const { rate, steps } = this.#densePlan;
     return ((rate * conditions.parameters) / 8 + ROUND_OVERHEAD_BYTES) / steps;
   }
 }

@@ -10,12 +10,12 @@ export class PlanCache {
   #searched: { readonly conditions: StreamConditions; readonly plan: RoundPlan } | null = null;
 
   /** See `planStream`. */
-  plan(conditions: StreamConditions): RoundPlan {
+  plan(conditions: StreamConditions, last: RoundPlan | null): RoundPlan {
     const { maxSteps, receivers } = conditions;
     // A swarm that knows the length of its run plans alike at all times.
     const relevant = maxSteps && receivers > 0 ? { ...conditions, takenSteps: 0 } : conditions;
     if (this.#searched === null || !areClose(relevant, this.#searched.conditions))
-      this.#searched = { conditions: relevant, plan: planStream(conditions) };
+      this.#searched = { conditions: relevant, plan: planStream(conditions, last) };
     return this.#searched.plan;
   }
 }

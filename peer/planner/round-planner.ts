@@ -318,7 +318,7 @@ export class RoundPlanner {
     };
     this.ceiling.update(streamed);
     const maxBytesPerStep = unreserved(this.ceiling.bytesPerStep, this.reservedBytesPerStep / Math.max(1, receivers));
-    const plan = this.#plans.plan({ ...streamed, maxBytesPerStep });
+    const plan = this.#plans.plan({ ...streamed, maxBytesPerStep }, this.estimate?.plan ?? null);
     if (plan !== this.estimate?.plan) this.#assess(plan, conditions);
     const partitions = plan.passRounds > 1 ? plan.passRounds : this.#init.partitions;
     if (receivers > 0) this.#report(plan, { partitions, density: densityAtRate(plan.rate * plan.passRounds) });

@@ -59,6 +59,11 @@ const STREAMED_ROUNDS_IN_FLIGHT = 8;
  */
 const SLOW_LATENCY_MS = 250;
 /**
+ * The planner changes the steps per round or the number of partitions only if that speeds up the run by this factor,
+ * because repartitioning the model disturbs the order of the syncs.
+ */
+const HYSTERESIS = 1.01;
+/**
  * On a CPU, the planner may lengthen a pass to `max(steps, share * horizon)` steps to reduce the cost of syncs. The
  * limit ensures that a short run still has several passes. See `horizonOf`.
  */
@@ -73,14 +78,14 @@ const SETTLED_STEPS = 200;
  * Returns the plan with the lowest estimated training time. It chooses the steps per round, the number of partitions
  * and the bits per entry. See README.md.
  */
-export function planStream(conditions: StreamConditions): RoundPlan {
+export function planStream(conditions: StreamConditions, last: RoundPlan | null = null): RoundPlan {
   if (conditions.streaming === 'pinned') return pinnedPlan(conditions);
   if (conditions.streaming === 'slow-link')
-    return planStream({ ...conditions, streaming: isSlow(conditions) ? 'auto' : 'never' });
-  const { plan, free } = plansFor(conditions);
+    return planStream({ ...conditions, streaming: isSlow(conditions) ? 'auto' : 'never' }, last);
+  const { plan, free } = plansFor(conditions, last);
   const settled = { ...conditions, takenSteps: Math.max(SETTLED_STEPS, conditions.takenSteps) };
   const isEarly = !conditions.maxSteps && conditions.takenSteps < SETTLED_STEPS && plan.passRounds > 1;
-  const later = isEarly ? plansFor(settled) : { plan, free };
+  const later = isEarly ? plansFor(settled, null) : { plan, free };
   return {
     ...plan,
     rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
@@ -104,13 +109,13 @@ function pinnedPlan({ receivers, maxRate = MAX_RATE }: StreamConditions): RoundP
 }
 
 /** Returns the best `plan`, and `free`, the plan that would be best if syncs took no time. */
-function plansFor(conditions: StreamConditions): { plan: RoundPlan; free: RoundPlan } {
+function plansFor(conditions: StreamConditions, last: RoundPlan | null): { plan: RoundPlan; free: RoundPlan } {
   const costless = { ...conditions, fixedMs: 0, streamCosts: NO_COSTS };
-  const free = fastestOf(candidates(costless), costless);
+  const free = fastestOf(candidates(costless), costless, last);
   const choices = candidates(conditions).filter(
     (plan) => hasSamePass(plan, free) || mayReplace(plan, free, conditions),
   );
-  return { plan: fastestOf(choices, conditions), free };
+  return { plan: fastestOf(choices, conditions, last), free };
 }
 
 /**
@@ -130,14 +135,14 @@ function mayReplace({ steps, passRounds }: RoundPlan, free: RoundPlan, condition
   return steps * passRounds <= Math.max(longest, free.steps * free.passRounds);
 }
 
-function hasSamePass(plan: RoundPlan, other: RoundPlan): boolean {
-  return plan.steps === other.steps && plan.passRounds === other.passRounds;
+function hasSamePass(plan: RoundPlan, other: RoundPlan | null): boolean {
+  return plan.steps === other?.steps && plan.passRounds === other.passRounds;
 }
 
-function fastestOf(plans: readonly RoundPlan[], conditions: StreamConditions): RoundPlan {
+function fastestOf(plans: readonly RoundPlan[], conditions: StreamConditions, last: RoundPlan | null): RoundPlan {
   let best: { plan: RoundPlan; time: number } | null = null;
   for (const plan of plans) {
-    const time = relativeTime(plan, conditions);
+    const time = relativeTime(plan, conditions) / (hasSamePass(plan, last) ? HYSTERESIS : 1);
     if (best === null || time < best.time) best = { plan, time };
   }
   return best!.plan;

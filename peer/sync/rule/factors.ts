@@ -42,9 +42,10 @@ export interface Swarm extends Pick<Factors, 'gain' | 'weight' | 'conflict'> {
 export type BlockKind = 'matrix' | 'muon' | 'table' | 'vector';
 
 export function factorsOf(kind: BlockKind, { peers, published, gain, weight, conflict }: Swarm): Factors {
-  // A sparse update already damps the sum, so the rule damps less as `published` falls.
-  const knee = KNEE / (Math.min(peers, LINEAR_PEERS) * published);
-  const undamped = 1 / Math.sqrt(published);
+  // A sparse update already damps the sum, so the rule damps less as `p` falls. The updates of many peers add up.
+  const p = Math.min(1, published * Math.max(1, peers / LINEAR_PEERS));
+  const knee = KNEE / (Math.min(peers, LINEAR_PEERS) * p);
+  const undamped = 1 / Math.sqrt(p);
   const vector = { decay: DECAY, gain: 1, dominantGain: 1, knee, lookahead: LOOKAHEAD, weight, conflict };
   const matrix = { ...vector, lookahead: LOOKAHEAD * crowdingOf(peers) };
   switch (kind) {

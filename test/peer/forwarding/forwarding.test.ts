@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
+import { mean } from '../../../benchmarks/mean.ts';
 import { simulateNoisyLearners, simulateNoisyLoops } from '../../../benchmarks/noise-swarms.ts';
-import { mean } from '../../../benchmarks/suite/mean.ts';
 import type { BandwidthSettings } from '../../../protocols/transports/simulated/link-settings.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';

@@ -11,10 +11,10 @@ const conditions: StreamConditions = {
 
 test('a plan is reused until a measurement has drifted, or anything else has changed', () => {
   const cache = new PlanCache();
-  const plan = cache.plan(conditions);
-  expect(cache.plan({ ...conditions, takenSteps: 500, link: linkOf(100.6) })).toBe(plan);
+  const plan = cache.plan(conditions, null);
+  expect(cache.plan({ ...conditions, takenSteps: 500, link: linkOf(100.6) }, plan)).toBe(plan);
   for (const change of [{ link: linkOf(101.2) }, { isSkewed: true }, { receivers: 0 }, { budget: 1e4 }]) {
     const changed = { ...conditions, ...change };
-    expect(cache.plan(changed)).toEqual(planStream(changed));
+    expect(cache.plan(changed, plan)).toEqual(planStream(changed, plan));
   }
 });

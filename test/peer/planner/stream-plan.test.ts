@@ -1,14 +1,15 @@
 import { expect, test } from 'vitest';
+import type { RoundPlan } from '../../../peer/planner/round-plan.ts';
 import { planStream } from '../../../peer/planner/stream-plan.ts';
 import type { StreamConditions } from '../../../peer/planner/time-to-result.ts';
 
 /** Plans a round for one of four peers, with a budget in bits per parameter and step. */
-function planAt(parameters: number, bits: number, more: Partial<StreamConditions> = {}) {
+function planAt(parameters: number, bits: number, more: Partial<StreamConditions> = {}, last: RoundPlan | null = null) {
   const link = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY, maxRoundBytes: Number.POSITIVE_INFINITY };
   const costs = { stepMs: 100, fixedMs: 0, mayWait: false };
   const budget = (10 * bits * parameters) / 8;
   const run = { streaming: 'always', takenSteps: 1000 } as const;
-  return planStream({ parameters, receivers: 3, link, budget, logBytes: 2 ** 34, ...run, ...costs, ...more });
+  return planStream({ parameters, receivers: 3, link, budget, logBytes: 2 ** 34, ...run, ...costs, ...more }, last);
 }
 
 const costs = (encodingMs: number, copyMs = 0) => ({
@@ -147,4 +148,11 @@ test.each([
   };
   expect(entryRateOf({})).toBeLessThan(1);
   expect(entryRateOf(run)).toBeGreaterThanOrEqual(1.25);
+});
+
+test('a budget that wavers around the point where two plans are equally good does not repartition the model', () => {
+  const budgets = Array.from({ length: 200 }, (_, index) => 0.02 * 1.01 ** index);
+  const edge = budgets.findIndex((bits) => planAt(1e8, bits).passRounds !== planAt(1e8, budgets[0]!).passRounds);
+  const last = planAt(1e8, budgets[edge - 1]!);
+  expect(planAt(1e8, budgets[edge]!, {}, last).passRounds).toBe(last.passRounds);
 });

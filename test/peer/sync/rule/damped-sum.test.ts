@@ -217,6 +217,11 @@ describe('the factor on a direction', () => {
     expect(slow! / fast!).toBeGreaterThan(1.5);
   });
 
+  test('does not rise on a slow link if sixteen peers together publish enough', () => {
+    const [fast, slow] = [1, 0.25].map((published) => factorsOf({ members: 16, published, strength: 0.4 }).dominant);
+    expect(slow! / fast!).toBeLessThan(1.3);
+  });
+
   test('is divided by the root of the published fraction under Muon', () => {
     expect(factorsOf({ isOrthogonalized: true }).dominant).toBeCloseTo(1 / 4, 1);
     expect(factorsOf({ isOrthogonalized: true, published: 0.25 }).dominant).toBeCloseTo(1 / 2, 1);
