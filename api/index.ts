@@ -4,9 +4,13 @@
  */
 
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
+export type { Findings, RowResult } from '../runner/compare/findings.ts';
+export type { Verdict } from '../runner/compare/verdict.ts';
 export type { RunEvent } from '../runner/events/event-sink.ts';
 export type { PeerSummary, RunSummary } from '../runner/results/summary/summary.ts';
+export type { ScriptResults } from '../runner/script/compare/results.ts';
 export type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
+export type { Conditions, TrainerResults } from '../runner/trainer/compare/review.ts';
 export type { Summary } from '../runner/trainer/results/trainer-summary.ts';
 export { definePruner, defineQuantizer, defineStrategy } from '../scenarios/resolution/define-methods.ts';
 export { defineScenario, type ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
@@ -28,6 +32,7 @@ export type { BackendName } from '../trainer/compute/compute.ts';
 export type { Evaluation } from '../trainer/inference/evaluate-path.ts';
 export { type LayerCalls, type Network, type NetworkNode, network } from '../trainer/models/network.ts';
 export { type TransformerShape, transformer } from '../trainer/models/transformer.ts';
+export type { DataShapes } from '../trainer/models/zoo.ts';
 export { type ComparisonResult, compare, type ScriptComparisonResult } from './compare.ts';
 export type { CompareOptions } from './compare-options.ts';
 export { AbortError } from './errors.ts';
