@@ -64,7 +64,7 @@ export const batchNormalization: Layer = {
     if (fusedResult) return fusedResult;
     const rows = core.reshape(x!, [-1, channels]);
     if (mode === 'measure') {
-      const moments = core.moments(rows, 0);
+      const moments = columnMoments(core, rows);
       call.measured(variables.length - 2, moments.mean);
       call.measured(variables.length - 1, moments.variance);
     }
@@ -133,6 +133,13 @@ function scaled(normal: Tensor, learned: readonly Tensor[], { core, config }: La
 function named(learned: readonly Tensor[], config: LayerCall['config']): { gain?: Tensor; bias?: Tensor } {
   const [gain, bias] = config['scale'] === true ? learned : [undefined, learned[0]];
   return { ...(gain && { gain }), ...(bias && { bias }) };
+}
+
+/** Replaces `moments`, whose WebAssembly kernel transposes the matrix, and takes longer than the rest of the model. */
+function columnMoments(core: LayerCall['core'], matrix: Tensor): { mean: Tensor; variance: Tensor } {
+  const columnMeans = (x: Tensor) => core.div(core.sum(x, 0), matrix.shape[0]!);
+  const mean = columnMeans(matrix);
+  return { mean, variance: columnMeans(core.square(core.sub(matrix, mean))) };
 }
 
 /** Normalizes a matrix to mean 0 and variance 1 along an axis, and applies the learned scale and shift. */
