@@ -16,12 +16,8 @@ export interface BenchmarkOptions {
   readonly out: string;
   /** A Python interpreter that has PyTorch, Transformers and PEFT. */
   readonly python: string;
-  /** Restricts the cells that the suite runs, and the workloads of `speed-up`. */
-  readonly selection: {
-    readonly workloads: readonly string[] | undefined;
-    readonly seeds: readonly number[] | undefined;
-    readonly links: readonly number[] | undefined;
-  };
+  /** Restricts the workloads of `speed-up`. */
+  readonly workloads: readonly string[] | undefined;
   /** If true, nothing is measured, and the results come from the cached runs alone. */
   readonly cachedOnly: boolean;
 }

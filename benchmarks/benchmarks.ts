@@ -4,25 +4,27 @@ import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
 import { manyPeers } from './many-peers.ts';
+import { realClock } from './real-clock.ts';
 import { rivals } from './rivals.ts';
 import { scaling } from './scaling.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
 import { speedUp } from './speed-up/speed-up.ts';
-import { suite } from './suite/suite.ts';
+import { superlinear } from './superlinear.ts';
 import { timeToTarget } from './time-to-target.ts';
 import { unequal } from './unequal.ts';
 import { forwarding, swarmSize } from './uploads.ts';
 
 export const benchmarks: readonly Benchmark[] = [
   timeToTarget,
+  realClock,
   speedUp,
+  superlinear,
   scaling,
   manyPeers,
   largeModels,
   unequal,
   forwarding,
   swarmSize,
-  suite,
   rivals,
   ddpHosts,
   gpu,

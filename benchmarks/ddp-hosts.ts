@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Hosts } from '../runner/local/hosts.ts';
-import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
+import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { outputOf, readCachedOutput } from './commands.ts';
 
@@ -47,7 +47,7 @@ export async function runDdpExample(python: string, ranksPerHost: number, flags:
 /** Measures the same DDP script with and without `join_ddp`, over a slow link. */
 export const ddpHosts: Benchmark = {
   name: 'ddp-hosts',
-  page: DETAILS_PAGE,
+  page: null,
   minutes: 5,
   isOptional: true,
   async run({ out, python, cachedOnly }) {

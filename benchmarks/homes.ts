@@ -10,10 +10,10 @@ import { formatInvitation } from '../runner/keys/invitation.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { formatBytes, formatSeconds } from '../src/support/format.ts';
 import { HOME_ADDRESS, Homes, whyHomesUnavailable } from '../test/support/homes.ts';
+import { ALLOCATOR_SETTINGS } from './allocator.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { jsonLines, outputOf, readCachedOutput } from './commands.ts';
-import { ALLOCATOR_SETTINGS } from './finetune-script.ts';
 
 const STEPS = 30;
 const MBITS = 10;

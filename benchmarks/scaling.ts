@@ -27,7 +27,7 @@ export const scaling: Benchmark = {
   async run(options) {
     const fileOf = (group: string) => join(options.out, `${group}.jsonl`);
     await onAllCores(GROUPS, async (group) => {
-      const command = slowLinkCommand('scaling.py', group, options);
+      const command = slowLinkCommand(['scaling.py', group], options);
       if (command !== null) await cacheOutput(fileOf(group), command);
     });
     const results = await Promise.all(GROUPS.map((group) => readCachedOutput<ScalingResult>(fileOf(group))));

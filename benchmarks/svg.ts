@@ -10,6 +10,8 @@ const SYSTEM_COLORS: Readonly<Record<string, string>> = {
   'one machine': '#555555',
   DDP: '#d55e00',
   'all-reduce': '#d55e00',
+  'parameter server': '#8c6d31',
+  Ako: '#56b4e9',
   SparseLoCo: '#009e73',
   DiLoCo: '#cc79a7',
   DGC: '#e69f00',

@@ -1,46 +1,30 @@
 import * as Plot from '@observablehq/plot';
-import type { Estimate } from '../runner/compare/trimmed-mean.ts';
+import { fastestFirst, type Result, timeText, titleOf } from './comparison.ts';
 import { colorOf, svgOf } from './svg.ts';
 
-export interface Time {
-  readonly title: string;
-  /** Null if the system has missed the target. */
-  readonly seconds: Estimate | null;
-}
+const ROW_HEIGHT = 28;
 
-export function timeText({ seconds }: Pick<Time, 'seconds'>): string {
-  return seconds === null ? 'missed' : `${seconds.mean.toFixed(seconds.mean < 10 ? 1 : 0)} s`;
-}
-
-/** Draws each system's time with its confidence interval, for simulated peers and for real processes. */
-export function timeToTargetPlot(simulated: readonly Time[], real: readonly Time[]): string {
-  const panels = { 'simulated, 50 ms per step, three seeds': simulated, 'real processes on two cores, one seed': real };
-  const meanOf = ({ seconds }: Time) => seconds?.mean ?? Number.MAX_VALUE;
-  const titles = simulated.toSorted((a, b) => meanOf(a) - meanOf(b)).map(({ title }) => title);
-  const bars = Object.entries(panels).flatMap(([panel, times]) =>
-    titles.map((title) => {
-      const time = times.find((each) => each.title === title);
-      const { mean = 0, low = null, high = null } = time?.seconds ?? {};
-      return { panel, title, mean, low, high, end: high ?? mean, label: time ? timeText(time) : 'not run' };
-    }),
-  );
-  const at = { fx: 'panel', y: 'title' };
-  const label = 'seconds to 97% accuracy on MNIST (lines are 95% confidence intervals, where recorded)';
+/** Draws each system's time with its confidence interval. */
+export function timeToTargetPlot(results: readonly Result[], label: string): string {
+  const bars = fastestFirst(results).map((result) => {
+    const { mean = 0, low = null, high = null } = result.seconds ?? {};
+    return { title: titleOf(result), mean, low, high, end: high ?? mean, text: timeText(result) };
+  });
+  const titles = bars.map(({ title }) => title);
   return svgOf({
-    width: 860,
-    height: 260,
-    marginLeft: 110,
-    marginTop: 30,
-    marginBottom: 44,
+    width: 760,
+    height: 56 + ROW_HEIGHT * bars.length,
+    marginLeft: 125,
+    marginTop: 10,
+    marginBottom: 46,
     ariaLabel: 'Time to target',
-    x: { label, labelAnchor: 'center', labelArrow: 'none', insetRight: 40 },
+    x: { label, labelAnchor: 'center', labelArrow: 'none', insetRight: 50 },
     y: { label: null, tickSize: 0, domain: titles },
-    fx: { label: null, domain: Object.keys(panels) },
     color: { domain: titles, range: titles.map(colorOf) },
     marks: [
-      Plot.barX(bars, { ...at, x: 'mean', fill: 'title', fillOpacity: 0.8 }),
-      Plot.ruleY(bars, { ...at, x1: 'low', x2: 'high', stroke: '#000', strokeWidth: 1.5, marker: 'tick' }),
-      Plot.text(bars, { ...at, x: 'end', text: 'label', textAnchor: 'start', dx: 6 }),
+      Plot.barX(bars, { y: 'title', x: 'mean', fill: 'title', fillOpacity: 0.8 }),
+      Plot.ruleY(bars, { y: 'title', x1: 'low', x2: 'high', stroke: '#000', strokeWidth: 1.5, marker: 'tick' }),
+      Plot.text(bars, { y: 'title', x: 'end', text: 'text', textAnchor: 'start', dx: 6 }),
     ],
   });
 }

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, onAllCores, readCachedOutput } from './commands.ts';
-import { mean } from './suite/mean.ts';
+import { mean } from './mean.ts';
 
 const STEPS = 1_500;
 /** Steps per second, which four peers on two cores can keep up. */

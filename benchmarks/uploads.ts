@@ -2,8 +2,8 @@ import { formatBytes } from '../src/support/format.ts';
 import { BYTES_PER_MBIT } from '../src/support/units.ts';
 import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
+import { mean } from './mean.ts';
 import { simulateNoisyLearners, simulateNoisyLoops } from './noise-swarms.ts';
-import { mean } from './suite/mean.ts';
 
 const HOMES = { peers: 8, stepMs: 20, latencyMs: 10, uplinkMbits: 10, downlinkMbits: 100 };
 const SWARM_SIZES = [4, 16, 64, 256];

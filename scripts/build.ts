@@ -46,7 +46,6 @@ const entries = [
 /** With `--benchmarks`, these are bundled too, so that they measure the code as users run it. */
 const benchmarkEntries = [
   'benchmarks/main.ts',
-  'benchmarks/suite/simulation-process.ts',
   ...['controller', 'lookahead', 'poison'].map((name) => `benchmarks/studies/${name}.ts`),
 ];
 

@@ -1,4 +1,4 @@
-import { mean } from '../suite/mean.ts';
+import { mean } from '../mean.ts';
 
 export const WORKLOAD_TITLES = {
   gpt: 'GPT, AdamW',
@@ -32,13 +32,6 @@ export interface SpeedUp {
   readonly closing_bits?: number;
   /** The fraction of the run before the swarm warned with `LINK_TOO_SLOW`, or 1 if it did not. */
   readonly share_before_warning?: number;
-}
-
-/** The line that it prints with `--real`. */
-export interface RealComparison {
-  readonly workload: keyof typeof WORKLOAD_TITLES;
-  readonly simulated: number;
-  readonly real: number;
 }
 
 /** The results of one system with one budget, with statistics over the IID workloads. */

@@ -1,12 +1,5 @@
 import { markdownTable } from '../blocks.ts';
-import {
-  LEAST_SPEED_UP,
-  meanBits,
-  type RealComparison,
-  type Series,
-  SYSTEM_TITLES,
-  WORKLOAD_TITLES,
-} from './results.ts';
+import { LEAST_SPEED_UP, meanBits, type Series, SYSTEM_TITLES, WORKLOAD_TITLES } from './results.ts';
 
 /** Formats one row per workload and one column per series, followed by the means. */
 export function speedUpTable(columns: readonly Series[]): string {
@@ -24,14 +17,6 @@ export function speedUpTable(columns: readonly Series[]): string {
     row('mean bits sent while training', (series) => meanBits(series, 'bits')?.toFixed(3) ?? ''),
     row('mean bits in the closing passes', (series) => meanBits(series, 'closing_bits')?.toFixed(3) ?? ''),
     row('latest `LINK_TOO_SLOW`', latestWarning),
-  ]);
-}
-
-export function realPeersTable(comparisons: readonly RealComparison[]): string {
-  return markdownTable([
-    ['0.05 bits', ...comparisons.map(({ workload }) => WORKLOAD_TITLES[workload])],
-    ['simulated network', ...comparisons.map(({ simulated }) => format(simulated))],
-    ['real peers on loopback', ...comparisons.map(({ real }) => format(real))],
   ]);
 }
 

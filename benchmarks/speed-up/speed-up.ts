@@ -3,12 +3,9 @@ import { join } from 'node:path';
 import type { Benchmark, BenchmarkOptions } from '../benchmark.ts';
 import { NOT_MEASURED } from '../blocks.ts';
 import { cacheOutput, onAllCores, readCachedOutput } from '../commands.ts';
-import { comparisonsOf, type RealComparison, type SpeedUp, WORKLOAD_TITLES } from './results.ts';
+import { comparisonsOf, type SpeedUp, WORKLOAD_TITLES } from './results.ts';
 import { speedUpPlot } from './speed-up-plot.ts';
-import { realPeersTable, rivalTable, speedUpTable } from './speed-up-table.ts';
-
-/** The workloads that are repeated with real peers. */
-const REAL_WORKLOADS = ['gpt', 'diffusion', 'recommender'];
+import { rivalTable, speedUpTable } from './speed-up-table.ts';
 
 /** Measures how many times fewer steps four peers need than one machine with all the data. It also draws the manual's plot. */
 export const speedUp: Benchmark = {
@@ -19,35 +16,27 @@ export const speedUp: Benchmark = {
     const names = Object.keys(WORKLOAD_TITLES);
     const fileOf = (name: string) => join(options.out, `${name}.jsonl`);
     const chosen = names.flatMap((name) => {
-      const command = slowLinkCommand('speed_up.py', name, options);
-      return command !== null && (options.selection.workloads?.includes(name) ?? true) ? { name, command } : [];
+      const command = slowLinkCommand(['speed_up.py', name], options);
+      return command !== null && (options.workloads?.includes(name) ?? true) ? { name, command } : [];
     });
     await onAllCores(chosen, ({ name, command }) => cacheOutput(fileOf(name), command));
-    // Real peers are paced by the wall clock, so nothing runs beside them.
-    for (const { name, command } of chosen.filter(({ name }) => REAL_WORKLOADS.includes(name)))
-      await cacheOutput(fileOf(`${name}-real`), [...command, '--real']);
     const results = await Promise.all(names.map((name) => readCachedOutput<SpeedUp>(fileOf(name))));
-    const real = await Promise.all(
-      REAL_WORKLOADS.map((name) => readCachedOutput<RealComparison>(fileOf(`${name}-real`))),
-    );
-    if ([...results, ...real].some(({ length }) => length === 0)) return NOT_MEASURED;
+    if (results.some(({ length }) => length === 0)) return NOT_MEASURED;
     const comparisons = comparisonsOf(results.flat());
     await writeFile('docs/speed-up.svg', speedUpPlot(comparisons));
-    return [speedUpTable(comparisons.all), realPeersTable(real.flat()), rivalTable(comparisons.withRivals)].join(
-      '\n\n',
-    );
+    return [speedUpTable(comparisons.all), rivalTable(comparisons.withRivals)].join('\n\n');
   },
 };
 
 /** Returns the command that runs a script of that benchmark, or null if nothing may run or a data set is missing. */
-export function slowLinkCommand(script: string, argument: string, options: BenchmarkOptions): string[] | null {
+export function slowLinkCommand([script, ...args]: readonly string[], options: BenchmarkOptions): string[] | null {
   const { datasets, out, python, cachedOnly } = options;
   if (cachedOnly || Object.values(datasets).includes(undefined)) return null;
   const paths = Object.entries({ ...datasets, cache: join(out, 'runs.jsonl') });
   return [
     python,
     `python/benchmarks/slow_link/${script}`,
-    argument,
+    ...args,
     ...paths.map(([name, path]) => `--${name}=${path}`),
   ];
 }

@@ -37,13 +37,13 @@ GROUPS: dict[str, list[tuple[Run, tuple[int, ...]]]] = {
 
 
 def measure(benchmark: Benchmark, run: Run, lengths: tuple[int, ...], has_ddp: bool) -> dict[str, Any]:
-    def best_loss(system: str, peers: int, steps: int) -> float:
-        reference = replace(run, system=system, peers=peers, steps=steps, bits=None)
-        return float(benchmark.result(benchmark.best(reference))["loss"])
+    def best(system: str, peers: int, steps: int) -> Run:
+        return benchmark.best(replace(run, system=system, peers=peers, steps=steps, bits=None))
 
-    losses = [best_loss("one machine", 1, length * run.steps) for length in lengths]
-    ddp = speed_up(best_loss("ddp", run.peers, run.steps), losses, lengths[0]) if has_ddp else None
-    return {**asdict(run), "swarm": speed_up(benchmark.result(run)["loss"], losses, lengths[0]), "ddp": ddp}
+    machines = [best("one machine", 1, length * run.steps) for length in lengths]
+    losses = [benchmark.loss(each) for each in machines]
+    ddp = speed_up(benchmark.loss(best("ddp", run.peers, run.steps)), losses, lengths[0]) if has_ddp else None
+    return {**asdict(run), "swarm": benchmark.swarm_speed_up(run, machines), "ddp": ddp}
 
 
 def main(options: argparse.Namespace) -> None:

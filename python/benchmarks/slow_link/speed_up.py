@@ -52,6 +52,8 @@ SWARM_RATES = {
 }
 BUDGETS = (0.05, 0.015)
 SWARM_BUDGETS = (None, 0.35, *BUDGETS)
+# The budgets at which the swarm also runs with one machine's learning rate for the same steps.
+UNCHANGED_BUDGETS = (0.35, 0.05)
 # The rivals' outer learning rates, beginning with that of their authors.
 OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
 # Tuning the rivals takes long, so they run on one workload of each of three kinds.
@@ -83,6 +85,10 @@ class Run:
         others = [replace(self, outer_rate=each) for each in OUTER_RATES.get(self.system, ())]
         return [*(replace(self, rate=factor * self.rate) for factor in (0.5, 2)), *others]
 
+    def with_batch(self, factor: float) -> "Run":
+        """Multiplies the batch size, and keeps the number of samples."""
+        return replace(self, steps=round(self.steps / factor), batch_factor=factor * self.batch_factor)
+
 
 @dataclass(frozen=True)
 class Benchmark:
@@ -104,6 +110,9 @@ class Benchmark:
             print(json.dumps({"run": asdict(run), "result": result}), file=lines)
         return result
 
+    def loss(self, run: Run) -> float:
+        return float(self.result(run)["loss"])
+
     def mean(self, run: Run) -> dict[str, Any]:
         """Returns the mean over the seeds, and the warnings of all."""
         results = [self.result(replace(run, seed=seed)) for seed in SEEDS]
@@ -112,7 +121,7 @@ class Benchmark:
 
     def best(self, run: Run) -> Run:
         """Changes one learning rate at a time, until they beat all neighbors."""
-        best = min([run, *run.neighbors()], key=lambda each: self.result(each)["loss"])
+        best = min([run, *run.neighbors()], key=self.loss)
         return run if best == run else self.best(best)
 
     def tuned(self, run: Run) -> dict[str, Any]:
@@ -123,6 +132,24 @@ class Benchmark:
         if self.result(lower)["loss"] < self._mean_loss(run):
             run = min(run, lower, key=self._mean_loss)
         return {**self.mean(run), "rate": run.rate, "outer_rate": run.outer_rate}
+
+    def retuned(self, run: Run) -> Run:
+        """Also tunes the batch size of one machine, for the same samples, and its learning rate in finer steps."""
+        best = start = self.best(run)
+        for growth in (2, 0.5):
+            while self.loss(other := self.best(best.with_batch(growth))) < self.loss(best):
+                best = other
+            if best != start:
+                break
+        return min((replace(best, rate=factor * best.rate) for factor in (1, 2**0.5, 2**-0.5)), key=self.loss)
+
+    def swarm_speed_up(self, run: Run, machines: list[Run]) -> float:
+        """Compares a swarm with runs of one machine. A speed-up above the number of peers gets a retuned machine."""
+        loss, losses = self.loss(run), [self.loss(each) for each in machines]
+        for index, machine in enumerate(machines):
+            if machine.steps == run.peers * run.steps and loss < losses[index]:
+                losses[index] = self.loss(self.retuned(machine))
+        return speed_up(loss, losses, machines[0].steps / run.steps)
 
     def references(self, workload: str) -> tuple[list[float], dict[str, Any]]:
         """Returns the losses of one machine at `LENGTHS`, and the result of DDP."""
@@ -143,8 +170,8 @@ class Benchmark:
         rows += [{"system": "swarm", **self._measure_swarm(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
         steps, rate = WORKLOADS[workload]
         own_rate = self.tuned(Run(workload, "one machine", steps, rate, peers=1))["rate"]
-        unchanged = replace(swarm_run(workload, SWARM_BUDGETS[1]), rate=own_rate)
-        rows.append({"system": "unchanged", **self._measure_swarm(unchanged)})
+        unchanged = [replace(swarm_run(workload, bits), rate=own_rate) for bits in UNCHANGED_BUDGETS]
+        rows += [{"system": "unchanged", **self._measure_swarm(run)} for run in unchanged]
         return [{"workload": workload, **row} for row in rows]
 
     def compare_with_real(self, workload: str) -> dict[str, Any]:
@@ -156,12 +183,11 @@ class Benchmark:
     def _measure_swarm(self, run: Run) -> dict[str, Any]:
         """Compares one run with the best runs of one machine that have the same seed."""
         alone = Run(run.workload, "one machine", *WORKLOADS[run.workload], peers=1)
-        losses = []
+        machines = []
         for length in LENGTHS:
             alone = self.best(replace(alone, steps=round(length * run.steps)))
-            losses.append(self.result(alone)["loss"])
-        result = self.result(run)
-        return {"limit": run.bits, "speed_up": speed_up(result["loss"], losses), **result}
+            machines.append(alone)
+        return {"limit": run.bits, "speed_up": self.swarm_speed_up(run, machines), **self.result(run)}
 
     def _tune_rival(self, workload: str, system: str) -> list[dict[str, Any]]:
         """Each search for the learning rates begins where the last one has ended."""
