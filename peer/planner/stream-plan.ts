@@ -24,6 +24,11 @@ const PARTITION_COUNTS = [2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64];
 export const MAX_STREAMED_RATE = 2;
 const SPARSE_RATES = [MAX_STREAMED_RATE, 1.25, 0.8, 0.5, 0.3, 0.2, 0.125];
 /**
+ * The bits per entry are at least `LEAST_PASS_RATE * sqrt(steps per pass)`, if the link and the caps allow it. The
+ * minimum grows because the weights change more in a longer pass.
+ */
+const LEAST_PASS_RATE = 0.05;
+/**
  * The minimum bits per entry, if the link allows it, for non-IID shards and short runs. In these cases, changes must be
  * published promptly. At this rate, little of a change stays in the residual.
  */
@@ -203,6 +208,6 @@ function entryRates(allowed: number, isWhole: boolean, passSteps: number, condit
   // Divide the candidate rates by `senders`. A sidecar decodes the updates of all senders, so a large swarm needs
   // sparser updates to keep its passes short.
   const senders = isWhole || isPrompt ? 1 : sendersFactorOf(conditions);
-  const lowest = isPrompt ? PROMPT_RATE : 0;
+  const lowest = Math.max((LEAST_PASS_RATE * Math.sqrt(passSteps)) / senders, isPrompt ? PROMPT_RATE : 0);
   return [highest, ...SPARSE_RATES.map((rate) => rate / senders).filter((rate) => rate < highest && rate >= lowest)];
 }
