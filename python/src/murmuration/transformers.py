@@ -11,11 +11,11 @@ from typing import Any
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 
 from ._core.logging import warn
-from ._torch import trainer_best_model as best_model
-from ._torch import trainer_hooks as hooks
 from ._torch.model import owner_of_weights
 from ._torch.schedulers import count_of, follow, is_counting
 from ._torch.swarm import Swarm
+from ._torch.trainers import trainer_best_model as best_model
+from ._torch.trainers import trainer_hooks as hooks
 from ._torch.trainers.callback import JoiningCallback
 from ._torch.trainers.output_folder import OutputFolder
 
