@@ -14,7 +14,7 @@ export function timeToTargetPlot(results: readonly Result[], label: string): str
   return svgOf({
     width: 760,
     height: 56 + ROW_HEIGHT * bars.length,
-    marginLeft: 125,
+    marginLeft: 135,
     marginTop: 10,
     marginBottom: 46,
     ariaLabel: 'Time to target',

@@ -13,9 +13,9 @@ export interface SpeedUpRange {
 
 /** Speed-ups of four peers with IID shards, by bits sent per parameter and step. From docs/reference/benchmarks.md. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
-  { bits: 0.014, lowest: 0.5, mean: 1.4, highest: 2.2 },
-  { bits: 0.045, lowest: 1.1, mean: 2.2, highest: 3.3 },
-  { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 4.5 },
+  { bits: 0.014, lowest: 0.5, mean: 1.45, highest: 2.4 },
+  { bits: 0.045, lowest: 1, mean: 2.3, highest: 3.5 },
+  { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 3.9 },
 ];
 /**
  * Ratios of speed-ups, from "Many peers" in benchmarks/README.md. `ofLength` compares a long run of four peers with a short

@@ -17,7 +17,6 @@ RUNS = [
     swarm_run("resnet", 0.35),
     replace(swarm_run("diffusion", 0.35), peers=2),
     replace(swarm_run("diffusion", 0.35), steps=3200, rate=0.002),
-    replace(swarm_run("gpt", 0.05), steps=2400),
 ]
 
 

@@ -7,11 +7,13 @@ const speedUpOf = (mbits: number, peers = 4, maxSteps?: number) =>
   estimateLoop({ parameters: 124e6, stepMs: 30_000, uplinkBytesPerSecond: (mbits * 1e4) / 8, peers, maxSteps }).speedUp;
 
 test('a faster link never has a lower speed-up', () => {
-  const ranges = [20, 30, 60, 100, 1_000].map((mbits) => speedUpOf(mbits)!);
+  const speedUpsOf = (end: 'lowest' | 'highest', maxSteps?: number) =>
+    [20, 30, 60, 100, 1_000].map((mbits) => speedUpOf(mbits, 4, maxSteps)![end]);
   for (const end of ['lowest', 'highest'] as const) {
-    const values = ranges.map((range) => range[end]);
-    expect(values).toEqual(values.toSorted((a, b) => a - b));
-    expect(values.at(-1)).toBeGreaterThan(values[0]!);
+    const [short, long] = [speedUpsOf(end, 600), speedUpsOf(end)];
+    for (const values of [short, long]) expect(values).toEqual(values.toSorted((a, b) => a - b));
+    // In a long run, the highest figure is the number of peers on all of these links.
+    expect(short.at(-1)).toBeGreaterThan(short[0]!);
   }
 });
 
