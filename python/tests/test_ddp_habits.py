@@ -32,7 +32,7 @@ def test_a_drawn_script_ends_as_under_ddp(seed):
 
 
 def test_the_campaign_finds_a_planted_bug():
-    script = Script(width=0, pauses=(0.002, 0.02), steps=160, actions=((130, "save"),))
+    script = Script(machines=(0, 0, 0), pauses=(0.002, 0.06, 0.06), width=0, steps=160, actions=((130, "save"),))
     assert min(shares_of(script, is_planted=True).values()) < MIN_SHARE <= min(shares_of(script).values())
 
 
