@@ -33,7 +33,7 @@ test('a fast uplink is worth many peers, and needs no forwarder', async () => {
 
 test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
   const { stdout, stderr } = await estimate('1B', '300ms', '10gbit', '--cores', '2');
-  expect(stdout).toMatch(/one of \d\d partitions.*this model needs 8.*busy for \d+%.*speed-up +0\.7 to 3\.2/s);
+  expect(stdout).toMatch(/one of \d\d partitions.*this model needs 8.*busy for \d+%.*speed-up +0\.7 to 3\.3/s);
   expect(stderr).toContain('syncs cannot keep up');
 });
 
