@@ -32,7 +32,7 @@ function restoreGlobalFolder() {
   if (!existsSync(folder) || !lstatSync(folder).isSymbolicLink() || realpathSync(folder) !== process.cwd()) return;
   unlinkSync(folder);
   mkdirSync(folder);
-  const manifests = ['package.json', 'package-lock.json'];
+  const manifests = ['package.json', 'package-lock.json', '.npmrc'];
   for (const file of manifests) copyFileSync(file, join(folder, file));
   npm(folder, 'ci', '--omit=dev', '--omit=peer', '--ignore-scripts', '--no-audit');
   for (const file of manifests) unlinkSync(join(folder, file));
