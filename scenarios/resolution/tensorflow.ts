@@ -89,7 +89,19 @@ function addTensorMethods(): void {
   for (const [name, method] of Object.entries(others)) methods[name] ??= method;
 }
 
+/**
+ * A program may also load a TensorFlow.js of its own. All copies share one engine, which refuses a variable name that is
+ * taken, but each copy numbers its layers from 1. A variable whose name is taken therefore gets a generated one.
+ */
+function renameDuplicateVariables(): void {
+  const engine = core.engine();
+  const makeVariable = engine.makeVariable.bind(engine);
+  engine.makeVariable = (value, trainable, name, dtype) =>
+    makeVariable(value, trainable, name !== undefined && name in engine.registeredVariables ? undefined : name, dtype);
+}
+
 // Suppresses the banner that the CPU backend prints on first use.
 core.enableProdMode();
 addTensorMethods();
+renameDuplicateVariables();
 patchOrthogonalInitializer();

@@ -1,5 +1,6 @@
 /** @module-tag slow */
 import { dirname, join } from 'node:path';
+import * as ownLayers from '@tensorflow/tfjs-layers';
 import { expect, test } from 'vitest';
 import { murmur } from '../bin/murmur.ts';
 import { api, ScenarioRuns } from './scenario-runs.ts';
@@ -30,6 +31,17 @@ test('a model with one sigmoid output trains with adam, and predicts both classe
     expect(name).toBe(Number(second) > 0.5 ? 'class1' : 'class0');
   }
   expect((await (await api.loadModel(file)).evaluate(data.path)).accuracy).toBeGreaterThan(0.9);
+});
+
+test("a program's own TensorFlow.js builds models beside ours, although their variables have the same names", async () => {
+  const modelOf = ({ layers, sequential }: Pick<typeof ownLayers, 'layers' | 'sequential'>, name: string) =>
+    sequential({ layers: [layers.dense({ name, inputShape: [8], units: 2 })] });
+  const models = [ownLayers, api.tf].map((copy) => modelOf(copy, 'own_first'));
+  models.push(...[api.tf, ownLayers].map((copy) => modelOf(copy, 'ours_first')));
+  for (const model of models) {
+    const settings = { model, start: 'weights', data, training: { learningRate: 0.05 } } as const;
+    expect((await runs.run(settings)).finalAccuracy!.min).toBeGreaterThan(0.6);
+  }
 });
 
 test('murmur run --data needs no scenario, succeeds without a target, and numbers peers like their files', async () => {
