@@ -33,6 +33,29 @@ def test_one_bad_batch_is_discarded_with_its_momentum(caplog):
     assert loss_of(models[0], 99_999) < 0.05
 
 
+def test_a_loop_without_an_optimizer_keeps_an_edit_and_discards_a_bad_batch(caplog):
+    models = [nn.ModuleList([mlp(), nn.ParameterList([torch.zeros(40)])]) for _ in range(2)]
+    swarms = join_all(models, [None, None])
+
+    def run(model, swarm):
+        net, (edited,) = model
+        for step in range(120):
+            if step == 40:
+                edited.data += 40
+            net.zero_grad()
+            ((1e4 if (swarm.shard, step) == (1, 90) else 1) * loss_of(net, 1000 * swarm.shard + step)).backward()
+            for parameter in net.parameters():
+                parameter.data -= 0.05 * parameter.grad
+            swarm.step()
+            time.sleep(0.005)
+
+    in_threads(run, models, swarms)
+    assert [summary["warnings"] for summary in finish_all(swarms)] == [[], ["UPDATE_DISCARDED"]]
+    assert caplog.text.count("shard 1 discarded") == 1
+    assert models[0][1][0].tolist() == pytest.approx([40] * 40, rel=0.02)
+    assert loss_of(models[0][0], 99_999) < 0.05
+
+
 def test_a_joiner_with_a_far_higher_learning_rate_does_no_harm(caplog):
     models = [mlp(), mlp()]
     train(models[0], torch.optim.Adam(models[0].parameters(), lr=0.01), 300)

@@ -210,3 +210,8 @@ class Stopwatch:
         event = self._module.Event(enable_timing=True)
         event.record(self._module.current_stream(self._device))
         return event
+
+
+def is_capturing() -> bool:
+    """Returns whether the current step is being recorded into a CUDA graph, and so has not run yet."""
+    return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())  # type: ignore[no-untyped-call]

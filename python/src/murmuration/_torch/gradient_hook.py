@@ -13,8 +13,8 @@ from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from .control_variates import ControlVariates
+from .device import is_capturing
 from .model import is_optimizer, parameters_of
-from .step_counter import is_capturing
 
 Arguments = tuple[tuple[Any, ...], dict[str, Any]]
 

@@ -17,6 +17,8 @@ from torch.optim.optimizer import register_optimizer_step_post_hook, register_op
 
 from .._core.logging import warn
 from . import departures
+from .device import is_capturing
+from .manual_steps import ManualSteps
 from .model import parameters_of
 from .step_size import StepSize
 from .tracked_model import TrackedModel
@@ -39,17 +41,21 @@ class StepCounter:
         optimizers: Sequence[Optimizer],
         step_size: StepSize,
         on_optimizer: Callable[[Optimizer], None],
+        on_manual_update: Callable[[], None],
         on_steps: Callable[[int], None],
     ) -> None:
-        """Calls `on_optimizer` after each step that updates the model, and then `on_steps` if the step counts."""
+        """Calls `on_optimizer` or `on_manual_update` after each update, and then `on_steps` if it counts as a step."""
         self.is_manual = False
         """Whether the loop counts its steps itself."""
         self.has_started = self.has_counted = False
         self.step_size = step_size
+        self._manual_steps = ManualSteps(step_size)
+        self._has_optimizer_stepped = False
         self._model = model
         self._given = optimizers
         self._counted = optimizers[-1] if optimizers else None
         self._on_optimizer = on_optimizer
+        self._on_manual_update = on_manual_update
         self._on_steps = on_steps
         # Keyed by the parameters, because a loop may create an optimizer for every step.
         self._uncounted: collections.Counter[frozenset[int]] = collections.Counter()
@@ -62,8 +68,11 @@ class StepCounter:
             _add_hook_to_wrapper(optimizer)
         _listeners.append(self)
         self.has_started = True
+        if not self._given:
+            self._manual_steps.expect_step()
 
     def stop(self) -> None:
+        self._manual_steps.cancel()
         if self in _listeners:
             _listeners.remove(self)
             for optimizer in self._given:
@@ -78,6 +87,8 @@ class StepCounter:
 
     def before_step(self, optimizer: Optimizer) -> None:
         if self._updates_model(optimizer):
+            self._manual_steps.cancel()
+            self._has_optimizer_stepped = True
             self.step_size.before_step()
 
     def after_step(self, optimizer: Optimizer) -> None:
@@ -91,6 +102,18 @@ class StepCounter:
             self._uncounted.clear()
             self.has_counted = True
             self._on_steps(steps)
+
+    def step_manually(self) -> None:
+        """Ends a step that the loop counts itself."""
+        is_counted = self.has_counted and not self.is_manual
+        self.is_manual = True
+        self._manual_steps.end_step()
+        if not self._has_optimizer_stepped:
+            self._on_manual_update()
+            self._manual_steps.expect_step()
+        self._has_optimizer_stepped = False
+        if not is_counted:
+            self._on_steps(1)
 
     def _updates_model(self, optimizer: Optimizer) -> bool:
         if optimizer is self._counted:
@@ -156,11 +179,6 @@ def _dispatch(optimizer: Optimizer, *_: object) -> None:
         return
     for listener in tuple(_listeners):
         listener.after_step(optimizer)
-
-
-def is_capturing() -> bool:
-    """Returns whether the current step is being recorded into a CUDA graph, and so has not run yet."""
-    return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())  # type: ignore[no-untyped-call]
 
 
 def _is_nested() -> bool:

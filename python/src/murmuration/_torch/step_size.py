@@ -1,4 +1,4 @@
-"""Measures how far each optimizer step moves the weights, so that the peer can tell a bad step from an edit."""
+"""Measures how far each step moves the weights, so that the peer can tell a bad step from an edit."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class StepSize:
             self._before = self._sample()
             self.loads.before_step(self._before)
 
-    def after_step(self, optimizer: Optimizer) -> None:
+    def after_step(self, optimizer: Optimizer | None = None) -> None:
         before, self._before = self._before, None
         if before is None:
             return
@@ -54,11 +54,15 @@ class StepSize:
             self.loads.remember(self._sample())
 
     def take(self) -> Tensor | None:
-        """Returns the largest step since the last call, relative to the weights, or None if no optimizer took one."""
+        """Returns the largest step since the last call, relative to the weights, or None if none was measured."""
         largest, self._largest = self._largest, None
         return largest
 
-    def _sample(self) -> Tensor:
+    def measured_parameters(self) -> list[Tensor]:
+        """Returns the sampled parameters, or none if they are sharded, which moves them during a backward pass."""
+        return [each.tensor for each in self._choose()] if self._is_enabled and not self._model.is_sharded else []
+
+    def _choose(self) -> Sequence[ModelTensor]:
         if self._trainable is not self._model.trainable:
             self._trainable = self._model.trainable
             tensors = [each for each in self._trainable if each.data.numel() > 0]
@@ -66,6 +70,9 @@ class StepSize:
             layers = [each for each in tensors if each.output_axis is not None]
             matrices = [each for each in tensors if len(each.shape) > 1]
             self._chosen = spread(layers or matrices or tensors, MEASURED_TENSORS)
-        vectors = [storage_of(each.data) for each in self._chosen]
+        return self._chosen
+
+    def _sample(self) -> Tensor:
+        vectors = [storage_of(each.data) for each in self._choose()]
         parts = [vector.index_select(0, positions(len(vector), vector.device)) for vector in vectors]
         return torch.stack([part.to(parts[0].device) for part in parts]).float()

@@ -64,7 +64,12 @@ class Swarm(Membership):
         self._weights = TorchWeights(self._model, group, optimizers, lambda: self._counter.take_kind())
         self._noise = PrivateNoise(optimizers)
         self._counter: StepCounter = StepCounter(
-            self._model, optimizers, self._weights.step_size, self._after_optimizer, self._count
+            self._model,
+            optimizers,
+            self._weights.step_size,
+            self._after_optimizer,
+            self._weights.rows.clear,
+            self._count,
         )
         super().__init__(self._weights, group, probe, options)
         for optimizer in optimizers:
@@ -103,10 +108,7 @@ class Swarm(Membership):
         From the first call on, optimizer steps no longer count, so a loop with both counts each step once.
         """
         self._require_member()
-        is_counted = self._counter.has_counted and not self._counter.is_manual
-        self._counter.is_manual = True
-        if not is_counted:
-            self._count(1)
+        self._counter.step_manually()
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Writes the model to a `.mur` file without loss, for `load`. After `finish`, a compressed replica is small.

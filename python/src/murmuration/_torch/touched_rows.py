@@ -70,6 +70,10 @@ class TouchedRows:
             self._tables[parameter].expect_writes(1)
             self._tables[parameter].is_touched.index_fill_(0, parameter.grad._indices()[0], True)
 
+    def clear(self) -> None:
+        """Call after an update without an optimizer, which may have changed any row."""
+        self._tables.clear()
+
     def take(self, index: int, parameter: Tensor, low: int, high: int) -> RowSelection | None:
         """Returns the rows that lie wholly in a range of entries, or None if all of them have to be copied."""
         if (table := self._tables.get(parameter)) is None or not _is_table(parameter):
