@@ -11,7 +11,7 @@ import { besideScenario, type ScriptScenarioDefinition } from '../scenarios/reso
 import { parseProcesses } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { runAndPrint } from './run-trainer.ts';
-import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
+import { SCENARIO_HELP, type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
 
 interface RunFlags extends ScenarioFlags {
@@ -31,10 +31,14 @@ export const runCommand: Command = takesScenario(
     "train a scenario on this machine, with real or simulated peers, or repeat the run in a run's folder",
   ),
   '[name|file|folder]',
+  `${SCENARIO_HELP}, or the folder of a run to repeat`,
 )
   .option('--data <path>', 'file or folder to train on; without a scenario, the default model trains for ten epochs')
   .option('--processes <n>', 'number of processes that the peers share (default: one per peer)', parseProcesses)
-  .option('--mode <name>', 'real: peers run in child processes; simulated: peers run in one process on a virtual clock')
+  .option(
+    '--mode <name>',
+    "real: peers run in child processes; simulated: peers run in one process on a virtual clock (default: the scenario's mode, or real)",
+  )
   .option('--out <folder>', "parent folder for the run's results", 'runs')
   .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
   .addHelpText('after', EXAMPLES)

@@ -12,13 +12,13 @@ export interface ScenarioFlags {
   mode?: string;
 }
 
-const described = 'a built-in scenario (see murmur list), or a .ts, .js or .mjs script';
+export const SCENARIO_HELP = 'a built-in scenario (see murmur list), or a .ts, .js or .mjs script';
 
 /** Adds a scenario argument and its override flags to a command. */
-export function takesScenario(command: Command, argument = '<name|file>'): Command {
+export function takesScenario(command: Command, argument = '<name|file>', description = SCENARIO_HELP): Command {
   return takesOverrides(
     command
-      .argument(argument, described)
+      .argument(argument, description)
       .option('--seed <n>', 'random seed for the data, the initial weights and training', parseSeed)
       .option('--peers <n>', 'number of peers', parsePeers),
   );

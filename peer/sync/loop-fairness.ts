@@ -21,8 +21,8 @@ import type { ControlVariates } from './variates/control-variates.ts';
 const WINDOW_STEPS = 10;
 const FIRST_WINDOW_STEPS = 3;
 /**
- * `oscillation` is 0 up to this many bits per entry, because such sparse updates mostly carry old steps from the residual. It
- * reaches its full value at twice this rate, where updates carry the latest steps.
+ * `oscillation` is 0 up to this many bits per entry, because such sparse updates mostly carry old steps from the
+ * residual. It reaches its full value at twice this rate, where updates carry the latest steps.
  */
 const SPARSE_RATE = 0.3;
 /**
@@ -103,8 +103,8 @@ export class LoopFairness {
   }
 
   /**
-   * Returns the oscillation, from 0 to 1: how strongly the shared weights move toward whichever peer published last. The
-   * oscillation is nonzero only if the shards are non-IID and the updates are dense enough to carry the latest steps.
+   * Returns the oscillation, from 0 to 1: how strongly the shared weights move toward whichever peer published last.
+   * It is nonzero only if the shards are non-IID and the updates are dense enough to carry the latest steps.
    */
   oscillation({ rate = 0, passRounds }: PlannedRound): number {
     return this.conflict * Math.max(0, Math.min(1, (rate * passRounds) / SPARSE_RATE - 1));

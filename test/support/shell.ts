@@ -11,7 +11,9 @@ export interface Place {
 
 /** Under `npm test`, the variables of the calling npm would configure another one. */
 export const USER_ENV = Object.fromEntries(
-  Object.entries(process.env).filter(([name]) => !/^npm_(package|lifecycle|config_.*prefix)/.test(name)),
+  Object.entries(process.env).filter(
+    ([name]) => !/^npm_(package|lifecycle|config_(.*prefix|legacy_peer_deps))/.test(name),
+  ),
 );
 
 export function startShell(command: string, { cwd, env, prefix = [] }: Place) {

@@ -108,8 +108,8 @@ export class TailAverage {
   }
 
   /**
-   * Returns how much of the oscillation is left at the end of the window, from 0 to 1. If the learning rate decays to zero, the
-   * weights settle by themselves, and their mean would undo that.
+   * Returns how much of the oscillation is left at the end of the window, from 0 to 1. If the learning rate decays to
+   * zero, the weights settle by themselves, and their mean would undo that.
    */
   *#remainingOscillation(): SlicedTask<number> {
     let [lastPass, total] = [0, 0];
@@ -161,13 +161,14 @@ export class TailAverage {
       first: last - AVERAGED_PASSES * passRounds * localSteps * members,
       last,
       expiry: last + MAX_LATE_PASSES * passRounds * localSteps * (members - 1),
-      // A window without a whole pass of each peer holds no oscillation, and would only take back the slowest one's latest update.
+      // A window without a whole pass of each peer holds no oscillation. It would only take back the slowest peer's
+      // latest update.
       strength: oscillation > 0 && AVERAGED_PASSES * fairness.slowestSpeed >= 1 ? oscillation : 0,
     };
   }
 }
 
-/** Returns the weight of the window up to this fraction of it. It tapers, so that an oscillation at either end hardly counts. */
+/** Returns the weight of the window up to this fraction of it. It tapers, so that either end hardly counts. */
 function weightBefore(fraction: number): number {
   return fraction ** 2 * (3 - 2 * fraction);
 }

@@ -23,9 +23,7 @@ export interface Response {
   energy: number;
 }
 
-/**
- * Lowers a tensor's gain only as far as is needed to keep the sum of a large swarm from overshooting.
- */
+/** Lowers a tensor's gain only as far as is needed to keep the sum of a large swarm from overshooting. */
 export class MeasuredGain {
   /** Accumulates the dot products of the current pass. */
   readonly response: Response = { along: 0, energy: 0 };

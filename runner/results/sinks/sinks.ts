@@ -5,7 +5,10 @@ import { ThinnedSink } from '../../events/thinned-sink.ts';
 import type { RunFolder } from '../../local/run-folder.ts';
 import type { LiveView } from './live-view.ts';
 
-/** Prints the runner's warnings, and the urgent ones of the peers at most once per code and peer. A message that several peers report is printed once. */
+/**
+ * Prints the runner's warnings, and the urgent ones of the peers at most once per code and peer. A message that several
+ * peers report is printed once.
+ */
 class PeerWarnings implements EventSink {
   readonly #print: (line: string) => void;
   readonly #seen = new Set<string>();
