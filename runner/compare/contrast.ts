@@ -36,10 +36,13 @@ export interface Contrast {
 
 type Pair = readonly [own: SeedResult, other: SeedResult];
 
+/** If the other row has had more seeds, only those of `row` count. */
 export function speedUpOf(row: Row, other: Row): SpeedUp | null {
   if (!row.seconds?.mean || row.replica !== other.replica) return null;
-  const { mean } = other.seconds ?? costOf(other.results, ({ seconds, earliest }) => seconds ?? earliest)!;
-  return { factor: mean / row.seconds.mean, isLowerBound: other.seconds === null };
+  const results = other.results.slice(0, row.results.length);
+  const measured = costOf(results, ({ seconds }) => seconds);
+  const { mean } = measured ?? costOf(results, ({ seconds, earliest }) => seconds ?? earliest)!;
+  return { factor: mean / row.seconds.mean, isLowerBound: measured === null };
 }
 
 export function speedUpRangeOf(comparison: Comparison, row: Row, other: Row): SpeedUpRange {

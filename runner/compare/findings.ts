@@ -13,6 +13,8 @@ import { superlinearNotes } from './superlinear.ts';
 import { type Estimate, MIN_RUNS_TO_TRIM, trimmedMean } from './trimmed-mean.ts';
 import { outcomeOf, speedUpRangeText, type Verdict, verdictOf } from './verdict.ts';
 
+const SAME_SEEDS_NOTE = "A row's speed-up uses only those seeds of one machine that the row has run too.";
+
 /** The results of one kind of replica of one system. A cost is null if too many seeds have missed the target. */
 export interface RowResult {
   readonly name: string;
@@ -72,6 +74,7 @@ export function findingsOf(comparison: Comparison, args: readonly string[]): Fin
       ? 'Each time is that of the shortest complete run that meets the target, with join, finish and any final evaluation.'
       : 'Times count from the first step.',
     seeds === '1' ? 'There was one seed; pass --seeds for more.' : `Figures are means of ${seeds} seeds${trimming}.`,
+    ...(rows.some((row) => row.results.length < (baselineOf(row, rows)?.results.length ?? 0)) ? [SAME_SEEDS_NOTE] : []),
   ];
   const verdict = verdictOf(comparison, args);
   const schedule = verdict.outcome === 'pays' ? scheduleWarning(rows[0]!, rows) : null;

@@ -38,7 +38,9 @@ export function unsettledSystems(comparison: Comparison, mayRefine: boolean): Se
       needsSeed(comparison, row === reference ? other : row, reference, mayRefine);
     const live = rivals.filter(({ isHopeless }) => !isHopeless);
     const isWanted = live.length > 0 ? live.some(isOpen) : needsSeedAlone(comparison, row, mayRefine);
-    if (isWanted && row.system.seeds.length < MAX_SEEDS) unsettled.add(row.system.name);
+    // One row should not be left without a confidence interval while the others get one.
+    const isBehind = !row.system.isDeferred && row.results.length < Math.min(MIN_SEEDS, reference.results.length);
+    if ((isWanted || isBehind) && row.system.seeds.length < MAX_SEEDS) unsettled.add(row.system.name);
   }
   return unsettled;
 }

@@ -135,6 +135,21 @@ test('deferred systems run after the first verdict, with only the seeds that the
   expect(seeds).toEqual([10, 10, 5]);
 });
 
+test('a speed-up compares the same seeds, although one machine gets more for another system', async () => {
+  const rival = { needs: { dense: 1000 }, secondsPerLength: 0.9, spread: 0.2, isDeferred: true };
+  const laws = pair(3, { spread: 0.1 });
+  const [alone, beside] = [await compared(laws), await compared({ rival, ...laws })];
+  expect(beside.seeds[0]).toBeGreaterThan(alone.seeds[0]!);
+  expect(beside.rows[2]!.speedUp).toEqual(alone.rows[1]!.speedUp);
+  expect(beside.notes.at(-1)).toContain('only those seeds');
+});
+
+test('a decisive swarm gets an interval too, if another system needs three seeds', async () => {
+  const slow = { tookMs: 30_000 };
+  const rival = { needs: { dense: 1000 }, secondsPerLength: 1.7, isDeferred: true, ...slow };
+  expect((await compared({ rival, ...pair(4, slow) })).seeds).toEqual([3, 3, 3]);
+});
+
 test('a replica that never meets the target gets two seeds, and leaves the others their times', async () => {
   const needs = { dense: 1000, small: 2200, tiny: NEVER };
   const { outcome, rows, trials } = await compared({
