@@ -33,27 +33,49 @@ def test_one_bad_batch_is_discarded_with_its_momentum(caplog):
     assert loss_of(models[0], 99_999) < 0.05
 
 
-def test_a_loop_without_an_optimizer_keeps_an_edit_and_discards_a_bad_batch(caplog):
+def train_by_hand(net, swarm, steps, momentum=0.0, scale_of=lambda _: 1, before_counting=lambda _: None):
+    """Updates the weights without an optimizer."""
+    velocities = [torch.zeros_like(each) for each in net.parameters()]
+    for step in steps:
+        net.zero_grad()
+        (scale_of(step) * loss_of(net, 1000 * swarm.shard + step)).backward()
+        for parameter, velocity in zip(net.parameters(), velocities, strict=True):
+            parameter.data -= 0.02 * velocity.mul_(momentum).add_(parameter.grad)
+        before_counting(step)
+        swarm.step()
+        time.sleep(0.005)
+
+
+def test_a_manual_loop_keeps_its_edits():
     models = [nn.ModuleList([mlp(), nn.ParameterList([torch.zeros(40)])]) for _ in range(2)]
     swarms = join_all(models, [None, None])
 
     def run(model, swarm):
         net, (edited,) = model
-        for step in range(120):
-            if step == 40:
-                edited.data += 40
-            net.zero_grad()
-            ((1e4 if (swarm.shard, step) == (1, 90) else 1) * loss_of(net, 1000 * swarm.shard + step)).backward()
-            for parameter in net.parameters():
-                parameter.data -= 0.05 * parameter.grad
-            swarm.step()
-            time.sleep(0.005)
+
+        def prune(step):
+            if step == 90:
+                next(net.parameters()).data[::2] = 0
+
+        train_by_hand(net, swarm, range(40))
+        edited.data += 40
+        train_by_hand(net, swarm, range(40, 120), before_counting=prune)
+
+    in_threads(run, models, swarms)
+    assert [summary["warnings"] for summary in finish_all(swarms)] == [[], []]
+    assert models[0][1][0].tolist() == pytest.approx([40] * 40, rel=0.02)
+
+
+def test_a_manual_loop_discards_a_bad_batch_and_its_momentum():
+    models = [mlp(), mlp()]
+    swarms = join_all(models, [None, None])
+
+    def run(model, swarm):
+        train_by_hand(model, swarm, range(200), 0.8, lambda step: 1e4 if (swarm.shard, step) == (1, 70) else 1)
 
     in_threads(run, models, swarms)
     assert [summary["warnings"] for summary in finish_all(swarms)] == [[], ["UPDATE_DISCARDED"]]
-    assert caplog.text.count("shard 1 discarded") == 1
-    assert models[0][1][0].tolist() == pytest.approx([40] * 40, rel=0.02)
-    assert loss_of(models[0][0], 99_999) < 0.05
+    assert loss_of(models[0], 99_999) < 0.05
 
 
 def test_a_joiner_with_a_far_higher_learning_rate_does_no_harm(caplog):

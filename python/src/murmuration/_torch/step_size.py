@@ -15,6 +15,11 @@ from .samples import positions
 from .tracked_model import TrackedModel
 from .views import storage_of
 
+# A manual step may include an edit. Pruning or loading a checkpoint hardly raises the norm of the weights, so unless a
+# manual step does so by this factor, it counts as no larger than `EDIT_SIZE`, which the peer always accepts.
+GROWTH_FACTOR = 1.5
+EDIT_SIZE = 1 / 16
+
 
 class StepSize:
     """Samples a few tensors around each step. It never waits for the device."""
@@ -27,6 +32,7 @@ class StepSize:
         self._chosen: Sequence[ModelTensor] = ()
         self._before: Tensor | None = None
         self._largest: Tensor | None = None
+        self._has_grown: Tensor | bool = False
 
     def before_step(self) -> None:
         if self._is_enabled:
@@ -34,6 +40,7 @@ class StepSize:
             self.loads.before_step(self._before)
 
     def after_step(self, optimizer: Optimizer | None = None) -> None:
+        """Takes no optimizer after a manual step."""
         before, self._before = self._before, None
         if before is None:
             return
@@ -46,6 +53,10 @@ class StepSize:
             return
         # The peer finds weights that are not finite by itself, and names their tensor.
         size = (norms / weights).nan_to_num_(0).max()
+        if optimizer is None:
+            # The large steps that follow such growth are its momentum.
+            self._has_grown = (after.norm() > GROWTH_FACTOR * weights.norm()) | ((size > EDIT_SIZE) & self._has_grown)
+            size = size.where(self._has_grown, size.clamp_max(EDIT_SIZE))
         self._largest = size if self._largest is None else torch.maximum(self._largest, size)
 
     def after_sync(self) -> None:
