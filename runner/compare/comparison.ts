@@ -105,7 +105,7 @@ export interface System<R extends Run = Run> {
   readonly runners: readonly Runner<R>[];
 }
 
-export interface MeasuredSystem<R extends Run = Run> extends Pick<System, 'name' | 'isBaseline' | 'point'> {
+export interface MeasuredSystem<R extends Run = Run> extends Omit<System, 'runners'> {
   /** The runs of each seed. Those of one runner are ordered by length. */
   readonly seeds: readonly (readonly (R & Trial)[])[];
   /** The runs of the workload as written, from which the searches have started. */
