@@ -14,7 +14,7 @@ export interface SpeedUpRange {
 /** Speed-ups of four peers with IID shards, by bits sent per parameter and step. From docs/reference/benchmarks.md. */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.014, lowest: 0.5, mean: 1.45, highest: 2.4 },
-  { bits: 0.045, lowest: 1, mean: 2.3, highest: 3.5 },
+  { bits: 0.045, lowest: 1, mean: 2.3, highest: 3.6 },
   { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 3.9 },
 ];
 /**
@@ -22,7 +22,7 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
  * one (`MEASURED`). `short` and `long` compare sixteen peers with four, in runs of the same length.
  */
 const RATIOS = [
-  { bits: 0.045, ofLength: 1.6, short: 1, long: 1 },
+  { bits: 0.045, ofLength: 1.5, short: 1, long: 1 },
   { bits: 0.3, ofLength: 1.2, short: 1.6, long: 2.2 },
 ];
 /** The steps per peer in the runs of `RATIOS`. A run of unknown length counts as long. */
