@@ -162,6 +162,15 @@ class Rank:
     def stall(self, step):
         self.pause(0.8 * (step % self.size == self.rank))
 
+    def fall_behind(self, _):
+        """The other ranks stop until rank 0 calls `let_catch_up`. Only a job without lockstep can get that far."""
+        if self.is_timed and self.rank > 0:
+            dist.barrier()
+
+    def let_catch_up(self, _):
+        if self.is_timed and self.rank == 0:
+            dist.barrier()
+
     def finish(self, step):
         assert self.swarm is None or self.swarm.finish()["complete"]
         self.save(step)

@@ -1,6 +1,7 @@
 """What DDP scripts take for granted holds under `join_ddp`, or is refused with the fix."""
 
 import copy
+import dataclasses
 import gc
 import io
 import time
@@ -33,7 +34,11 @@ def test_a_drawn_script_ends_as_under_ddp(seed):
 
 def test_the_campaign_finds_a_planted_bug():
     script = Script(machines=(0, 0, 0), pauses=(0.002, 0.06, 0.06), width=0, steps=160, actions=((130, "save"),))
-    assert min(shares_of(script, is_planted=True).values()) < MIN_SHARE <= min(shares_of(script).values())
+    assert min(shares_of(script).values()) >= MIN_SHARE
+    # On a busy machine, every step takes longer than these pauses, so they would not put rank 0 far ahead.
+    actions = ((5, "fall behind"), (130, "save"), (130, "let catch up"))
+    outrunning = dataclasses.replace(script, pauses=(0.002,) * 3, actions=actions)
+    assert shares_of(outrunning, is_planted=True)[130] < MIN_SHARE
 
 
 def test_finish_keeps_the_latest_rows_of_a_table():
