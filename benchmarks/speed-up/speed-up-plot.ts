@@ -68,9 +68,9 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
       titles.map((title, line) =>
         Plot.text([title], {
           fx: () => panels[1],
-          frameAnchor: 'top-left',
-          dx: 8,
-          dy: 4 + 16 * line,
+          frameAnchor: 'right',
+          dx: -4,
+          dy: 16 * (line - 1),
           fill: colorOf(title),
         }),
       ),
