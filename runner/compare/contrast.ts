@@ -36,7 +36,7 @@ export interface Contrast {
 
 type Pair = readonly [own: SeedResult, other: SeedResult];
 
-/** If the other row has had more seeds, only those of `row` count. */
+/** Uses only the seeds that `row` has run, even if `other` has run more. */
 export function speedUpOf(row: Row, other: Row): SpeedUp | null {
   if (!row.seconds?.mean || row.replica !== other.replica) return null;
   const results = other.results.slice(0, row.results.length);

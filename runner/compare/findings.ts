@@ -13,7 +13,7 @@ import { superlinearNotes } from './superlinear.ts';
 import { type Estimate, MIN_RUNS_TO_TRIM, trimmedMean } from './trimmed-mean.ts';
 import { outcomeOf, speedUpRangeText, type Verdict, verdictOf } from './verdict.ts';
 
-const SAME_SEEDS_NOTE = "A row's speed-up uses only those seeds of one machine that the row has run too.";
+const SAME_SEEDS_NOTE = 'Each speed-up uses only those seeds that both the row and one machine have run.';
 
 /** The results of one kind of replica of one system. A cost is null if too many seeds have missed the target. */
 export interface RowResult {

@@ -15,9 +15,10 @@ from .samples import positions
 from .tracked_model import TrackedModel
 from .views import storage_of
 
-# A manual step may include an edit. Pruning or loading a checkpoint hardly raises the norm of the weights, so unless a
-# manual step does so by this factor, it counts as no larger than `EDIT_SIZE`, which the peer always accepts.
+# A manual step may include an edit, such as pruning or loading a checkpoint. Such edits hardly raise the norm of the
+# weights, so a manual step is reported in full only if it raises the norm by this factor, as in `step-monitor.ts`.
 GROWTH_FACTOR = 1.5
+# Other manual steps are clamped to this relative size. The sidecar discards no isolated step below 0.1.
 EDIT_SIZE = 1 / 16
 
 
@@ -40,7 +41,7 @@ class StepSize:
             self.loads.before_step(self._before)
 
     def after_step(self, optimizer: Optimizer | None = None) -> None:
-        """Takes no optimizer after a manual step."""
+        """`optimizer` is None for a manual step."""
         before, self._before = self._before, None
         if before is None:
             return
@@ -54,7 +55,7 @@ class StepSize:
         # The peer finds weights that are not finite by itself, and names their tensor.
         size = (norms / weights).nan_to_num_(0).max()
         if optimizer is None:
-            # The large steps that follow such growth are its momentum.
+            # Large steps that follow a bad one are its momentum, so they are not clamped either.
             self._has_grown = (after.norm() > GROWTH_FACTOR * weights.norm()) | ((size > EDIT_SIZE) & self._has_grown)
             size = size.where(self._has_grown, size.clamp_max(EDIT_SIZE))
         self._largest = size if self._largest is None else torch.maximum(self._largest, size)
