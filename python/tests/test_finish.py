@@ -6,7 +6,7 @@ import pytest
 import torch
 from torch import nn
 
-from support import assert_same_bits, faults_in, finish_all, in_threads, join_all, loss_of, mlp, state_of
+from support import assert_same_bits, faults_in, finish_all, in_threads, join_all, loss_of, mlp, sgd, state_of, train
 
 
 def train_slowly(step, steps):
@@ -37,7 +37,12 @@ def test_a_model_that_is_mostly_unused_ends_as_good_as_its_replicas(steps):
     learned = in_threads(run, models, optimizers, swarms)
     summaries = finish_all(swarms)
     assert_same_bits(state_of(models[0]), state_of(models[1]))
-    assert untrained - loss_of(models[0], -1).item() > 0.95 * min(learned) > 0
+    # The peers average these steps, so they learn as much as one machine. A replica can only seem to be ahead of that:
+    # until its partition's sync returns, it holds all of its own change, and the other peer's half as well.
+    alone = mlp(hidden=256)
+    train(alone, sgd(alone, 0.02 / steps), steps)
+    expected = min(*learned, untrained - loss_of(alone, -1).item())
+    assert untrained - loss_of(models[0], -1).item() > 0.95 * expected > 0
     assert [(each["unpublished"] < 0.05, faults_in(each)) for each in summaries] == [(True, [])] * 2
 
 
