@@ -8,10 +8,12 @@ from torch import nn
 
 import murmuration
 from murmuration import MurmurationError
+from murmuration._torch import step_counter
 from support import (
     assert_agree,
     assert_same_bits,
     finish_all,
+    in_process,
     in_threads,
     in_two_processes,
     join_all,
@@ -21,6 +23,7 @@ from support import (
     sgd,
     state_of,
     train,
+    train_together,
     wait_until,
 )
 
@@ -55,6 +58,23 @@ def test_steps_of_other_networks_and_nested_steps_are_not_counted():
             train(unrelated, sgd(unrelated), 200)
             train(generator, optimizer, 1)
     assert swarm.steps == 3
+
+
+def train_after_a_slow_registration(send):
+    register = step_counter.register_optimizer_step_post_hook
+
+    def register_slowly(hook):
+        time.sleep(1)
+        return register(hook)
+
+    step_counter.register_optimizer_step_post_hook = register_slowly
+    models = [mlp(), mlp()]
+    send([summary["steps"] for summary in train_together(models, [sgd(each) for each in models], steps=5)])
+
+
+def test_steps_count_once_if_the_first_peers_of_a_process_join_at_the_same_time():
+    with in_process(train_after_a_slow_registration) as (_, receive):
+        assert receive() == [5, 5]
 
 
 def test_step_counts_each_step_once():

@@ -12,6 +12,7 @@ from torch import Tensor
 from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
+from .._core.once import once
 from .control_variates import ControlVariates
 from .device import is_capturing
 from .model import is_optimizer, parameters_of
@@ -43,7 +44,7 @@ class GradientHook:
         self._corrected = set()
 
 
-@functools.cache
+@once
 def _install() -> None:
     register_optimizer_step_pre_hook(torch.compiler.disable(_before_step))  # type: ignore[no-untyped-call]
     if hasattr(os, "register_at_fork"):

@@ -16,6 +16,7 @@ from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook
 
 from .._core.logging import warn
+from .._core.once import once
 from . import departures
 from .device import is_capturing
 from .manual_steps import ManualSteps
@@ -140,7 +141,7 @@ def _is_linear(optimizer: Optimizer) -> bool:
     return isinstance(getattr(optimizer, "optimizer", None) if is_zero else optimizer, _LINEAR)
 
 
-@functools.cache
+@once
 def _install_hook() -> None:
     """Registers the hooks for good, because PyTorch fails if a hook is removed while another thread is stepping."""
     register_optimizer_step_post_hook(torch.compiler.disable(_dispatch))  # type: ignore[no-untyped-call]
