@@ -37,14 +37,14 @@ describeOnHosts("the launcher's campaign", () => {
   });
 
   test.concurrent.for([
-    ['replaces a dead host while the run goes on', ['resume']],
-    ['resumes without a dead host', ['stop', 'resume']],
-  ] as const)('%s', async ([, commands], { expect }) => {
+    ['replaces a dead host while the run goes on', ['resume'], /c replaces b/],
+    ['resumes without a dead host', ['stop', 'resume'], /\[1\] on c has no checkpoint/],
+  ] as const)('%s', async ([, commands, notice], { expect }) => {
     const death = { kind: 'host dies', moment: 'training', delayMs: 500, hosts: ['b'], durationMs: 0 } as const;
     const drawn = { workload: 'script', detaches: false, faults: [death], laterHosts: ['c', 'a'], commands } as const;
-    const { violations, trace, hasFigures } = await runFaultyLaunch(drawn);
+    const { violations, trace, hasFigures } = await runFaultyLaunch({ ...drawn, trainsUntil: notice });
     expect({ violations, hasFigures }, trace.join('\n')).toEqual({ violations: [], hasFigures: true });
-    expect(trace.join('\n')).toMatch(commands.length === 1 ? /c replaces b/ : /\[1\] on c has no checkpoint/);
+    expect(trace.join('\n')).toMatch(notice);
   });
 
   test.concurrent('finds a launcher that deletes the files which it has not fetched', async ({ expect }) => {

@@ -120,9 +120,10 @@ class FaultyLaunch {
   async #runCommand(command: DrawnLaunch['commands'][number]): Promise<void> {
     const run = this.#latestRun();
     if (run === undefined) return;
-    if (command === 'attach' || command === 'resume') void delay(3_000).then(() => this.#endTraining());
     const args = command === 'resume' ? ['launch', '--resume', run, ...this.#launchArguments] : [command, run];
-    const { status, stderr } = await this.#start(...args).ended;
+    const started = this.#start(...args);
+    if (command === 'attach' || command === 'resume') void this.#endTrainingDuring(started);
+    const { status, stderr } = await started.ended;
     if (command !== 'stop' || !existsSync(this.#lab.path(`project/${run}`))) return;
     const unreached = (host: HostName) => status !== 0 && new RegExp(`(reach|remains on) ${host} `).test(stderr);
     this.#checkers.checkStopped(HOSTS.filter((host) => !unreached(host)));
@@ -195,6 +196,13 @@ class FaultyLaunch {
     return names
       .map((name) => `runs/${name}`)
       .findLast((run) => existsSync(this.#lab.path(`project/${run}/launch.json`)));
+  }
+
+  async #endTrainingDuring({ isRunning }: Command): Promise<void> {
+    const { trainsUntil } = this.#drawn;
+    if (trainsUntil) await this.#until(() => !isRunning() || this.#trace.some((line) => trainsUntil.test(line)));
+    await delay(3_000);
+    this.#endTraining();
   }
 
   #endTraining(): void {
