@@ -1,4 +1,5 @@
 import type { TaskName } from '../tasks/task.ts';
+import type { DataLoss } from './data-loss.ts';
 import type { Preparation } from './preparation.ts';
 import type { ColumnSummary } from './tables/column-types.ts';
 import type { NumberColumn } from './tables/table-preparation.ts';
@@ -37,8 +38,10 @@ export interface Dataset {
   readonly preparation: Preparation | null;
   /** A hash that lets peers detect that they hold different data. Null if the data is generated or private. */
   readonly digest: string | null;
-  /** One-line notes about what the reader guessed or skipped, for the user to check. */
+  /** One-line notes about what the reader guessed, for the user to check. */
   readonly notes?: readonly string[];
+  /** What the reader left out. It is printed like the notes, and recorded in the run's summary. */
+  readonly losses?: readonly DataLoss[];
   /** Values that do not fit the training data, one message each. Shown to the user before training starts. */
   readonly warnings?: readonly string[];
   /** The type and role of each column of a table. */
@@ -49,6 +52,11 @@ export interface Dataset {
   readonly test: Split;
   /** Whether the data has no test split, so that `test` is a held-out part of it. */
   readonly isHeldOut?: boolean;
+  /**
+   * The first held-out samples, at least `HASHED_SAMPLES` if there are as many. Needed if `data.test` has taken others
+   * for `test`, because a model file identifies its data by the first ones.
+   */
+  readonly firstHeldOut?: Split;
   /**
    * The samples used to calibrate batch norm statistics if the training samples are private. The default is `train`.
    */

@@ -62,7 +62,8 @@ export async function openPrivateData(
   }
   const alone = pooled(sites, true);
   const warnings = [...new Set([...(alone.warnings ?? []), ...(shared.warnings ?? [])])];
-  return { ...alone, warnings, test: shared.test, measured: shared.test, digest: shared.digest };
+  const losses = [...(alone.losses ?? []), ...(shared.losses ?? [])];
+  return { ...alone, warnings, losses, test: shared.test, measured: shared.test, digest: shared.digest };
 }
 
 /** Joins the private data of several sites. They share their preprocessing, and their test set if the run has one. */
@@ -72,6 +73,7 @@ function pooled(sites: readonly Dataset[], hasSharedTest: boolean): Dataset {
   return {
     ...first,
     warnings: [...new Set(sites.flatMap(({ warnings = [] }) => warnings))],
+    losses: sites.flatMap(({ losses = [] }) => losses),
     train: concatenated(sites.map(({ train }) => train)),
     test: hasSharedTest ? first.test : concatenated(sites.map(({ test }) => test)),
   };

@@ -42,7 +42,7 @@ function digestOf(dataset: Dataset): string {
   const hash = createHash('sha256');
   const sample = new Float32Array(sampleSize(dataset));
   for (let index = 0; index < Math.min(HASHED_SAMPLES, dataset.test.count); index++) {
-    dataset.test.read(index, sample, 0);
+    (dataset.firstHeldOut ?? dataset.test).read(index, sample, 0);
     hash.update(sample);
   }
   return hash.digest('hex').slice(0, DIGEST_CHARACTERS);
