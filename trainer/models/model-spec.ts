@@ -5,6 +5,7 @@ import { formatCount } from '../../src/support/format.ts';
 import { type GraphLayer, isChain, layerGraph, MAX_LAYERS } from './layer-graph.ts';
 import { elementCount, type Layer, type LayerSpec, outputShapeSchema, shapeSchema } from './layers/layer.ts';
 import { layers } from './layers/layers.ts';
+import { refuseRegularizers, withInitializer } from './weight-options.ts';
 
 /** Maximum number of parameters in a model. Its file then stays below 2 GiB, and AdamW's state below 4 GiB. */
 export const MAX_PARAMETERS = 3 * 2 ** 27;
@@ -66,8 +67,8 @@ export interface ModelSpec {
 
 /**
  * Validates an untrusted topology and infers its shapes and parameters without allocating any weights. Accepts the
- * output of `LayersModel.toJSON(null, false)` for models built from the layers in `layers.ts`. Initializers are ignored
- * (see `initialParameters`), and a final softmax is removed because the loss takes logits. Throws CONFIG_INVALID.
+ * output of `LayersModel.toJSON(null, false)` for models built from the layers in `layers.ts`. Only normal initializers
+ * are kept (see `withInitializer`), and a final softmax is removed because the loss takes logits. Throws CONFIG_INVALID.
  */
 export function modelSpecOf(topology: unknown): ModelSpec {
   const known = typeof topology === 'object' && topology !== null ? specs.get(topology) : undefined;
@@ -106,8 +107,13 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
     if (inputs.length > 1 && !layer.merges) {
       throw invalidTopology(`${where} has several inputs`, 'merge them with Add, Multiply or Concatenate first');
     }
+    refuseRegularizers(where, config);
     const shapes = inputs.map((input) => (input === -1 ? inputShape : nodes[input]!.outputShape));
-    const spec: LayerSpec = checked(where, () => layer.specify(config, shapes[0]!, ...shapes.slice(1)), LAYER_HINT);
+    const spec: LayerSpec = checked(
+      where,
+      () => layer.specify(withInitializer(config), shapes[0]!, ...shapes.slice(1)),
+      LAYER_HINT,
+    );
     checked(`${where}, output`, () => outputShapeSchema.parse(spec.outputShape), LAYER_HINT);
     specs.push(spec);
     const first = variables.length;

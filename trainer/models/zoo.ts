@@ -7,6 +7,7 @@ import { type Network, network } from './network.ts';
 import { refuseOverriddenMethods } from './overridden-methods.ts';
 import { residualNetwork, wideResidualNetwork } from './resnet.ts';
 import { transformer } from './transformer.ts';
+import { refuseRegularizers } from './weight-options.ts';
 
 /** The input and output shapes that a model must match. */
 export type DataShapes = Pick<Dataset, 'sampleShape' | 'outputShape'>;
@@ -137,7 +138,11 @@ export function topologyOf(
 ): { name: string; topology: Topology } {
   if (typeof model === 'string') return { name: model, topology: zooTopology(model, data) };
   const { topology } = modelSpecOf(model.toJSON(null, false));
-  if ('getClassName' in model) refuseOverriddenMethods(model);
+  if ('getClassName' in model) {
+    refuseOverriddenMethods(model);
+    // TensorFlow.js leaves some of them out of the JSON.
+    for (const layer of model.layers) refuseRegularizers(`layer ${layer.name} (${layer.getClassName()})`, layer);
+  }
   return { name: stableName(model.name), topology };
 }
 

@@ -7,7 +7,6 @@ import { frozenIf, learningSettings } from './weights.ts';
 
 const MIN_CUDNN_EPSILON = 1e-5;
 
-const absent = z.null('is not supported').optional();
 const ones = { mean: 1, deviation: 0 };
 const zeros = { mean: 0, deviation: 0 };
 
@@ -16,10 +15,6 @@ const settings = {
   center: z.boolean().default(true),
   scale: z.boolean().default(true),
   trainable: learningSettings.trainable,
-  gamma_regularizer: absent,
-  beta_regularizer: absent,
-  gamma_constraint: absent,
-  beta_constraint: absent,
 };
 
 const schema = (rank: number) =>

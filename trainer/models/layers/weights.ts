@@ -3,9 +3,6 @@ import { type VariableSpec, zeros } from '../../../src/config/variable-layout.ts
 import { activationSchema } from './activation.ts';
 import { elementCount } from './layer.ts';
 
-// Per-layer regularizers and constraints are rejected rather than silently ignored.
-const absent = z.null('per-layer regularizers and constraints are not supported (see training.weightDecay)').optional();
-
 /** Settings of every layer with trainable weights. Both parse to undefined if they have their default value. */
 export const learningSettings = {
   trainable: z
@@ -20,11 +17,6 @@ export const learningSettings = {
 export const weightSettings = {
   activation: activationSchema.default('linear'),
   use_bias: z.boolean().default(true),
-  kernel_regularizer: absent,
-  bias_regularizer: absent,
-  activity_regularizer: absent,
-  kernel_constraint: absent,
-  bias_constraint: absent,
   ...learningSettings,
 };
 

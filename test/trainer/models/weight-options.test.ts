@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import { tf } from '../../../api/index.ts';
+import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
+import { network } from '../../../trainer/models/network.ts';
+import { topologyOf } from '../../../trainer/models/zoo.ts';
+
+const VECTOR = { name: 'own', inputShape: [4] };
+const IMAGE = { name: 'own', inputShape: [4, 4, 1], kernelSize: 2 };
+const TABLE = { ...VECTOR, inputDim: 5, outputDim: 2 };
+const { layers } = tf;
+
+const topologyWith = (layer: ReturnType<typeof tf.sequential>['layers'][number]) =>
+  topologyOf(tf.sequential({ layers: [layer] })).topology;
+
+test.each([
+  ['dense', { ...VECTOR, units: 2 }, 'kernelRegularizer'],
+  ['embedding', TABLE, 'embeddingsRegularizer'],
+  ['embedding', TABLE, 'embeddingsConstraint'],
+  ['prelu', VECTOR, 'alphaRegularizer'],
+  ['prelu', VECTOR, 'alphaConstraint'],
+  ['depthwiseConv2d', IMAGE, 'depthwiseRegularizer'],
+  ['depthwiseConv2d', IMAGE, 'depthwiseConstraint'],
+  ['separableConv2d', { ...IMAGE, filters: 2 }, 'pointwiseRegularizer'],
+  ['batchNormalization', VECTOR, 'gammaConstraint'],
+  ['layerNormalization', VECTOR, 'betaRegularizer'],
+] as const)('a %s layer of TensorFlow.js is refused with %j and a %s', (kind, options, option) => {
+  const build = (more: object) => topologyWith(layers[kind]({ ...options, ...more } as never));
+  expect(() => build({})).not.toThrow();
+  const value = option.endsWith('Regularizer') ? tf.regularizers.l2() : tf.constraints.nonNeg();
+  const named = option.replace(/[A-Z]/, '_?$&');
+  expect(() => build({ [option]: value })).toThrow(new RegExp(`layer own .* ${named}.*; remove ${named}`, 'i'));
+});
+
+test('so is a layer of a network', () => {
+  const model = network([4, 4], ({ MultiHeadAttention }, x) =>
+    MultiHeadAttention(x, { numHeads: 1, keyDim: 4, kernelRegularizer: 'l2' }),
+  );
+  expect(() => topologyOf(model)).toThrow(/\(MultiHeadAttention\) has the option kernel_regularizer.*weightDecay/);
+});
+
+test('a normal initializer sets the scale of the initial weights', () => {
+  const deviationOf = (layer: ReturnType<typeof tf.sequential>['layers'][number]) =>
+    modelSpecOf(topologyWith(layer)).layout.tensors[0]!.initializer.deviation;
+  const normal = tf.initializers.randomNormal({ stddev: 0.003 });
+  expect(deviationOf(layers.dense({ ...VECTOR, units: 2 }))).toBe(Math.sqrt(2 / 4));
+  expect(deviationOf(layers.dense({ ...VECTOR, units: 2, kernelInitializer: normal }))).toBe(0.003);
+  expect(deviationOf(layers.embedding({ ...TABLE, embeddingsInitializer: normal }))).toBe(0.003);
+  const kernelInitializer = tf.initializers.truncatedNormal({ stddev: 2, seed: 1 });
+  const drawn = kernelInitializer.apply([100, 100]).dataSync() as Float32Array;
+  const deviation = Math.hypot(...drawn) / 100;
+  expect(deviationOf(layers.dense({ ...VECTOR, units: 2, kernelInitializer }))).toBeCloseTo(deviation, 1);
+});
