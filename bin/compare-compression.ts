@@ -6,11 +6,11 @@ import { requireSuited, suitedMethods } from '../runner/trainer/compare/compress
 import { compressionTable } from '../runner/trainer/compare/compression-table.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { lookUpRegistered } from '../src/support/registered.ts';
-import { nodeDisk } from '../src/system/disk.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { collect } from './flags.ts';
 import { columns } from './output.ts';
+import { saveOutput } from './save-output.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 interface CompressionFlags {
@@ -76,7 +76,7 @@ async function compareMethods(
       process.stderr.write('murmur: interrupted\n');
       return exitStatus.failed;
     }
-    await nodeDisk.replace(join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`));
+    await saveOutput([[join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
     const { caption, rows, notes } = compressionTable(result);
     progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
     if (json) process.stdout.write(`${JSON.stringify(result)}\n`);

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { writeFileAt } from '../runner/local/output-files.ts';
 import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/safetensors/export-named.ts';
 import { withJsonMember } from '../src/formats/safetensors/json-member.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { nodeDisk } from '../src/system/disk.ts';
 import { openNamedModelFile } from '../src/system/named-model-file.ts';
+import { saveOutput } from './save-output.ts';
 
 const MAX_CONFIG_BYTES = 2 ** 24;
 
@@ -12,15 +12,18 @@ const MAX_CONFIG_BYTES = 2 ** 24;
 export async function exportNamed(path: string, to: string, out: string): Promise<void> {
   if (to === 'tfjs') throw unsupported(`${path} holds weights without layers`, 'use safetensors or compressed-tensors');
   const file = await openNamedModelFile(path);
-  if (to === 'safetensors') return writeFileAt(out, exportSafetensors(file, new Set()));
+  if (to === 'safetensors') return saveOutput([[out, exportSafetensors(file, new Set())]], [path]);
   const packed = await packableTensors(file);
   if (packed.size === 0) {
     throw unsupported(`${path} has no nn.Linear weight in 4-bit or 8-bit integers`, 'use safetensors');
   }
   const configPath = join(out, 'config.json');
   const config = await configWith(configPath, quantizationConfig(file, packed));
-  await writeFileAt(join(out, 'model.safetensors'), exportSafetensors(file, packed));
-  await writeFileAt(configPath, Buffer.from(config));
+  const files = [
+    [join(out, 'model.safetensors'), exportSafetensors(file, packed)],
+    [configPath, Buffer.from(config)],
+  ] as const;
+  await saveOutput(files, [path]);
 }
 
 /** Returns the text of a `config.json` with this `quantization_config`. A file that does not exist counts as empty. */

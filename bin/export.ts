@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { writeFileAt } from '../runner/local/output-files.ts';
 import { encodeSafetensors } from '../src/formats/safetensors/write-safetensors.ts';
 import { printable } from '../src/support/printable.ts';
 import { isNamedModelFile } from '../src/system/named-model-file.ts';
@@ -12,6 +11,7 @@ import { parametersOf } from '../trainer/formats/mur/container.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { exportNamed, unsupported } from './export-named.ts';
+import { saveOutput } from './save-output.ts';
 
 interface ExportFlags {
   to: 'safetensors' | 'compressed-tensors' | 'tfjs';
@@ -54,13 +54,16 @@ export const exportCommand = new Command('export')
         // Needed to resume training, because the weights alone do not specify the activations.
         topology: JSON.stringify(topology),
       };
-      await writeFileAt(out, encodeSafetensors(modelSpecOf(topology).layout, parameters, metadata));
+      await saveOutput([[out, encodeSafetensors(modelSpecOf(topology).layout, parameters, metadata)]], [file]);
     } else {
       const merged = mergeLoraAdapters(topology, parameters);
       const json = layersModelJson(merged.topology, usage);
-      await writeFileAt(join(out, WEIGHTS_FILE), new Uint8Array(merged.parameters.buffer));
-      // Written last, so that the weights exist whenever model.json does.
-      await writeFileAt(join(out, 'model.json'), Buffer.from(json));
+      const files = [
+        [join(out, WEIGHTS_FILE), new Uint8Array(merged.parameters.buffer)],
+        // Last, so that the weights exist whenever model.json does.
+        [join(out, 'model.json'), Buffer.from(json)],
+      ] as const;
+      await saveOutput(files, [file]);
     }
     process.stdout.write(`exported ${printable(name)} to ${printable(out)}\n`);
     if (usage.task === 'regression') return;

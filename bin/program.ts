@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { VERSION } from '../src/version.ts';
+import { failOnUnwrittenOutput } from './failed-output.ts';
 import { withFlagGroups } from './flag-groups.ts';
 
 export const OTHERS = 'Setup and help:';
@@ -9,13 +10,14 @@ export type CommandGroups = Readonly<Record<string, Readonly<Record<string, () =
 
 /**
  * Builds the parser for these arguments. It contains only the named command, or all commands if none is named. Errors
- * are thrown for the caller to print.
+ * are thrown for the caller to print. From now on, a failed write to standard output fails the process.
  */
 export async function programFor(
   [named]: readonly string[],
   commands: CommandGroups,
   examples: string,
 ): Promise<Command> {
+  failOnUnwrittenOutput(named);
   const program = new Command('murmur')
     .description('Train one neural network on many machines with no server.')
     .version(VERSION)

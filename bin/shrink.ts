@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import { openCompute } from '../api/open-model.ts';
-import { writeFileAt } from '../runner/local/output-files.ts';
 import { formatBytes, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { nodeDisk } from '../src/system/disk.ts';
+import { requireReplaceable } from '../src/system/save-files.ts';
 import { budgetSearches, budgetSearchOf } from '../trainer/compression/budgets/budget-searches.ts';
 import { loadTestSet } from '../trainer/data/load.ts';
 import { encodeContainer } from '../trainer/formats/mur/encode-container.ts';
@@ -11,6 +11,7 @@ import { referenceOf } from '../trainer/inference/usage-of.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { parseLoss, type TestSetFlags, takesTestSet } from './flags.ts';
 import { printNotice } from './output.ts';
+import { saveOutput } from './save-output.ts';
 
 interface ShrinkFlags extends TestSetFlags {
   loss: number;
@@ -36,6 +37,8 @@ export const shrinkCommand = takesTestSet(new Command('shrink'))
   .requiredOption('--out <path>', 'output file')
   .option('--json', 'print size and accuracy as JSON')
   .action(async (file: string, { loss, search, out, json, data, seed }: ShrinkFlags) => {
+    // Checked first, because the search takes long.
+    requireReplaceable(out, { field: '--out', inputs: [file, data] });
     const container = await openContainer(file);
     const dataset = await loadTestSet(data, seed, nodeDisk, '--data', referenceOf(container));
     const components = { dataset, openCompute: openCompute({ onWarning: printNotice }) };
@@ -49,7 +52,7 @@ export const shrinkCommand = takesTestSet(new Command('shrink'))
       samples,
     } = await shrinkContainer(container, { loss: loss / 100, search }, components);
     const content = encodeContainer(smaller);
-    await writeFileAt(out, content);
+    await saveOutput([[out, content]]);
     const bytes = content.length;
     const scores = { [`${metric}Before`]: scoreBefore, [metric]: score };
     const report = { samples, ...scores, bytesBefore: container.bytes, bytes };

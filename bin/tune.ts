@@ -5,11 +5,11 @@ import type { ComparedRun } from '../runner/trainer/compare/compared-run.ts';
 import type { ExchangeTrial } from '../runner/trainer/compare/exchange-trials.ts';
 import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { formatBytes, formatScore, formatSeconds } from '../src/support/format.ts';
-import { nodeDisk } from '../src/system/disk.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { exitStatus } from './exit-status.ts';
 import { parseTrials } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
+import { saveOutput } from './save-output.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
@@ -54,7 +54,7 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
       best: trialJson(best),
       ...(adaptive && { adaptive: runJson(adaptive) }),
     };
-    await nodeDisk.replace(join(folder, 'tune.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`));
+    await saveOutput([[join(folder, 'tune.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
     const goal = `${target.metric} ${formatScore(target.value, target.metric)}`;
     const times = (run: ComparedRun) => `${formatSeconds(run.seconds)} and ${formatBytes(run.bytes)}`;
     const settings = Object.entries(best.setting).map(([name, value]) => `--set exchange.${name}=${value}`);

@@ -1,6 +1,5 @@
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nodeDisk } from '../../src/system/disk.ts';
+import { saveFiles } from '../../src/system/save-files.ts';
 import type { ProgressOutput } from '../local/progress-output.ts';
 import type { ComparedWorkload, Comparison, Run } from './comparison.ts';
 import { curvesCsv, runsCsv } from './csv.ts';
@@ -67,8 +66,9 @@ async function writeResults<Json extends object>(
   };
   // The name depends on the results, so that processes that share a comparison keep one copy.
   const keptFolder = join(folder, 'results', cacheKeyOf(json).slice(0, KEY_CHARACTERS));
-  await mkdir(keptFolder, { recursive: true });
-  for (const place of [keptFolder, folder])
-    for (const [name, text] of Object.entries(files)) await nodeDisk.replace(join(place, name), Buffer.from(text));
+  for (const place of [keptFolder, folder]) {
+    const placed = Object.entries(files).map(([name, text]) => [join(place, name), Buffer.from(text)] as const);
+    await saveFiles(placed, { field: '--out', isOwn: true });
+  }
   return { sections, results, json, pageFile: join(folder, 'compare.html'), keptFolder };
 }

@@ -3,7 +3,7 @@ import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { canonicalJson } from '../../src/config/run-identity.ts';
-import { nodeDisk } from '../../src/system/disk.ts';
+import { saveFiles } from '../../src/system/save-files.ts';
 import { BUILD } from '../../src/version.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
 
@@ -47,6 +47,7 @@ export class RunCache<T extends object> {
   }
 
   async save(key: string, folder: string, record: T): Promise<void> {
-    await nodeDisk.replace(join(folder, RECORD_FILE), Buffer.from(JSON.stringify({ ...record, setting: key })));
+    const content = Buffer.from(JSON.stringify({ ...record, setting: key }));
+    await saveFiles([[join(folder, RECORD_FILE), content]], { field: '--out', isOwn: true });
   }
 }

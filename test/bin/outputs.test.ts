@@ -1,0 +1,123 @@
+/** @module-tag slow */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { link, mkdir, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { saveWeights } from '../../api/swarm/model-file.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
+import { topologyOf } from '../../trainer/models/zoo.ts';
+import { builtModule } from '../end-to-end/built-murmur.ts';
+import { Workplace } from '../end-to-end/workplace.ts';
+import { writeDigits } from '../support/digits-folder.ts';
+import { trainedContainer } from '../support/trained-container.ts';
+
+const workplace = new Workplace();
+const read = (name: string) => readFileSync(workplace.path(name), 'latin1');
+
+beforeAll(async () => {
+  const dataset = digitsDataset({ seed: 1, train: 200, test: 100 });
+  const container = await trainedContainer(topologyOf('mlp-100').topology, dataset, 10);
+  await workplace.write('model.mur', encodeContainer(container));
+  await writeDigits(workplace.path('digits'), dataset);
+  const values = Float32Array.from({ length: 1000 }, (_, index) => Math.sin(index));
+  const tensor = { name: 'w', shape: [1000], outputAxis: 'first', read: async () => values };
+  await saveWeights(workplace.path('own.mur'), [tensor as never], { fingerprint: '', grids: {} });
+});
+
+/** Runs a bash line in which `murmur` is the built command. */
+async function shell(line: string): Promise<{ status: number; stderr: string }> {
+  const script = `set -o pipefail; murmur() { "${process.execPath}" "${builtModule}" "$@"; }; ${line}`;
+  const child = spawn('bash', ['-c', script], { cwd: workplace.folder, stdio: ['ignore', 'ignore', 'pipe'] });
+  const [stderr, [status]] = await Promise.all([text(child.stderr), once(child, 'close')]);
+  return { status, stderr };
+}
+
+function contentsIn(folder: string): string[] {
+  const names = readdirSync(workplace.path(folder), { recursive: true, encoding: 'utf8' });
+  const files = names.map((name) => join(folder, name)).filter((name) => statSync(workplace.path(name)).isFile());
+  return files.map(read);
+}
+
+/** Each command line, and the files that it writes. `OUT` stands for a folder. */
+const writers = [
+  { line: 'export model.mur --to safetensors --out OUT/a', files: ['a'], input: 'model.mur' },
+  { line: 'export model.mur --to tfjs --out OUT', files: ['weights.bin', 'model.json'], input: 'model.mur' },
+  { line: 'export own.mur --to safetensors --out OUT/a', files: ['a'], input: 'own.mur' },
+  { line: 'shrink model.mur --data digits --loss 50 --out OUT/a', files: ['a'], input: 'model.mur' },
+  { line: 'plan small.mjs --out OUT/a', files: ['a'], input: null },
+];
+
+describe.each(writers.map((writer, index) => ({ ...writer, index })))('$line', ({ line, files, input, index }) => {
+  const into = async (name: string) => {
+    const folder = `${name}-${index}`;
+    await mkdir(workplace.path(folder));
+    return { folder, command: `murmur ${line.replace('OUT', folder)}`, paths: files.map((file) => join(folder, file)) };
+  };
+
+  test('keeps the files that it replaces, and leaves them in place if it fails', async () => {
+    const { folder, command, paths } = await into('kept');
+    for (const path of paths) await workplace.write(path, `my ${path}`);
+    const failed = await shell(`ulimit -f 1; ${command}`);
+    expect(failed).toEqual({ status: 2, stderr: expect.stringMatching(/^murmur: --out: cannot write .*EFBIG.*\n$/) });
+    expect(paths.map(read)).toEqual(paths.map((path) => `my ${path}`));
+    expect((await shell(command)).status).toBe(0);
+    for (const path of paths) {
+      expect(read(path)).not.toBe(`my ${path}`);
+      expect(contentsIn(folder)).toContain(`my ${path}`);
+    }
+  });
+
+  test.skipIf(input === null)('refuses to replace its input', async () => {
+    const { command, paths } = await into('input');
+    await (index % 2 === 0 ? link : symlink)(workplace.path(input!), workplace.path(paths.at(-1)!));
+    const before = read(input!);
+    expect(await shell(command)).toEqual({ status: 2, stderr: expect.stringMatching(/would replace the input/) });
+    expect([read(input!), read(paths.at(-1)!)]).toEqual([before, before]);
+  });
+});
+
+describe.runIf(process.platform === 'linux')('standard output', () => {
+  const failure = (cause: string) => ({
+    status: 1,
+    stderr: expect.stringMatching(new RegExp(`^murmur: cannot write to standard output \\(${cause}.*\\n$`)),
+  });
+
+  test.each(['--help', 'list', 'inspect model.mur --json', 'evaluate model.mur --data digits'])(
+    'on a full disk fails murmur %s',
+    async (line) => {
+      expect(await shell(`murmur ${line} > /dev/full`)).toEqual(failure('ENOSPC: the disk is full'));
+    },
+  );
+
+  test('fails a command whose only write is cut short', async () => {
+    expect(await shell('ulimit -f 1; murmur --help > short.txt')).toEqual(failure('EFBIG'));
+  });
+
+  test('on a full disk does not stop a run', async () => {
+    const line = 'murmur run small.mjs --mode simulated --peers 1 --out full > /dev/full';
+    expect(await shell(line)).toEqual(failure('ENOSPC'));
+    const folder = join('full', readdirSync(workplace.path('full'))[0]!);
+    expect(JSON.parse(read(join(folder, 'summary.json')))).toMatchObject({ converged: true });
+    expect(existsSync(workplace.path(join(folder, 'replicas/peer-0.mur')))).toBe(true);
+  });
+
+  test('that is a closed pipe causes no message', async () => {
+    expect(await shell('exec > >(true); wait $!; murmur list')).toEqual({ status: 1, stderr: '' });
+  });
+
+  test('is no output file, and neither is a pipe', async () => {
+    await symlink('/proc/self/fd/1', workplace.path('stdout'));
+    for (const out of ['stdout > redirected', 'fifo']) {
+      const { status, stderr } = await shell(
+        `rm -f fifo; mkfifo fifo; murmur export own.mur --to safetensors --out ${out}`,
+      );
+      expect([status, stderr]).toEqual([2, expect.stringMatching(/a device, a pipe or a standard stream/)]);
+    }
+    expect(lstatSync(workplace.path('stdout')).isSymbolicLink()).toBe(true);
+    expect(lstatSync(workplace.path('fifo')).isFIFO()).toBe(true);
+  });
+});
