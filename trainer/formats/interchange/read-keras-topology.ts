@@ -12,6 +12,9 @@ export interface KerasTopology {
   readonly trainedWith: readonly string[];
 }
 
+/** Whether a file is the model to train, or only supplies weights. */
+export type ModelUse = 'training' | 'weights';
+
 /** Unsupported layers that can be dropped because they do nothing at inference time. */
 const trainingOnly: ReadonlyMap<string, string> = new Map([
   ['SpatialDropout2D', 'dropout'],
@@ -50,16 +53,20 @@ const modelSchema = z.object({
 });
 
 /**
- * Parses the `modelTopology` of a `model.json`. Initializers, regularizers, dtypes and the batch size are ignored.
+ * Parses the `modelTopology` of a `model.json`. Dtypes and the batch size are ignored.
  *
+ * @param use With `weights`, training-only features are dropped. With `training`, they stay, so that `specifyGraph` refuses them.
  * @throws ZodError if the value is not a model, or CONFIG_INVALID if its layers do not form a valid graph
  */
-export function readKerasTopology(modelTopology: unknown): KerasTopology {
+export function readKerasTopology(modelTopology: unknown, use: ModelUse): KerasTopology {
   const { model_config = modelTopology } = record.parse(modelTopology);
   const { class_name, config } = modelSchema.parse(model_config);
   const given = graphOf({ class_name, config });
   const trainedWith = given.flatMap((layer) => trainingOnly.get(layer.className) ?? regularizersOf(layer));
-  const graph = withoutLayers(given, ({ className }) => trainingOnly.has(className));
+  const graph =
+    use === 'training'
+      ? given
+      : withoutLayers(given, ({ className }) => trainingOnly.has(className)).map(withoutRegularizers);
   const first = graph[0]!;
   const batchShape = first.config['batch_shape'] ?? first.config['batch_input_shape'] ?? config['build_input_shape'];
   const shape = Array.isArray(batchShape) ? [null, ...batchShape.slice(1)] : batchShape;
@@ -82,9 +89,12 @@ function isRegularizer(key: string): boolean {
   return key.endsWith('_regularizer');
 }
 
+function withoutRegularizers(layer: GraphLayer): GraphLayer {
+  return { ...layer, config: Object.fromEntries(Object.entries(layer.config).filter(([key]) => !isRegularizer(key))) };
+}
+
 /** Converts a layer's class name and config to their TensorFlow.js equivalents. */
-function inTensorFlowJs({ className, config, inputs }: GraphLayer): GraphLayer {
-  const settings = Object.fromEntries(Object.entries(config).filter(([key]) => !isRegularizer(key)));
+function inTensorFlowJs({ className, config: settings, inputs }: GraphLayer): GraphLayer {
   const { negative_slope: slope, max_value, threshold } = settings;
   const leaks =
     className === 'LeakyReLU' || (className === 'ReLU' && Boolean(slope) && max_value == null && !threshold);

@@ -5,7 +5,7 @@ import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_PARAMETERS, type ModelSpec, specifyGraph, type Topology } from '../../models/model-spec.ts';
 import type { Container } from '../mur/container.ts';
-import { type KerasTopology, readKerasTopology } from './read-keras-topology.ts';
+import { type KerasTopology, type ModelUse, readKerasTopology } from './read-keras-topology.ts';
 import { Weights, weightsManifestSchema } from './read-weights.ts';
 import { usageFromMetadata } from './usage-metadata.ts';
 
@@ -32,7 +32,7 @@ const weightsSchema = z.looseObject({ weightsManifest: weightsManifestSchema });
  */
 export function readLayersModel(disk: Disk, path: string): Promise<ImportedModel> {
   return withFileErrors(path, async () => {
-    const { json, keras, spec } = await readLayers(disk, path);
+    const { json, keras, spec } = await readLayers(disk, path, 'weights');
     if (!('weightsManifest' in json)) {
       throw invalid(path, 'lists no weights', 'save the whole model, not only its architecture');
     }
@@ -63,26 +63,26 @@ export function readLayersModel(disk: Disk, path: string): Promise<ImportedModel
  * @throws FILE_INVALID if the file is malformed or the model is not supported
  */
 export function readTopology(disk: Disk, path: string): Promise<Topology> {
-  return withFileErrors(path, async () => (await readLayers(disk, path)).spec.topology);
+  return withFileErrors(path, async () => (await readLayers(disk, path, 'training')).spec.topology);
 }
 
 /** Reads what `murmur export` has recorded about a model's data, or returns null. Throws FILE_INVALID. */
 export function readLayersUsage(disk: Disk, path: string): Promise<Pick<Container, 'model' | 'usage'> | null> {
   return withFileErrors(path, async () => {
-    const { json, spec } = await readLayers(disk, path);
+    const { json, spec } = await readLayers(disk, path, 'weights');
     const usage = usageFromMetadata(json.userDefinedMetadata);
     return usage && { model: { name: 'model', topology: spec.topology }, usage };
   });
 }
 
-async function readLayers(disk: Disk, path: string) {
+async function readLayers(disk: Disk, path: string, use: ModelUse) {
   const parsed = JSON.parse(decodeText(await readFile(disk, path, MAX_JSON_BYTES)) ?? '');
   // `toJSON` returns a string, which users often JSON-encode a second time.
   const json = typeof parsed === 'string' ? JSON.parse(parsed) : parsed;
   if (json?.format === 'graph-model' || json?.modelTopology?.node) throw graphModel(path);
   const modelTopology = json?.modelTopology ?? (json?.class_name ? json : null);
   if (!modelTopology) throw withoutTopology(path);
-  const keras = readKerasTopology(modelTopology);
+  const keras = readKerasTopology(modelTopology, use);
   return { json, keras, spec: specifyGraph(keras.graph) };
 }
 

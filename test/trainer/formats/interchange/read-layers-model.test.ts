@@ -198,6 +198,19 @@ describe('reads from Keras', () => {
   });
 
   test.each([
+    [
+      dense('decayed', 2, { kernel_regularizer: { class_name: 'L2' } }),
+      /layer decayed .*kernel_regularizer.*weightDecay/,
+    ],
+    [plain('ActivityRegularization'), /layer p of class ActivityRegularization/],
+    [plain('GaussianNoise'), /layer p of class GaussianNoise/],
+  ])('but rejects them in the model to train: %j', async (layer, message) => {
+    const file = join(folder, 'regularized.json');
+    await writeFile(file, JSON.stringify(chain(input(2), layer, dense('last', 1))));
+    expect((await failureOf(readTopology(nodeDisk, file), 'FILE_INVALID')).message).toMatch(message);
+  });
+
+  test.each([
     [dense('bounded', 1, { kernel_constraint: { class_name: 'NonNeg' } }), /layer bounded .*kernel_constraint/],
     [dense('odd', 1, { activation: 'glu' }), /layer odd .*activation/],
     [plain('ReLU', { negative_slope: 0.1, threshold: 1 }), /layer p \(ReLU\)/],
