@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { shapeText } from '../../peer/sidecar/model-layout.ts';
 import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
 import { asBytes, type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
@@ -12,6 +13,9 @@ export interface SavedRun {
   readonly grids: Readonly<Record<string, IntegerGrid>>;
 }
 
+/** A loop may save after every epoch, so only its first save to a path makes a backup. */
+const savedPaths = new Set<string>();
+
 export async function saveWeights(path: string, all: readonly LoopTensor[], run: SavedRun): Promise<void> {
   const grids = new Map(Object.entries(run.grids));
   const tensors = all.map(({ name, shape, outputAxis }) => ({
@@ -24,7 +28,13 @@ export async function saveWeights(path: string, all: readonly LoopTensor[], run:
   async function* elements(): AsyncGenerator<Uint8Array> {
     for (const tensor of all) yield asBytes(await tensor.read());
   }
-  await writeNamedModelFile(path, { fingerprint: run.fingerprint, tensors }, new ByteStream(elements()));
+  await writeNamedModelFile(
+    path,
+    { fingerprint: run.fingerprint, tensors },
+    new ByteStream(elements()),
+    savedPaths.has(resolve(path)),
+  );
+  savedPaths.add(resolve(path));
 }
 
 /**

@@ -6,6 +6,7 @@ import type { NamedHeader } from '../formats/mur/named/header.ts';
 import { encodeNamedFile, readBlocks, readNamedHeader, type StoredBlock } from '../formats/mur/named/named-file.ts';
 import { isFailure, MurmurError } from '../support/errors.ts';
 import { nodeDisk } from './disk.ts';
+import { saveFiles } from './save-files.ts';
 
 const SIGNATURE = Uint8Array.of(...MAGIC, VERSION_WITH_NAMES);
 const READ_BYTES = 2 ** 20;
@@ -69,13 +70,16 @@ export async function openNamedModelFile(path: string): Promise<NamedModelFile> 
   }
 }
 
-/** Replaces the file atomically. Throws CONFIG_INVALID. */
-export async function writeNamedModelFile(path: string, header: NamedHeader, elements: ByteStream): Promise<void> {
-  try {
-    await nodeDisk.replace(path, encodeNamedFile(header, elements));
-  } catch (error) {
-    if (!isFailure(error, 'DATA_MISSING')) throw error;
-    const hint = 'hint' in error.failure ? error.failure.hint : '';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'path', problem: `cannot write ${path}`, hint });
-  }
+/**
+ * Replaces the file atomically. Throws CONFIG_INVALID.
+ *
+ * @param isOwn Whether the script has saved to this path before. If not, a file that is there is backed up.
+ */
+export async function writeNamedModelFile(
+  path: string,
+  header: NamedHeader,
+  elements: ByteStream,
+  isOwn: boolean,
+): Promise<void> {
+  await saveFiles([[path, encodeNamedFile(header, elements)]], { field: 'path', isOwn });
 }

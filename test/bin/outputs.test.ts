@@ -80,6 +80,13 @@ describe.each(writers.map((writer, index) => ({ ...writer, index })))('$line', (
   });
 });
 
+test('a script backs up a file that it has not saved itself', async () => {
+  await mkdir(workplace.path('saved'));
+  const path = await workplace.write('saved/a.mur', 'earlier');
+  for (const fingerprint of ['', '0123456789abcdef']) await saveWeights(path, [], { fingerprint, grids: {} });
+  expect(contentsIn('saved').sort()).toEqual([read('saved/a.mur'), 'earlier'].sort());
+});
+
 describe.runIf(process.platform === 'linux')('standard output', () => {
   const failure = (cause: string) => ({
     status: 1,

@@ -16,15 +16,19 @@ from .node import start_script
 
 # Only PyTorch counts the batches of a batch norm, and its predictions do not depend on them.
 _OPTIONAL_SUFFIX = "num_batches_tracked"
+# A loop may save after every epoch, so only its first save to a path makes a backup.
+_saved_paths: set[str] = set()
 
 
 @contextlib.contextmanager
 def writing(path: str | os.PathLike[str], fingerprint: str, tensors: Sequence[object]) -> Iterator[IO[bytes]]:
     """Takes the descriptions of the tensors, and yields the stream for their values."""
     header = json.dumps({"fingerprint": fingerprint, "tensors": tensors}).encode()
-    with _coder("save", path) as (pipe, _):
+    absolute = os.path.abspath(path)
+    with _coder("save", path, *(["own"] if absolute in _saved_paths else [])) as (pipe, _):
         pipe.write(len(header).to_bytes(4, "little") + header)
         yield pipe
+    _saved_paths.add(absolute)
 
 
 @contextlib.contextmanager
@@ -60,9 +64,9 @@ def _spool(pipe: BufferedReader, decoded: IO[bytes], path: object) -> None:
 
 
 @contextlib.contextmanager
-def _coder(operation: str, path: str | os.PathLike[str]) -> Iterator[tuple[IO[bytes], BufferedReader]]:
+def _coder(operation: str, path: str | os.PathLike[str], *options: str) -> Iterator[tuple[IO[bytes], BufferedReader]]:
     """Yields the input and the output of the child process. If that ends early, its error is raised afterward."""
-    with start_script("model-file.mjs", operation, os.fsdecode(path)) as process:
+    with start_script("model-file.mjs", operation, os.fsdecode(path), *options) as process:
         # Windows reports a broken pipe as EINVAL.
         with contextlib.suppress(OSError):
             yield cast(IO[bytes], process.stdin), cast(BufferedReader, process.stdout)
