@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { backUpFile } from '../../src/system/backup.ts';
 import { isRelativePath } from './agent/protocol.ts';
 
 /** The largest model takes 1.5 GiB. A larger file stays on its host. */
@@ -46,6 +47,8 @@ export class Download {
     if (this.#bytes !== this.#expectedBytes) throw new Error(`${this.#bytes} of ${this.#expectedBytes} bytes arrived`);
     if (this.#hash.digest('hex') !== this.#expectedDigest) throw new Error('the copy has a different SHA-256');
     fsyncSync(this.#descriptor);
+    // An earlier copy differs only if it has been changed since it was fetched.
+    backUpFile(this.#target, null);
     renameSync(this.#draft, this.#target);
   }
 
