@@ -39,7 +39,7 @@ export async function plan(scenario: ScenarioSource, options: PlanOptions = {}):
   const { writePlan } = await import('../runner/trainer/write-plan.ts');
   checkOptions('plan', options);
   const notes: string[] = [];
-  const files = { out: options.out ?? 'manifest.json', key: options.key };
+  const files = { out: options.out ?? 'manifest.json', key: options.key, source: scenario };
   const written = await writePlan(await scenarioOf(scenario, options), files, (note) => notes.push(note));
   return { ...written, notes: [...notes, ...written.notes] };
 }

@@ -13,7 +13,7 @@ export const planCommand = takesScenario(
   .option('--out <file>', 'manifest file to write; initial weights are written next to it', 'manifest.json')
   .option('--key <file>', 'file for the secret key that peers need to join; created if it does not exist')
   .action(async (nameOrFile: string, { out, key, ...flags }: ScenarioFlags & { out: string; key?: string }) => {
-    const plan = await writePlan(await scenarioOf(nameOrFile, flags), { out, key }, printNotice);
+    const plan = await writePlan(await scenarioOf(nameOrFile, flags), { out, key, source: nameOrFile }, printNotice);
     for (const note of plan.notes) process.stderr.write(`data: ${printable(note)}\n`);
     const print = (line: string) => process.stdout.write(`${printable(line)}\n`);
     print(`wrote ${out}: ${plan.name} for ${formatQuantity(plan.peers, 'peer')}`);

@@ -4,12 +4,13 @@ import { exchangeWarning } from '../../scenarios/resolution/exchange-warning.ts'
 import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../../scenarios/resolution/ignored-settings.ts';
 import { manifestOf, requireData, requireEnoughLabels } from '../../scenarios/resolution/manifest.ts';
 import { startFileOf } from '../../scenarios/resolution/start.ts';
+import { requireReplaceable } from '../../src/system/save-files.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
 import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { makeKey } from '../keys/make-key.ts';
-import { backUpIfChanged, writeFileAt, writeInitialWeights } from '../local/output-files.ts';
+import { writeFileAt, writeInitialWeights } from '../local/output-files.ts';
 import { manifestJson } from './manifest-file.ts';
 import { methodsFiles } from './methods-file.ts';
 
@@ -35,18 +36,22 @@ export async function planRun(
 /**
  * Writes a scenario's manifest to `out`, its initial weights next to it, and a new key unless `key` already exists.
  *
+ * @param source what the scenario was loaded from, which may be a path
  * @param warn called with notes on the initial weights and the exchange settings
  */
 export async function writePlan(
   scenario: Scenario,
-  { out, key }: { readonly out: string; readonly key?: string | undefined },
+  { out, key, source }: { readonly out: string; readonly key?: string | undefined; readonly source: unknown },
   warn: (line: string) => void,
 ) {
+  const inputs = [source, scenario.model, scenario.start, scenario.data.path, key].filter(
+    (each) => typeof each === 'string',
+  );
+  requireReplaceable(out, { field: '--out', inputs });
   const { manifest, weights, notes } = await planRun(scenario, warn);
   const start = weights && { ...manifest.start!, path: await writeInitialWeights(dirname(out), weights) };
   const content = Buffer.from(`${JSON.stringify(manifestJson({ ...manifest, start }), null, 2)}\n`);
-  const backupFile = await backUpIfChanged(out, content);
-  await writeFileAt(out, content);
+  const backupFile = await writeFileAt(out, content);
   const [methods] = methodsFiles(manifest);
   const methodsFile = methods ? join(dirname(out), methods[0]) : null;
   if (methodsFile !== null) await writeFileAt(methodsFile, methods![1]);

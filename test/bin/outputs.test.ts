@@ -48,7 +48,7 @@ const writers = [
   { line: 'export model.mur --to tfjs --out OUT', files: ['weights.bin', 'model.json'], input: 'model.mur' },
   { line: 'export own.mur --to safetensors --out OUT/a', files: ['a'], input: 'own.mur' },
   { line: 'shrink model.mur --data digits --loss 50 --out OUT/a', files: ['a'], input: 'model.mur' },
-  { line: 'plan small.mjs --out OUT/a', files: ['a'], input: null },
+  { line: 'plan small.mjs --out OUT/a', files: ['a'], input: 'small.mjs' },
 ];
 
 describe.each(writers.map((writer, index) => ({ ...writer, index })))('$line', ({ line, files, input, index }) => {
@@ -71,12 +71,12 @@ describe.each(writers.map((writer, index) => ({ ...writer, index })))('$line', (
     }
   });
 
-  test.skipIf(input === null)('refuses to replace its input', async () => {
+  test('refuses to replace its input', async () => {
     const { command, paths } = await into('input');
-    await (index % 2 === 0 ? link : symlink)(workplace.path(input!), workplace.path(paths.at(-1)!));
-    const before = read(input!);
+    await (index % 2 === 0 ? link : symlink)(workplace.path(input), workplace.path(paths.at(-1)!));
+    const before = read(input);
     expect(await shell(command)).toEqual({ status: 2, stderr: expect.stringMatching(/would replace the input/) });
-    expect([read(input!), read(paths.at(-1)!)]).toEqual([before, before]);
+    expect([read(input), read(paths.at(-1)!)]).toEqual([before, before]);
   });
 });
 
