@@ -13,8 +13,8 @@ export interface SavedRun {
   readonly grids: Readonly<Record<string, IntegerGrid>>;
 }
 
-/** A loop may save after every epoch, so only its first save to a path makes a backup. */
-const savedPaths = new Set<string>();
+/** The fingerprint of this process's last save to each path. It is empty before `finish`. */
+const savedFingerprints = new Map<string, string>();
 
 export async function saveWeights(path: string, all: readonly LoopTensor[], run: SavedRun): Promise<void> {
   const grids = new Map(Object.entries(run.grids));
@@ -28,13 +28,12 @@ export async function saveWeights(path: string, all: readonly LoopTensor[], run:
   async function* elements(): AsyncGenerator<Uint8Array> {
     for (const tensor of all) yield asBytes(await tensor.read());
   }
-  await writeNamedModelFile(
-    path,
-    { fingerprint: run.fingerprint, tensors },
-    new ByteStream(elements()),
-    savedPaths.has(resolve(path)),
-  );
-  savedPaths.add(resolve(path));
+  const { fingerprint } = run;
+  const previous = savedFingerprints.get(resolve(path));
+  // A loop may save after every epoch, so its own file needs no backup, unless it is the final model of another run.
+  const isOwn = previous === '' || previous === fingerprint;
+  await writeNamedModelFile(path, { fingerprint, tensors }, new ByteStream(elements()), isOwn);
+  savedFingerprints.set(resolve(path), fingerprint);
 }
 
 /**

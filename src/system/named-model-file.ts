@@ -73,7 +73,7 @@ export async function openNamedModelFile(path: string): Promise<NamedModelFile> 
 /**
  * Replaces the file atomically. Throws CONFIG_INVALID.
  *
- * @param isOwn Whether the script has saved to this path before. If not, a file that is there is backed up.
+ * @param isOwn Whether a file at the path is an earlier save of the same run. Any other is backed up.
  */
 export async function writeNamedModelFile(
   path: string,

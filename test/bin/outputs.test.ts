@@ -14,6 +14,7 @@ import { builtModule } from '../end-to-end/built-murmur.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { trainedContainer } from '../support/trained-container.ts';
+import { npyBytes } from '../trainer/data/arrays/npy-bytes.ts';
 
 const workplace = new Workplace();
 const read = (name: string) => readFileSync(workplace.path(name), 'latin1');
@@ -23,6 +24,7 @@ beforeAll(async () => {
   const container = await trainedContainer(topologyOf('mlp-100').topology, dataset, 10);
   await workplace.write('model.mur', encodeContainer(container));
   await writeDigits(workplace.path('digits'), dataset);
+  await workplace.write('x.npy', npyBytes('|u1', [2, 28, 28], new Uint8Array(2 * 28 * 28).fill(200)));
   const values = Float32Array.from({ length: 1000 }, (_, index) => Math.sin(index));
   const tensor = { name: 'w', shape: [1000], outputAxis: 'first', read: async () => values };
   await saveWeights(workplace.path('own.mur'), [tensor as never], { fingerprint: '', grids: {} });
@@ -80,11 +82,18 @@ describe.each(writers.map((writer, index) => ({ ...writer, index })))('$line', (
   });
 });
 
-test('a script backs up a file that it has not saved itself', async () => {
+test("a script backs up another script's file and an earlier run's final model, but not its own saves", async () => {
   await mkdir(workplace.path('saved'));
   const path = await workplace.write('saved/a.mur', 'earlier');
-  for (const fingerprint of ['', '0123456789abcdef']) await saveWeights(path, [], { fingerprint, grids: {} });
-  expect(contentsIn('saved').sort()).toEqual([read('saved/a.mur'), 'earlier'].sort());
+  const kept = ['earlier'];
+  let weight = 0;
+  const tensor = { name: 'w', shape: [1], outputAxis: 'first', read: async () => Float32Array.of(weight++) };
+  for (const final of ['0123456789abcdef', 'fedcba9876543210']) {
+    for (const fingerprint of ['', '', final, final])
+      await saveWeights(path, [tensor as never], { fingerprint, grids: {} });
+    kept.push(read('saved/a.mur'));
+  }
+  expect(contentsIn('saved').sort()).toEqual(kept.sort());
 });
 
 describe.runIf(process.platform === 'linux')('standard output', () => {
@@ -93,7 +102,7 @@ describe.runIf(process.platform === 'linux')('standard output', () => {
     stderr: expect.stringMatching(new RegExp(`^murmur: cannot write to standard output \\(${cause}.*\\n$`)),
   });
 
-  test.each(['--help', 'list', 'inspect model.mur --json', 'evaluate model.mur --data digits'])(
+  test.each(['--help', 'list', 'inspect model.mur --json', 'predict model.mur x.npy --csv'])(
     'on a full disk fails murmur %s',
     async (line) => {
       expect(await shell(`murmur ${line} > /dev/full`)).toEqual(failure('ENOSPC: the disk is full'));

@@ -16,8 +16,8 @@ from .node import start_script
 
 # Only PyTorch counts the batches of a batch norm, and its predictions do not depend on them.
 _OPTIONAL_SUFFIX = "num_batches_tracked"
-# A loop may save after every epoch, so only its first save to a path makes a backup.
-_saved_paths: set[str] = set()
+# The fingerprint of this process's last save to each path. It is empty before `finish`.
+_saved_fingerprints: dict[str, str] = {}
 
 
 @contextlib.contextmanager
@@ -25,10 +25,12 @@ def writing(path: str | os.PathLike[str], fingerprint: str, tensors: Sequence[ob
     """Takes the descriptions of the tensors, and yields the stream for their values."""
     header = json.dumps({"fingerprint": fingerprint, "tensors": tensors}).encode()
     absolute = os.path.abspath(path)
-    with _coder("save", path, *(["own"] if absolute in _saved_paths else [])) as (pipe, _):
+    # A loop may save after every epoch, so its own file needs no backup, unless it is the final model of another run.
+    is_own = _saved_fingerprints.get(absolute) in ("", fingerprint)
+    with _coder("save", path, *(["own"] if is_own else [])) as (pipe, _):
         pipe.write(len(header).to_bytes(4, "little") + header)
         yield pipe
-    _saved_paths.add(absolute)
+    _saved_fingerprints[absolute] = fingerprint
 
 
 @contextlib.contextmanager
