@@ -1,5 +1,15 @@
 import { createHash } from 'node:crypto';
-import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  fsyncSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { backUpFile } from '../../src/system/backup.ts';
 import { isRelativePath } from './agent/protocol.ts';
@@ -47,7 +57,7 @@ export class Download {
     if (this.#bytes !== this.#expectedBytes) throw new Error(`${this.#bytes} of ${this.#expectedBytes} bytes arrived`);
     if (this.#hash.digest('hex') !== this.#expectedDigest) throw new Error('the copy has a different SHA-256');
     fsyncSync(this.#descriptor);
-    // An earlier copy differs only if it has been changed since it was fetched.
+    // An equal file is not downloaded, and the user may have edited this one.
     backUpFile(this.#target, null);
     renameSync(this.#draft, this.#target);
   }
@@ -75,6 +85,7 @@ export function saveLink(path: string, target: string, remoteFolder: string): vo
     writeFileSync(`${path}.symlink`, `${target}\n`);
     return;
   }
+  if (lstatSync(path, { throwIfNoEntry: false })?.isFile()) backUpFile(path, null);
   rmSync(path, { force: true });
   symlinkSync(relative, path);
 }

@@ -97,12 +97,19 @@ test('a connection that is dropped before the script begins is tried again', asy
   await expectRoundTrip(`${dropping}; ${LOGIN}`);
 });
 
-test('a file that has changed on its host is fetched again', async () => {
+test.each([
+  ['file', SAVE],
+  ['link', 'mkdir replicas; ln -s model replicas/0.mur'],
+])('a %s that differs from the local file is fetched again, and the local file is kept', async (_, save) => {
   const folder = await upload(LOGIN);
-  await outputOf(folder, `${SAVE}; true`);
+  await outputOf(folder, `${save}; true`);
+  await writeFile(join(home, 'model'), model);
   await writeFile(target, 'an earlier model');
   await fetchModel(folder);
+  await fetchModel(folder);
   expect(model.equals(await readFile(target))).toBe(true);
+  const backups = (await readdir(home)).filter((name) => name.startsWith('0-'));
+  expect(await Promise.all(backups.map((name) => readFile(join(home, name), 'utf8')))).toEqual(['an earlier model']);
 });
 
 test('a damaged upload is refused and removed', async () => {
