@@ -15,7 +15,10 @@ const TRUNCATED_DEVIATION = 0.8796;
 
 /** Turns a normal initializer of a kernel or an embedding into the setting `deviation`. */
 export function withInitializer(settings: Settings): Settings {
-  const normal = normalSchema.safeParse(settings['kernel_initializer'] ?? settings['embeddings_initializer']).data;
+  // Keras 2 also lists an unused `kernel_initializer` for a depthwise convolution.
+  const given =
+    settings['depthwise_initializer'] ?? settings['kernel_initializer'] ?? settings['embeddings_initializer'];
+  const normal = normalSchema.safeParse(given).data;
   if (normal === undefined) return settings;
   const scale = normal.class_name === 'TruncatedNormal' ? TRUNCATED_DEVIATION : 1;
   return { deviation: scale * normal.config.stddev, ...settings };

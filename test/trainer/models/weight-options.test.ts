@@ -45,6 +45,7 @@ test('a normal initializer sets the scale of the initial weights', () => {
   expect(deviationOf(layers.dense({ ...VECTOR, units: 2 }))).toBe(Math.sqrt(2 / 4));
   expect(deviationOf(layers.dense({ ...VECTOR, units: 2, kernelInitializer: normal }))).toBe(0.003);
   expect(deviationOf(layers.embedding({ ...TABLE, embeddingsInitializer: normal }))).toBe(0.003);
+  expect(deviationOf(layers.depthwiseConv2d({ ...IMAGE, depthwiseInitializer: normal }))).toBe(0.003);
   const kernelInitializer = tf.initializers.truncatedNormal({ stddev: 2, seed: 1 });
   const drawn = kernelInitializer.apply([100, 100]).dataSync() as Float32Array;
   const deviation = Math.hypot(...drawn) / 100;
