@@ -1,4 +1,4 @@
-import { describeLoss } from '../../trainer/data/data-loss.ts';
+import { lossMessages } from '../../trainer/data/data-loss.ts';
 import { type Dataset, readTargets, type Split, sampleSize } from '../../trainer/data/dataset.ts';
 import { describeInput } from '../../trainer/data/images/normalization.ts';
 import type { ColumnSummary } from '../../trainer/data/tables/column-types.ts';
@@ -47,7 +47,7 @@ export function overviewOf(dataset: Dataset): Overview {
     scaling: scalingText(dataset),
     digest,
     // Copied last, because reading the samples can add notes about broken files.
-    notes: [...(dataset.notes ?? []), ...(dataset.losses ?? []).map((loss) => `skipped ${describeLoss(loss)}`)],
+    notes: [...(dataset.notes ?? []), ...lossMessages(dataset)],
     warnings: dataset.warnings ?? [],
     columns: dataset.columns ?? null,
     first,

@@ -5,6 +5,7 @@ import type { Delta, Range } from '../../src/sum/delta.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
+import type { Warning } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { LearnerInfo } from '../accumulator/accumulator-client.ts';
 import type { BatchLosses, LossProbe } from '../accumulator/guards/loss-probe.ts';
@@ -80,6 +81,8 @@ export interface ReplicaScores extends Scores {
   readonly replicaBytes: number | null;
   /** See `LearnerScores`. */
   readonly isCompressed?: boolean | undefined;
+  /** See `LearnerScores`. */
+  readonly warnings?: readonly Warning[];
   /** Whether the whole test set was used. */
   readonly whole: boolean;
   readonly tookMs: number;

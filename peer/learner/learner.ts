@@ -2,6 +2,7 @@ import type { Scores } from '../../src/config/metrics.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import type { Random } from '../../src/support/random.ts';
+import type { Warning } from '../../src/support/warnings.ts';
 import type { LearnerInfo } from '../accumulator/accumulator-client.ts';
 import type { LossProbe } from '../accumulator/guards/loss-probe.ts';
 import type { StepScaling } from '../accumulator/step-scaling.ts';
@@ -126,6 +127,8 @@ export interface LearnerScores extends Scores {
   readonly replicaBytes?: number | null;
   /** False if the model is not as compressed yet as its file has to be. It then does not count for the target. */
   readonly isCompressed?: boolean | undefined;
+  /** Problems that have come to light during training. The peer reports those of a `final` evaluation. */
+  readonly warnings?: readonly Warning[];
 }
 
 /** Weights that are kept in GPU memory during `Learner.train`. */

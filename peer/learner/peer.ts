@@ -148,7 +148,8 @@ export class Peer {
   /** Evaluates the model in the form in which it would be saved. */
   async #evaluateFinal(): Promise<ReplicaScores> {
     const swarmSamples = this.engine.node.metrics.swarm.samples();
-    const scores = await this.#components.learner.evaluate('final', swarmSamples);
+    const { warnings = [], ...scores } = await this.#components.learner.evaluate('final', swarmSamples);
+    for (const { code, message } of warnings) this.engine.node.reporter.emit({ type: 'warning', code, message });
     this.#scored(scores, swarmSamples);
     return scores;
   }

@@ -2,6 +2,8 @@ import { warningKind } from '../../src/support/warnings.ts';
 
 /** Far more than a run gives, but a log from elsewhere may contain any text. */
 const MAX_WARNINGS = 64;
+/** Beyond this, only one more message of each code is kept, so that many sites' problems leave room for other codes. */
+const MAX_LISTED_PROBLEMS = 48;
 
 /** A warning that a run has given at least once. */
 export interface RunWarning {
@@ -17,7 +19,8 @@ export class RunWarnings {
   readonly #warnings = new Map<string, Omit<RunWarning, 'peers'> & { readonly peers: Set<number> }>();
 
   add({ code, message }: Omit<RunWarning, 'peers'>, peer?: number): void {
-    const key = warningKind(code)?.listsProblems ? message : code;
+    const hasRoom = this.#warnings.has(message) || this.#warnings.size < MAX_LISTED_PROBLEMS;
+    const key = warningKind(code)?.listsProblems && hasRoom ? message : code;
     if (!this.#warnings.has(key) && this.#warnings.size < MAX_WARNINGS)
       this.#warnings.set(key, { code, message, peers: new Set() });
     if (peer !== undefined) this.#warnings.get(key)?.peers.add(peer);

@@ -1,6 +1,7 @@
 import { basename, posix, relative, resolve, sep } from 'node:path';
 import { START_FILE } from '../../scenarios/resolution/manifest.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
+import { refuseEmptyPath } from '../../trainer/data/refuse-empty-path.ts';
 import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import type { DataFingerprint } from '../local/data-fingerprint.ts';
@@ -29,6 +30,7 @@ export function launchedTrainer(
   { data, backend, murmur }: TrainerLaunchOptions,
   copy: WorkingCopy | null,
 ): LaunchedWorkload {
+  refuseEmptyPath('--data', data);
   const manifest = { ...planned, start: planned.start && { ...planned.start, path: START_FILE } };
   const { path, paths, testPath } = manifest.data;
   const places = {

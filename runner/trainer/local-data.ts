@@ -3,6 +3,7 @@ import { dirname, isAbsolute, relative, resolve, sep } from 'node:path';
 import { MurmurError } from '../../src/support/errors.ts';
 import { dataSourceOf } from '../../trainer/data/data-sources.ts';
 import { isDownloaded } from '../../trainer/data/load.ts';
+import { refuseEmptyPath } from '../../trainer/data/refuse-empty-path.ts';
 import { tokenizerCandidates } from '../../trainer/data/text/text.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 
@@ -20,6 +21,8 @@ type Data = Manifest['data'];
  * that the user did not choose. Throws CONFIG_INVALID.
  */
 export async function withChosenData(fetched: Data, choices: DataChoices): Promise<Data> {
+  refuseEmptyPath('--data', choices.data);
+  refuseEmptyPath('--test-data', choices.testData);
   const { testPath, paths: _, ...rest } = fetched;
   const data = { ...rest, path: choices.data === undefined ? null : resolve(choices.data) };
   if (data.path === null && dataSourceOf(data.kind).files !== null) {

@@ -5,6 +5,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { BackendName } from '../../trainer/compute/compute.ts';
 import { dataSourceOf } from '../../trainer/data/data-sources.ts';
+import { refuseEmptyPath } from '../../trainer/data/refuse-empty-path.ts';
 import { pathsOfShard } from '../../trainer/learner/run-data.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
 import { setTensorFlowEnvironment } from '../../trainer/machine/tensorflow-home.ts';
@@ -165,6 +166,7 @@ function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): Place
 
 /** Applies this machine's data path and backend to the manifest. Throws CONFIG_INVALID. */
 function withLocalOverrides(manifest: Manifest, { data: path, backend, shards }: PeerSettings): Manifest {
+  refuseEmptyPath('--data', path);
   if (path !== undefined && dataSourceOf(manifest.data.kind).files === null) {
     throw invalid('--data', `the ${manifest.data.kind} data set is generated and has no files`, 'remove this option');
   }

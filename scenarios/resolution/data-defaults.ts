@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { dataSources } from '../../trainer/data/data-sources.ts';
 import { firstReadable, kindsAt } from '../../trainer/data/load.ts';
+import { refuseEmptyPath } from '../../trainer/data/refuse-empty-path.ts';
 import { zooNames } from '../../trainer/models/zoo.ts';
 import { openAt } from './data.ts';
 import type { ScenarioDefinition } from './define-scenario.ts';
@@ -12,6 +13,7 @@ export const DATA_ONLY_SCENARIO: ScenarioDefinition = { name: 'data', limits: { 
 
 /** Makes a scenario read this file or folder. Unless its kind of data has files, detects that. Throws DATA_MISSING. */
 export async function withDataPath(definition: ScenarioDefinition, path: string): Promise<ScenarioDefinition> {
+  refuseEmptyPath('--data', path);
   const { data = {} } = definition;
   const source = dataSources.get(data.kind ?? 'digits');
   if (source?.files !== null) return { ...definition, data: { ...data, path } };

@@ -1,12 +1,14 @@
 import { access } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join, resolve, sep } from 'node:path';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { formatList, formatQuantity } from '../../src/support/format.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import type { DataSpec } from '../../trainer/data/data-source.ts';
 import { dataSourceOf } from '../../trainer/data/data-sources.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
+import { isSystemName } from '../../trainer/data/discovery/system-files.ts';
 import { isDownloaded, loadDataset } from '../../trainer/data/load.ts';
 import { fillDataCache } from '../../trainer/machine/data-cache.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
@@ -70,23 +72,36 @@ export async function openScenarioData(scenario: Scenario, workingFolder: string
 
 /**
  * The private data of the local peers: the listed paths, or else subfolders sorted by name. Null if all peers share one data set. Throws
- * DATA_MISSING if there are fewer folders than peers.
+ * DATA_MISSING unless there is one folder for each peer.
  */
 export async function privateDataFolders({ data, peers }: { data: DataSpec; peers: number }): Promise<string[] | null> {
   if (data.shards !== 'own') return null;
-  const { path, paths, testPath } = data;
+  const sites = await sitesOf(data, peers);
+  if (data.paths !== undefined || sites.length === peers) return sites;
+  throw new MurmurError({
+    code: 'DATA_MISSING',
+    field: 'data.path',
+    path: data.path!,
+    problem: `has ${sites.length} sites for ${formatQuantity(peers, 'peer')}, so ${formatList(sites.slice(peers))} would not be read`,
+    hint: `use ${sites.length} peers, or set data.path to a list of the sites to use`,
+  });
+}
+
+/** Returns the paths of all sites' private data. Throws DATA_MISSING if there are fewer folders than peers. */
+async function sitesOf({ path, paths, testPath }: DataSpec, peers: number): Promise<string[]> {
   if (paths !== undefined) return [...paths];
   if (path === null) {
     const problem = 'is required when data.shards is own';
     const hint = 'set it to a folder with one subfolder per peer';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint });
   }
-  const entries = (await nodeDisk.list(path, MAX_PEERS + 1)) ?? [];
+  const entries = (await nodeDisk.list(path, 2 * MAX_PEERS)) ?? [];
   const folders = entries
-    .filter(({ name, kind }) => kind === 'folder' && !name.startsWith('.') && join(path, name) !== testPath)
+    .filter(({ name, kind }) => kind === 'folder' && !isSystemName(name))
     .map(({ name }) => join(path, name))
+    .filter((folder) => !`${testPath}${sep}`.startsWith(`${folder}${sep}`))
     .sort();
-  if (folders.length >= peers) return folders.slice(0, peers);
+  if (folders.length >= peers) return folders;
   const hint = `create one subfolder of private data for each of the ${peers} peers (found ${folders.length})`;
   throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
 }
@@ -98,10 +113,9 @@ export function openAt(data: DataSpec, seed: number): Promise<Dataset> {
 
 /** Opens a run's data set. With private data, opens the first peer's. */
 export async function openData(data: DataSpec, seed: number): Promise<Dataset> {
-  const places = await privateDataPaths({ data, peers: 1 });
-  // Without any path, this throws the error that explains what to set.
-  if (places?.length === 0) await privateDataFolders({ data, peers: 1 });
-  return openAt(places === null ? data : { ...data, path: places[0]!, paths: undefined }, seed);
+  if (data.shards !== 'own') return openAt(data, seed);
+  const [path] = data.path === null && data.testPath !== undefined ? [data.testPath] : await sitesOf(data, 1);
+  return openAt({ ...data, path: path!, paths: undefined }, seed);
 }
 
 /**

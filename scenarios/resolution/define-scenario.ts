@@ -2,6 +2,7 @@ import type * as z from 'zod';
 import { withCurrentNames } from '../../src/config/former-names.ts';
 import type { PrunerDefinition, QuantizerDefinition, StrategyDefinition } from '../../src/methods/definitions.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { refuseEmptyPath } from '../../trainer/data/refuse-empty-path.ts';
 import { requireKnownParts } from '../../trainer/learner/check-manifest.ts';
 import type { TaskName } from '../../trainer/tasks/task.ts';
 import { check, isSection } from './check.ts';
@@ -76,6 +77,9 @@ export function defineScenario(definition: ScenarioDefinition | ScriptScenarioDe
 
 /** Validates a definition and fills in its defaults. Throws CONFIG_INVALID. */
 export function resolveScenario(definition: unknown): Scenario {
+  const { data } = (definition ?? {}) as { data?: { path?: unknown; testPath?: unknown } | null };
+  refuseEmptyPath('data.path', data?.path);
+  refuseEmptyPath('data.testPath', data?.testPath);
   const hint = (field: string) => `set it in the scenario or with --set ${field}=...`;
   const scenario = check(
     scenarioSchema,

@@ -5,7 +5,7 @@ import { perfect } from '../../src/config/metrics.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatQuantity } from '../../src/support/format.ts';
 import { modelAtFault, requireMatchingShapes } from '../../trainer/data/check-sample-shape.ts';
-import { describeLoss } from '../../trainer/data/data-loss.ts';
+import { lossMessages } from '../../trainer/data/data-loss.ts';
 import { taskForData } from '../../trainer/data/task-for-data.ts';
 import { readContainer } from '../../trainer/formats/mur/read-container.ts';
 import { requirePrunable } from '../../trainer/learner/check-manifest.ts';
@@ -142,7 +142,7 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
       peerShard(dataset, { seed, peers, data }, 0);
     }
     for (const note of dataset.notes ?? []) notes.add(note);
-    for (const loss of dataset.losses ?? []) notes.add(`skipped ${describeLoss(loss)}`);
+    for (const message of lossMessages(dataset)) notes.add(message);
     isSeeded ||= dependsOnSeed(data, dataset);
     for (const warning of dataset.warnings ?? []) notes.add(`warning: ${warning}`);
     // A shared test set comes last, and it alone decides when the target is reached.

@@ -196,6 +196,11 @@ export const PEER_WARNINGS = {
   FINISH_TIMED_OUT: { meaning: '`finish` reached its timeout, so the peer left with its own replica.' },
   SHARD_TAKEN: { meaning: 'Two peers have the same shard. Give `--shard` to all peers or to none.' },
   DATA_DIFFERS: { meaning: 'Another peer has a different data set.' },
+  DATA_SKIPPED: {
+    meaning:
+      'A [small part of the data](../guides/data.md), or a column that is not an input, is not used. The message says how much, and names the files.',
+    listsProblems: true,
+  },
   DATA_VALUES: {
     meaning: 'Some data values do not match the training data. For example, they are far outside its range.',
     listsProblems: true,

@@ -15,7 +15,6 @@ beforeAll(async () => {
   const digits = digitsDataset({ seed: 1, train: 40, test: 20 });
   await writeDigits(join(folder, 'idx'), digits);
   await writePictures(join(folder, 'png'), digits);
-  await writeFile(join(folder, 'png/train/0/broken.png'), 'no picture');
   await writeFile(join(folder, 'png/train/README.txt'), 'Handwriting.');
   await writeFile(join(folder, 'hamlet.txt'), 'To be, or not to be.\n'.repeat(400));
 });
@@ -32,19 +31,25 @@ test('prints the kind, shapes, classes, a text preview of the first samples, and
   expect(status).toBe(0);
   const lines = stdout.split('\n');
   expect(lines[0]).toBe('png is read as data.kind=images');
-  expect(lines).toContain('samples  41 for training, 20 for testing');
+  expect(lines).toContain('samples  40 for training, 20 for testing');
   expect(lines).toContain('shape    28 x 28');
-  expect(stdout).toMatch(/^classes {2}10: 0 \(5\), 1 \(4\), .*, 9 \(4\)$/m);
+  expect(stdout).toMatch(/^classes {2}10: 0 \(4\), 1 \(4\), .*, 9 \(4\)$/m);
   expect(stdout).toMatch(/^note {5}skipped non-image files \(README.txt\)$/m);
-  expect(stdout).toMatch(/^note {5}skipped unreadable images \(.*broken.png is not a PNG, JPEG, WebP or BMP image\)$/m);
   // Digits are light on dark.
   const preview = lines.slice(-13).join('');
   expect(preview).toMatch(/[#%@]/);
   expect(preview.match(/ /g)!.length).toBeGreaterThan(preview.length / 3);
 });
 
+test('names a broken image', async () => {
+  await writePictures(join(folder, 'more'), digitsDataset({ seed: 1, train: 80, test: 20 }));
+  await writeFile(join(folder, 'more/train/0/broken.png'), 'no picture');
+  expect((await overviewOf('more')).notes).toEqual([
+    expect.stringMatching(/^skipped 1 of 101 images that cannot be decoded \(.*broken.png is not a PNG, JPEG/),
+  ]);
+});
+
 test('the same samples have the same digest in any file format', async () => {
-  await rm(join(folder, 'png/train/0/broken.png'));
   const idx = await overviewOf('idx');
   const png = await overviewOf('png');
   expect([idx.kind, png.kind]).toEqual(['mnist', 'pictures']);

@@ -117,10 +117,8 @@ describe.each([...dataSources.values(), stripes])('the data source $name', (sour
   });
 
   test('returns the same bits for a sample on every load and in any read order', async () => {
-    // A table's numbers are scaled with statistics of the training rows.
-    const fewer = source.name === 'table' ? { train: 30, test: 5 } : { train: 20, test: 10 };
     const one = await open({ train: 30, test: 10 });
-    const other = await open(fewer);
+    const other = await open({ train: 30, test: 5 });
     const read = (dataset: Dataset, order: readonly number[]) => {
       const into = new Float32Array(20 * sampleSize(dataset));
       for (const index of order) dataset.train.read(index, into, index * sampleSize(dataset));

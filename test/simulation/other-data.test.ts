@@ -50,3 +50,25 @@ test('a peer with different data files and the other peers warn about each other
     await rm(folder, { recursive: true });
   }
 });
+
+test('a peer reports the losses that it finds during training', async () => {
+  const { manifest, compute } = await prepared({
+    ...fourPeers,
+    name: 'late-loss',
+    peers: 1,
+    limits: { samples: samplesOf(2) },
+  });
+  const loss = { count: 1, total: 120, unit: 'image', reason: 'that cannot be decoded', files: ['a.png'], hint: '' };
+  const dataset = { ...digitsDataset({ seed: 1, train: 120, test: 20 }), lateLosses: () => [loss] };
+  const samples = evaluationSamples(dataset, 20, seededRandom(1));
+  try {
+    const { events } = await runVirtualPeers(
+      inlineTrainers(() => trainerSetupOf({ compute, dataset, samples }, manifest)),
+      { config: swarmConfigOf(manifest), link: { latencyMs: 10 }, model: { stepMs: 5, evaluationMs: 5 } },
+    );
+    const message = 'skipped 1 of 120 images that cannot be decoded (a.png)';
+    expect(events).toContainEqual(expect.objectContaining({ type: 'warning', code: 'DATA_SKIPPED', message }));
+  } finally {
+    compute.dispose();
+  }
+});

@@ -3,6 +3,8 @@ import { formatCount, formatList, formatPercent, formatQuantity } from '../../sr
 
 /** A few bad samples are usual and barely change a result. Beyond this share, the model would learn other data. */
 export const MAX_LOST_SHARE = 0.01;
+/** Long paths must not make a message too long for an event log. */
+const MAX_MESSAGE = 4000;
 
 /** A part of the user's data that a reader leaves out for one reason. */
 export interface DataLoss {
@@ -19,6 +21,13 @@ export interface DataLoss {
   readonly classes?: readonly string[];
   /** What the user can do to lose nothing. */
   readonly hint: string;
+}
+
+export interface DatasetLosses {
+  /** What the reader left out. It is printed like the notes, and recorded in the run's summary. */
+  readonly losses?: readonly DataLoss[];
+  /** Returns the losses that have come to light since, because samples are only decoded when they are read. */
+  readonly lateLosses?: () => readonly DataLoss[];
 }
 
 /**
@@ -50,6 +59,11 @@ export function requireSmallLosses(place: string, losses: readonly DataLoss[]): 
 export function describeLoss({ count, total, unit, reason, files }: DataLoss): string {
   const where = files.length > 0 ? ` (${formatList(files)})` : '';
   return `${formatCount(count)} of ${formatQuantity(total, unit)} ${reason}${where}`;
+}
+
+/** Returns one message for each loss of a data set, including those that reading its samples has revealed so far. */
+export function lossMessages({ losses = [], lateLosses }: DatasetLosses): string[] {
+  return [...losses, ...(lateLosses?.() ?? [])].map((loss) => `skipped ${describeLoss(loss)}`.slice(0, MAX_MESSAGE));
 }
 
 /** Counts with one total are added as integers, so that rounding cannot push exactly 1 % over the limit. */

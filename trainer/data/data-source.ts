@@ -118,7 +118,7 @@ export interface FileConvention {
   readonly hint: string;
 }
 
-/** How many samples to use, from the start of each split. Null means all, or the default count for generated data. */
+/** How many samples to take, evenly from each split. Null means all, or the default count for generated data. */
 export interface SampleCounts {
   readonly train: number | null;
   readonly test: number | null;

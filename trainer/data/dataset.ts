@@ -1,5 +1,5 @@
 import type { TaskName } from '../tasks/task.ts';
-import type { DataLoss } from './data-loss.ts';
+import type { DatasetLosses } from './data-loss.ts';
 import type { Preparation } from './preparation.ts';
 import type { ColumnSummary } from './tables/column-types.ts';
 import type { NumberColumn } from './tables/table-preparation.ts';
@@ -24,7 +24,7 @@ export interface Split {
   readTargets?(index: number, into: Float32Array, offset: number, draw?: number): void;
 }
 
-export interface Dataset {
+export interface Dataset extends DatasetLosses {
   readonly name: string;
   /** The default task for this data set. */
   readonly task: TaskName;
@@ -40,8 +40,6 @@ export interface Dataset {
   readonly digest: string | null;
   /** One-line notes about what the reader guessed, for the user to check. */
   readonly notes?: readonly string[];
-  /** What the reader left out. It is printed like the notes, and recorded in the run's summary. */
-  readonly losses?: readonly DataLoss[];
   /** Values that do not fit the training data, one message each. Shown to the user before training starts. */
   readonly warnings?: readonly string[];
   /** The type and role of each column of a table. */

@@ -10,6 +10,7 @@ import { augmented } from './images/augment.ts';
 import { withMistypedLabels } from './mistyped-labels.ts';
 import { type OpenData, openPrivateData } from './private-data.ts';
 import { type Reference, withSavedClasses } from './reference.ts';
+import { refuseEmptyPath } from './refuse-empty-path.ts';
 import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts';
 
 /**
@@ -29,6 +30,7 @@ export async function loadDataset(
   const saved = data.reference;
   const seed = (source.files === null ? null : saved?.preparation.holdout?.seed) ?? data.seed ?? runSeed;
   const open: OpenData = (fields, { path, field, ...others }) => {
+    refuseEmptyPath(field, path);
     const place = path ?? join(cacheFolder, data.kind);
     const search = { sources: [source].filter(hasFiles), others: fileSources(), field };
     return source.open(fields, { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others });
@@ -121,6 +123,7 @@ export async function isTrainingData(place: string, disk: Disk, model: Reference
  * @throws DATA_MISSING if no complete data set is found, CONFIG_INVALID if several are found
  */
 export async function kindsAt(place: string, disk: Disk, field: string): Promise<string[]> {
+  refuseEmptyPath(field, place);
   if (dataSources.get(place)?.files === null) return [place];
   const { sources } = await findFiles(disk, place, { sources: fileSources(), others: [], field });
   return sources.map(({ name }) => name);

@@ -1,4 +1,5 @@
 import { MurmurError } from '../../src/support/errors.ts';
+import type { DatasetLosses } from './data-loss.ts';
 import {
   type DataFields,
   type DataSource,
@@ -62,8 +63,14 @@ export async function openPrivateData(
   }
   const alone = pooled(sites, true);
   const warnings = [...new Set([...(alone.warnings ?? []), ...(shared.warnings ?? [])])];
-  const losses = [...(alone.losses ?? []), ...(shared.losses ?? [])];
-  return { ...alone, warnings, losses, test: shared.test, measured: shared.test, digest: shared.digest };
+  return {
+    ...alone,
+    warnings,
+    ...lossesOf([alone, shared]),
+    test: shared.test,
+    measured: shared.test,
+    digest: shared.digest,
+  };
 }
 
 /** Joins the private data of several sites. They share their preprocessing, and their test set if the run has one. */
@@ -73,9 +80,16 @@ function pooled(sites: readonly Dataset[], hasSharedTest: boolean): Dataset {
   return {
     ...first,
     warnings: [...new Set(sites.flatMap(({ warnings = [] }) => warnings))],
-    losses: sites.flatMap(({ losses = [] }) => losses),
+    ...lossesOf(sites),
     train: concatenated(sites.map(({ train }) => train)),
     test: hasSharedTest ? first.test : concatenated(sites.map(({ test }) => test)),
+  };
+}
+
+function lossesOf(parts: readonly Dataset[]): DatasetLosses {
+  return {
+    losses: parts.flatMap(({ losses = [] }) => losses),
+    lateLosses: () => parts.flatMap(({ lateLosses }) => lateLosses?.() ?? []),
   };
 }
 

@@ -60,7 +60,7 @@ export async function openSampleArray(path: string, disk: Disk, sampleShape: rea
   const samples = all.filter(({ role }) => all.length === 1 || role.holds !== 'targets');
   const [chosen] = PARTS.flatMap((part) => samples.filter(({ role }) => role.part === part));
   if (chosen === undefined) throw unfit(path, 'arrays', 'the file has no samples', 'save them with numpy.save');
-  const read = async ({ array }: { readonly array: StoredArray }) => array.read(array.shape[0] ?? 0);
+  const read = async ({ array }: { readonly array: StoredArray }) => array.read();
   const found = await read(chosen);
   if (typeof found.values[0] === 'string') {
     throw unfit(path, chosen.array.name, 'the array contains strings', 'pass a numeric array');

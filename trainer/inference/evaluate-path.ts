@@ -3,10 +3,12 @@ import type { Scores } from '../../src/config/metrics.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import type { BackendName } from '../compute/compute.ts';
+import { lossMessages } from '../data/data-loss.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { findImageColumn } from '../data/images/image-metadata.ts';
 import { isTrainingData, loadTestSet } from '../data/load.ts';
 import { openRecords } from '../data/records/open-records.ts';
+import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { TaskName } from '../tasks/task.ts';
@@ -44,6 +46,7 @@ export type TaskEvaluation = Evaluation & { readonly task: TaskName };
  * Other data sets are scored on their test split, or else in full. Of the model's own training data, only the held-out part is scored.
  */
 export async function evaluatePath(container: Container, init: EvaluateInit): Promise<TaskEvaluation> {
+  refuseEmptyPath('--data', init.path);
   const usage = usageOf(container);
   const { kind } = usage.preparation.input;
   const isTabular = container.usage !== undefined && (kind === 'table' || kind === 'numbers');
@@ -70,6 +73,7 @@ async function evaluateTestSet(
     ...(isTrainedOn
       ? ['the model was trained on this data, so only the samples that its run held out are scored']
       : []),
+    ...lossMessages(dataset),
     ...(dataset.warnings ?? []),
     ...decodingWarnings(container.usage, dataset),
   ];
@@ -94,10 +98,12 @@ async function evaluateRows(
   { path, openCompute, onRemarks }: EvaluateInit,
   isTrainedOn: boolean,
 ): Promise<TaskEvaluation> {
-  const predicted = await predict(container, path, openCompute, () => {});
+  let rows = 0;
+  const predicted = await predict(container, path, openCompute, () => rows++);
   const { scored, notes, warnings: ofValues, loss, backend, ...scores } = predicted;
   const leak = 'the model was trained on most of these rows, so the score is too high; pass other data';
-  const warnings = isTrainedOn ? [leak, ...ofValues] : ofValues;
+  const unscored = `${rows - scored} of ${rows} samples are not scored, because they have no valid target or cannot be read`;
+  const warnings = [...(isTrainedOn ? [leak] : []), ...ofValues, ...(scored > 0 && scored < rows ? [unscored] : [])];
   onRemarks({ notes, warnings });
   if (loss === undefined) {
     const problem = 'no sample has a valid target for this model';

@@ -1,9 +1,12 @@
 import { join } from 'node:path';
+import { configError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import { isSystemName } from '../data/discovery/system-files.ts';
 import { type DecodeImage, imageDecoder } from '../data/images/decode.ts';
+import { detectFormat } from '../data/images/detect-format.ts';
 import { withChannels } from '../data/images/image.ts';
 import { isImageName } from '../data/images/image-formats.ts';
+import { MAX_FILES } from '../data/images/image-order.ts';
 import { openImage } from '../data/images/open-image.ts';
 import { resized } from '../data/images/resize.ts';
 import { SkippedFiles } from '../data/images/skipped-files.ts';
@@ -12,8 +15,6 @@ import type { Usage } from '../formats/mur/usage.ts';
 import { type ImageInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
 import type { InputSamples, SampleIds } from './samples.ts';
 
-/** The maximum number of image files, which is the same as for a training data set. */
-const MAX_FILES = 4_000_000;
 /** The number of images that are inspected to decide whether pixels range up to 1 or up to 255. */
 const INSPECTED_IMAGES = 16;
 
@@ -31,24 +32,26 @@ export interface ImageLocation {
 export interface ImageList {
   readonly images: readonly ImageLocation[];
   readonly ids: SampleIds;
+  /** Notes on what the listing has left out. */
+  readonly skipped?: SkippedFiles;
 }
 
 /** Lists an image file, or all images below a folder. Subfolders that are named after classes provide the labels. */
 export async function imageFiles(path: string, disk: Disk): Promise<ImageList> {
-  const images = (await listImages(path, disk)) ?? [{ folder: '', name: path, path, className: null }];
-  return { images, ids: { name: 'file', values: images.map((image) => image.path) } };
+  const skipped = new SkippedFiles();
+  const images = (await listImages(path, disk, skipped)) ?? [{ folder: '', name: path, path, className: null }];
+  return { images, ids: { name: 'file', values: images.map((image) => image.path) }, skipped };
 }
 
 /** Decodes and scales images as in training. */
 export async function imageSamples(
   { preparation }: Usage,
   input: ImageInput,
-  { images: files, ids }: ImageList,
+  { images: files, ids, skipped = new SkippedFiles() }: ImageList,
   disk: Disk,
 ): Promise<InputSamples> {
   const classOf = textFinder(preparation.outputs ?? []);
   const decode = await imageDecoder();
-  const skipped = new SkippedFiles();
   const open = openerOf(disk, decode, input);
   const looked = files.slice(0, INSPECTED_IMAGES).map((file) => open(file, new SkippedFiles())?.pixels ?? []);
   const write = pixelWriter(input, whiteLevel(looked));
@@ -74,20 +77,27 @@ export async function imageSamples(
 
 function openerOf(disk: Disk, decode: DecodeImage, rendering: ImageInput) {
   return (file: ImageLocation, skipped: SkippedFiles) =>
-    openImage({ ...file, label: 0 }, { disk, decode, skipped, rendering });
+    openImage(
+      { ...file, label: 0 },
+      { disk, decode, skipped, rendering, onUnreadable: (_, problem) => skipped.add('unreadable images', problem) },
+    );
 }
 
 /** Lists the images below a folder in natural sort order. Returns null if the path is not a folder. */
-async function listImages(root: string, disk: Disk): Promise<ImageLocation[] | null> {
+async function listImages(root: string, disk: Disk, skipped: SkippedFiles): Promise<ImageLocation[] | null> {
   const found: ImageLocation[] = [];
   const visit = async (folder: string, path: string, className: string | null): Promise<boolean> => {
-    const entries = await disk.list(folder, MAX_FILES - found.length);
+    const entries = await disk.list(folder, MAX_FILES + 1);
+    if (found.length + (entries?.length ?? 0) > MAX_FILES)
+      throw configError('PATH', `${root} has more than ${MAX_FILES} files`, 'pass one subfolder at a time');
     const order = new Intl.Collator('en', { numeric: true });
     for (const { name, kind } of (entries ?? []).sort((a, b) => order.compare(a.name, b.name))) {
       if (isSystemName(name)) continue;
       const place = path === '' ? name : `${path}/${name}`;
       if (kind === 'folder') await visit(join(folder, name), place, name.normalize('NFC'));
-      else if (isImageName(name)) found.push({ folder, name, path: place, className });
+      else if (isImageName(name) || (await detectFormat(disk, folder, name)) !== undefined)
+        found.push({ folder, name, path: place, className });
+      else if (kind === 'other') skipped.add('links to folders, which must be passed themselves', place);
     }
     return entries !== null;
   };

@@ -3,6 +3,7 @@ import type { Disk } from '../../src/system/disk.ts';
 import { arrays } from '../data/arrays/arrays.ts';
 import { type FileSource, findFiles, findTables } from '../data/discovery/find-files.ts';
 import { imageFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.ts';
+import { requireAllShards } from '../data/records/shards.ts';
 import { splitsOf } from '../data/tables/table-files.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { arraySamples } from './array-samples.ts';
@@ -114,7 +115,9 @@ async function tableFilesIn(folder: string, disk: Disk): Promise<readonly string
   const set = await findTables(disk, folder, 'PATH', /./);
   if (set === null) return null;
   const { test, validation, train } = splitsOf(set);
-  return [test, validation].find((files) => files.length > 0) ?? train;
+  const files = [test, validation].find((files) => files.length > 0) ?? train;
+  requireAllShards('PATH', files);
+  return files;
 }
 
 /** Returns the array file with a folder's test samples, or else its training samples. Null if there is none. */

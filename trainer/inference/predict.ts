@@ -1,6 +1,7 @@
 import { MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import type { BackendName } from '../compute/compute.ts';
+import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { inputsOf } from '../data/tables/table-samples.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
@@ -27,6 +28,7 @@ export async function predict(
   openCompute: OpenCompute,
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore & { readonly backend: BackendName }> {
+  if (typeof source === 'string') refuseEmptyPath('PATH', source);
   const { topology } = container.model;
   const usage = usageOf(container);
   requireFit(container, usage);

@@ -2,6 +2,7 @@ import type { LearnerInfo } from '../../peer/accumulator/accumulator-client.ts';
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
 import type { Warning } from '../../src/support/warnings.ts';
 import type { Compute } from '../compute/compute.ts';
+import { type DataLoss, lossMessages } from '../data/data-loss.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { excessSkew } from '../data/sampling/split-shards.ts';
 import { maxMicroBatchSize } from '../machine/memory-needs.ts';
@@ -41,11 +42,17 @@ export function describeTrainer(
     dataDigest: dataset.digest,
     warnings: [
       ...messages.map((message): Warning => ({ code: 'DATA_VALUES', message })),
+      ...lossWarnings(dataset.losses),
       ...(isMisled ? [BATCH_NORM_WARNING] : []),
       ...splitWarnings(compute, manifest),
       ...hostCopyWarnings({ compute }, manifest, shard),
     ],
   };
+}
+
+/** Every peer reports the losses, because its log may be the only one that its owner has. Events reach no other peer. */
+export function lossWarnings(losses: readonly DataLoss[] = []): Warning[] {
+  return lossMessages({ losses }).map((message) => ({ code: 'DATA_SKIPPED', message }));
 }
 
 function classCountsOf(

@@ -32,7 +32,7 @@ import { PolyakLimit } from './polyak-limit.ts';
 import { SharedModel } from './shared-model.ts';
 import { startValues } from './start-values.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
-import { describeTrainer } from './trainer-info.ts';
+import { describeTrainer, lossWarnings } from './trainer-info.ts';
 import { keepsWeightsOnDevice } from './weight-placement.ts';
 
 /** What the trainers of one thread share. */
@@ -78,6 +78,7 @@ class Trainer implements Learner {
   readonly orthogonalizedMomentum: Float32Array | undefined;
   readonly weightStore: DeviceModel | undefined;
   readonly #manifest: Manifest;
+  readonly #dataset: Dataset;
   readonly #model: SharedModel;
   readonly #samples: EvaluationSamples;
   readonly #minibatches: Minibatches;
@@ -113,6 +114,7 @@ class Trainer implements Learner {
       ? model.deviceModel(manifest, optimizer, regularizerFor(budget))
       : undefined;
     this.#manifest = manifest;
+    this.#dataset = dataset;
     this.#model = model;
     this.#samples = samples;
     this.#minibatches = minibatches;
@@ -179,7 +181,8 @@ class Trainer implements Learner {
     const { scores, whole } = await this.#evaluator[scope](this.#scratch);
     const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
     const latentAccuracy = scope === 'final' ? await this.#localAccuracy() : null;
-    return { ...scores, whole, replicaBytes, latentAccuracy, isCompressed };
+    const warnings = scope === 'final' ? lossWarnings(this.#dataset.lateLosses?.()) : [];
+    return { ...scores, whole, replicaBytes, latentAccuracy, isCompressed, ...(warnings.length > 0 && { warnings }) };
   }
 
   save(): Promise<Uint8Array> {

@@ -26,8 +26,8 @@ export interface StoredArray extends NpyHeader {
   readonly name: string;
   /** Throws DATA_CORRUPT unless the file holds what the header claims, in a type that can be read. */
   validate(): void;
-  /** Validates the array, then reads the first `count` samples. */
-  read(count: number): Promise<NpyArray>;
+  /** Validates the array, then reads the samples with these ascending indices, or else all. */
+  read(rows?: Uint32Array): Promise<NpyArray>;
 }
 
 /** Lists the arrays in an .npy or .npz file. Throws DATA_MISSING, DATA_CORRUPT. */
@@ -76,9 +76,9 @@ async function storedArray(
 ): Promise<StoredArray> {
   const { header, headerBytes } = await readNpyHeader(file, await open());
   const validate = () => validateHeader(file, header, bytes - headerBytes, fileBytes);
-  const read = async (count: number) => {
+  const read = async (rows?: Uint32Array) => {
     validate();
-    return readNpy(file, await open(), () => count);
+    return readNpy(file, await open(), rows);
   };
   return { ...header, name, validate, read };
 }

@@ -1,4 +1,5 @@
 import { MurmurError } from '../../../src/support/errors.ts';
+import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 import type { StoredArray } from './array-file.ts';
@@ -21,10 +22,15 @@ export interface ArrayPairs {
   readonly notes: readonly string[];
 }
 
+interface NamedArray {
+  readonly array: StoredArray;
+  readonly role: ArrayRole;
+}
+
 /** Pairs the sample and target arrays of each split by their names. Throws DATA_CORRUPT, DATA_MISSING. */
 export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise<ArrayPairs> {
   const { openArrays } = await import('./array-file.ts');
-  const arrays: { array: StoredArray; role: ArrayRole }[] = [];
+  const arrays: NamedArray[] = [];
   for (const [place, path] of files) {
     const [part] = place.split(' ') as ['train' | 'test'];
     const name = path.slice(Math.max(path.lastIndexOf('/'), path.lastIndexOf('\\')) + 1).replace(/\.np[yz]$/i, '');
@@ -68,8 +74,28 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
     throw corrupt(folder, problem, 'save one class index for each sample, or fewer targets');
   }
   const used = new Set([train.samples, train.targets, test?.samples, test?.targets]);
-  const left = arrays.filter(({ array }) => !used.has(array)).map(({ array }) => array.name);
-  return { train, test, notes: left.length > 0 ? [`ignored arrays: ${left.join(', ')}`] : [] };
+  const left = arrays.filter(({ array }) => !used.has(array));
+  refuseFurtherSamples(folder, train, left);
+  const names = left.map(({ array }) => array.name);
+  return { train, test, notes: names.length > 0 ? [`ignored arrays: ${names.join(', ')}`] : [] };
+}
+
+/** Throws DATA_CORRUPT if further labeled samples would be left out, as with `x_train_1` and `x_train_2`. */
+function refuseFurtherSamples(folder: string, { samples }: ArrayPair, left: readonly NamedArray[]): void {
+  const used = arrayRole(samples.name);
+  const lost = left.filter(
+    ({ array, role }) =>
+      role.holds === 'samples' &&
+      role.set !== used.set &&
+      role.part !== 'test' &&
+      role.part !== 'validation' &&
+      array.shape.slice(1).join() === samples.shape.slice(1).join() &&
+      left.some((other) => other.role.holds === 'targets' && other.role.set === role.set),
+  );
+  if (lost.length === 0) return;
+  const others = formatList(lost.map(({ array }) => array.name));
+  const problem = `only ${samples.name} would be read, but there are more labeled samples in ${others}`;
+  throw corrupt(folder, problem, 'concatenate the arrays, or save the file without the others');
 }
 
 function unknown(folder: string, arrays: readonly StoredArray[]): MurmurError {

@@ -10,7 +10,10 @@ import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
 import { describeReference, NEW_HEAD_HINT, type Reference, unknownClass } from '../reference.ts';
+import { evenSample } from '../sampling/even-sample.ts';
 import { holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
+import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
+import { mergeRows } from '../sampling/merge-rows.ts';
 import { arrayFiles } from './array-names.ts';
 import { type ArrayPair, findPairs } from './array-pairs.ts';
 import { imageLayout, pixelsOf } from './array-pixels.ts';
@@ -41,12 +44,13 @@ async function openArrays(
   { disk, findFiles, reference, ...holdout }: SourceContext,
 ): Promise<Dataset> {
   const pairs = await findPairs(disk, await findFiles());
-  const { train, test, notes } =
+  const { train, test, firstHeldOut, notes } =
     pairs.test === null
       ? await splitWithHoldout(pairs.train, fields, holdout)
       : {
           train: await readPart(pairs.train, 'train', fields),
           test: await readPart(pairs.test, 'test', fields),
+          firstHeldOut: null,
           notes: [],
         };
   const all = { notes: [...pairs.notes, ...notes], isHeldOut: pairs.test === null && holdout.holdsOut };
@@ -57,8 +61,9 @@ async function openArrays(
   const common = reference?.preparation.input.kind;
   const layout = targets.task === 'classification' && common !== 'numbers' ? imageLayout(train.samples) : null;
   if (layout !== null && imageLayout(test.samples) !== null) {
-    const pixels = [train, test].map((part) => pixelsOf(part.samples, layout, part.rows, labelsOf(part, targets)!));
-    return { ...pixelDataset(arrays.name, layout.shape, targets.classes!, pixels[0]!, pixels[1]!), ...all };
+    const pixels = (part: Part) => pixelsOf(part.samples, layout, part.rows, labelsOf(part, targets)!);
+    const first = firstHeldOut === null ? undefined : pixels(firstHeldOut);
+    return { ...pixelDataset(arrays.name, layout.shape, targets.classes!, pixels(train), pixels(test), first), ...all };
   }
   const input =
     reference === null ? prepareNumbers(train.samples, train.rows) : sharedScaling(reference, train.samples);
@@ -73,28 +78,37 @@ async function openArrays(
     ...(reference?.dataset && { warnings: outlierWarnings(reference.dataset, input, train) }),
     train: splitOf(train, input, targets),
     test: splitOf(test, input, targets),
+    ...(firstHeldOut && { firstHeldOut: splitOf(firstHeldOut, input, targets) }),
   });
 }
 
 async function readPart(pair: ArrayPair, name: 'train' | 'test', fields: DataFields): Promise<Part> {
-  const count = usedSamples(name, fields[name], pair.samples.shape[0]!, pair.samples.name);
-  const samples = await pair.samples.read(count);
-  const targets = await pair.targets.read(count);
-  return { samples, targets, rows: Uint32Array.from({ length: count }, (_, row) => row) };
+  const [part] = await readParts(pair, [limited(pair, name, fields, evenSample(pair.samples.shape[0]!, null))]);
+  return part!;
 }
 
 async function splitWithHoldout(pair: ArrayPair, fields: DataFields, holdout: HoldoutOptions) {
-  const indices = holdoutSplit(pair.samples.shape[0]!, holdout, fields);
-  for (const name of ['train', 'test'] as const)
-    usedSamples(name, fields[name], indices[name].length, pair.samples.name);
-  const count = Math.max(indices.train.at(-1) ?? 0, indices.test.at(-1) ?? 0) + 1;
-  const samples = await pair.samples.read(count);
-  const targets = await pair.targets.read(count);
-  return {
-    train: { samples, targets, rows: indices.train },
-    test: { samples, targets, rows: indices.test },
-    notes: holdout.holdsOut ? [`held out 1 in ${SAMPLES_PER_TEST} samples as the test set`] : [],
-  };
+  const all = holdoutSplit(pair.samples.shape[0]!, holdout);
+  const [train, test, firstHeldOut] = (await readParts(pair, [
+    limited(pair, 'train', fields, all.train),
+    limited(pair, 'test', fields, all.test),
+    all.test.subarray(0, HASHED_SAMPLES),
+  ])) as [Part, Part, Part];
+  const notes = holdout.holdsOut ? [`held out 1 in ${SAMPLES_PER_TEST} samples as the test set`] : [];
+  return { train, test, firstHeldOut, notes };
+}
+
+/** Returns the rows of a split that `data.train` or `data.test` takes. */
+function limited({ samples }: ArrayPair, name: 'train' | 'test', fields: DataFields, rows: Uint32Array): Uint32Array {
+  return evenSample(rows.length, usedSamples(name, fields[name], rows.length, samples.name)).map((at) => rows[at]!);
+}
+
+/** Loads only the samples that are in one of the lists of rows. */
+async function readParts(pair: ArrayPair, lists: readonly Uint32Array[]): Promise<Part[]> {
+  const { rows, places } = mergeRows(lists);
+  const samples = await pair.samples.read(rows);
+  const targets = await pair.targets.read(rows);
+  return places.map((rows) => ({ samples, targets, rows }));
 }
 
 /** Interprets targets like those of a reference. Throws DATA_CORRUPT or CONFIG_INVALID on a mismatch. */

@@ -78,9 +78,10 @@ export class NpyElements {
   readonly #shape: readonly number[];
   readonly #isFortran: boolean;
   readonly #isFloat: boolean;
-  /** The number of samples in the file. Only the first `#kept` are loaded. */
+  /** The number of samples in the file. */
   readonly #samples: number;
-  readonly #kept: number;
+  /** The place of each sample among the loaded ones, or -1. Null if all are loaded. */
+  readonly #places: Int32Array | null;
   readonly #size: number;
   readonly #bytes: number;
   readonly #needed: number;
@@ -89,15 +90,17 @@ export class NpyElements {
   #pending = new Uint8Array(0);
   #taken = 0;
 
-  constructor(file: string, { type, isFortran, shape }: NpyHeader, kept: number) {
+  /** @param rows the ascending indices of the samples to load. The default is all. */
+  constructor(file: string, { type, isFortran, shape }: NpyHeader, rows?: Uint32Array) {
     const [samples = 0, ...sides] = shape;
     this.#file = file;
     this.#samples = samples;
-    this.#kept = Math.min(kept, samples);
+    const kept = rows?.length ?? samples;
+    this.#places = rows === undefined || kept === samples ? null : placesOf(rows);
     this.#size = sides.reduce((product, side) => product * side, 1);
-    this.#shape = [this.#kept, ...sides];
+    this.#shape = [kept, ...sides];
     this.#isFortran = isFortran && shape.length > 1;
-    const total = this.#kept * this.#size;
+    const total = kept * this.#size;
     if (total > MAX_NUMBERS) {
       throw corrupt(file, 'shape', `an array of ${shape.join('x')} is too large to load`, 'use fewer samples');
     }
@@ -127,7 +130,7 @@ export class NpyElements {
         values[index] = read(view, from, isLittle);
       };
     }
-    this.#needed = this.#isFortran ? samples * this.#size : total;
+    this.#needed = (this.#isFortran ? samples : (this.#places?.length ?? samples)) * this.#size;
   }
 
   get isFull(): boolean {
@@ -138,14 +141,12 @@ export class NpyElements {
     const bytes = this.#pending.length === 0 ? piece : joined(this.#pending, piece);
     const whole = Math.min(Math.floor(bytes.length / this.#bytes), this.#needed - this.#taken);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    if (!this.#isFortran && this.#bytes === 1 && this.#values instanceof Uint8Array) {
-      this.#values.set(bytes.subarray(0, whole), this.#taken);
-    } else {
+    if (this.#isFortran) {
       for (let at = 0; at < whole; at++) {
-        const index = this.#isFortran ? this.#indexOf(this.#taken + at) : this.#taken + at;
+        const index = this.#indexOf(this.#taken + at);
         if (index >= 0) this.#store(view, at * this.#bytes, index);
       }
-    }
+    } else this.#takeRows(bytes, view, whole);
     this.#taken += whole;
     this.#pending = bytes.slice(whole * this.#bytes);
   }
@@ -155,10 +156,28 @@ export class NpyElements {
     throw corrupt(this.#file, 'elements', `the file holds ${this.#taken} values, but its shape needs ${this.#needed}`);
   }
 
+  /** Stores `count` elements in row-major order, and skips those of samples that are not loaded. */
+  #takeRows(bytes: Uint8Array, view: DataView, count: number): void {
+    for (let at = 0; at < count; ) {
+      const within = (this.#taken + at) % this.#size;
+      const length = this.#places === null ? count : Math.min(this.#size - within, count - at);
+      const place = this.#placeOf(Math.floor((this.#taken + at) / this.#size));
+      const to = place * this.#size + within;
+      if (place >= 0 && this.#values instanceof Uint8Array) this.#values.set(bytes.subarray(at, at + length), to);
+      else if (place >= 0)
+        for (let step = 0; step < length; step++) this.#store(view, (at + step) * this.#bytes, to + step);
+      at += length;
+    }
+  }
+
+  #placeOf(sample: number): number {
+    return this.#places === null ? sample : (this.#places[sample] ?? -1);
+  }
+
   /** Converts a column-major (Fortran) index to a row-major index. Returns -1 if the element's sample is not loaded. */
   #indexOf(place: number): number {
-    const sample = place % this.#samples;
-    if (sample >= this.#kept) return -1;
+    const sample = this.#placeOf(place % this.#samples);
+    if (sample < 0) return -1;
     let rest = Math.floor(place / this.#samples);
     let index = 0;
     let stride = this.#size;
@@ -169,6 +188,12 @@ export class NpyElements {
     }
     return sample * this.#size + index;
   }
+}
+
+function placesOf(rows: Uint32Array): Int32Array {
+  const places = new Int32Array((rows.at(-1) ?? -1) + 1).fill(-1);
+  for (const [place, row] of rows.entries()) places[row] = place;
+  return places;
 }
 
 const utf8 = new TextDecoder();

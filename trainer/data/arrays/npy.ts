@@ -7,13 +7,13 @@ const MAX_HEADER_BYTES = 2 ** 16;
  * Reads the .npy format (NEP 1): a magic string, a version, a header written as a Python dict, and the elements. Stops
  * consuming `pieces` once it has the requested samples.
  *
- * @param wanted returns how many samples to read, given the header
+ * @param rows the ascending indices of the samples to read. The default is all.
  * @throws DATA_CORRUPT
  */
 export async function readNpy(
   file: string,
   pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  wanted: (header: NpyHeader) => number,
+  rows?: Uint32Array,
 ): Promise<NpyArray> {
   let pending: Uint8Array = new Uint8Array(0);
   let elements: NpyElements | null = null;
@@ -26,7 +26,7 @@ export async function readNpy(
         continue;
       }
       const header = parseHeader(file, bytes.subarray(0, end));
-      elements = new NpyElements(file, header, wanted(header));
+      elements = new NpyElements(file, header, rows);
       elements.take(bytes.subarray(end));
     } else elements.take(bytes);
     if (elements.isFull) break;

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
@@ -7,6 +8,8 @@ import { withDigest } from '../dataset-digest.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 import { normalizationTables } from '../images/normalization.ts';
 import { type SplitPixels, whiteLevel } from '../images/pixel-range.ts';
+import { evenSample } from '../sampling/even-sample.ts';
+import type { PublishedArchive } from './download-archive.ts';
 
 const SIDE = 32;
 const PIXELS = SIDE * SIDE;
@@ -25,6 +28,8 @@ export interface CifarLayout {
   /** The names of the training files and of the test files, in order. */
   readonly train: readonly string[];
   readonly test: readonly string[];
+  /** The published files. Their samples are in random order, so a limit takes the first ones and saves reading. */
+  readonly published: PublishedArchive['members'];
   /** The maximum size of one file, which is its published size. */
   readonly maxBytes: number;
   /** The hint to show if a file is missing. */
@@ -32,22 +37,18 @@ export interface CifarLayout {
 }
 
 /**
- * Loads a CIFAR data set (Krizhevsky, "Learning multiple layers of features from tiny images", 2009). Reads only the
- * files that hold the requested samples, and keeps the pixels as bytes.
+ * Loads a CIFAR data set (Krizhevsky, "Learning multiple layers of features from tiny images", 2009). Keeps the
+ * pixels as bytes.
  */
 export async function readCifar(disk: Disk, form: CifarLayout, found: FileSet, counts: SampleCounts): Promise<Dataset> {
   const train = await readBatches(disk, form, found, form.train, counts.train);
   const test = await readBatches(disk, form, found, form.test, counts.test);
   const numbers = normalizationTables(CHANNELS, whiteLevel(splitPixels(form, train), splitPixels(form, test)));
-  const split = (name: keyof SampleCounts, batches: readonly Batch[]) => {
+  const split = (name: keyof SampleCounts, { batches, isPublished }: Batches) => {
     const present = batches.reduce((sum, { bytes }) => sum + bytes.length / recordBytes(form), 0);
     const count = usedSamples(name, counts[name], present, found.folder);
-    return new RecordSplit(
-      batches.map(({ bytes }) => bytes),
-      form,
-      count,
-      numbers,
-    );
+    const files = batches.map(({ bytes }) => bytes);
+    return new RecordSplit(files, form, evenSample(isPublished ? count : present, count), numbers);
   };
   return withDigest({
     name: form.name,
@@ -67,27 +68,38 @@ interface Batch {
   readonly bytes: Uint8Array;
 }
 
-/** Reads batch files in order until they hold the requested number of samples. */
+interface Batches {
+  readonly batches: readonly Batch[];
+  /** Whether a limit is set, and the files are the published ones. */
+  readonly isPublished: boolean;
+}
+
+/** Reads the batch files. With a limit, reads only as many published ones as it needs, and the last ones may be absent. */
 async function readBatches(
   disk: Disk,
   form: CifarLayout,
   { folder, files }: FileSet,
   parts: readonly string[],
   requested: number | null,
-): Promise<Batch[]> {
+): Promise<Batches> {
   const batches: Batch[] = [];
   let present = 0;
-  for (const part of parts) {
-    if (requested !== null && present >= requested) break;
+  let isPublished = requested !== null;
+  for (const [at, part] of parts.entries()) {
+    const hasEnough = requested !== null && present >= requested;
+    if (hasEnough && (isPublished || !parts.slice(at).some((later) => files.has(later)))) break;
     const file = files.get(part) ?? join(folder, `${part}.bin`);
     const bytes = await readBatch(disk, form, file);
+    isPublished &&= form.published.some(
+      (each) => each.name === `${part}.bin` && each.sha256 === createHash('sha256').update(bytes).digest('hex'),
+    );
     batches.push({ file, bytes });
     present += bytes.length / recordBytes(form);
   }
-  return batches;
+  return { batches, isPublished };
 }
 
-function splitPixels(form: CifarLayout, batches: readonly Batch[]): SplitPixels {
+function splitPixels(form: CifarLayout, { batches }: Batches): SplitPixels {
   return { file: batches[0]!.file, pixels: pixelsOf(form, batches) };
 }
 
@@ -138,19 +150,22 @@ class RecordSplit implements Split {
   readonly #batches: readonly Uint8Array[];
   readonly #numbers: readonly Float32Array[];
 
-  constructor(batches: readonly Uint8Array[], form: CifarLayout, count: number, numbers: readonly Float32Array[]) {
+  /** @param rows the ascending indices of the records to use */
+  constructor(batches: readonly Uint8Array[], form: CifarLayout, rows: Uint32Array, numbers: readonly Float32Array[]) {
+    const count = rows.length;
     this.count = count;
     this.labels = new Int32Array(count);
     this.#batchOf = new Uint8Array(count);
     this.#pixelsAt = new Uint32Array(count);
     this.#batches = batches;
     this.#numbers = numbers;
-    let sample = 0;
+    let [row, sample] = [0, 0];
     batches.forEach((batch, number) => {
-      for (let at = form.labels; at < batch.length && sample < count; at += recordBytes(form), sample++) {
+      for (let at = form.labels; at < batch.length && sample < count; at += recordBytes(form)) {
+        if (row++ !== rows[sample]) continue;
         this.labels[sample] = batch[at - 1]!;
         this.#batchOf[sample] = number;
-        this.#pixelsAt[sample] = at;
+        this.#pixelsAt[sample++] = at;
       }
     });
   }

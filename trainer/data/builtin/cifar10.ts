@@ -8,13 +8,14 @@ export const RECORD_BYTES = 1 + IMAGE_BYTES;
 /** The maximum size of one file. Each published file has 10,000 records. */
 export const MAX_BATCH_BYTES = 10_000 * RECORD_BYTES;
 
-/** Only the first training file is required. The others are read if the requested samples need them. */
+/** With `data.train`, only the training files that hold as many samples are required. */
 const form: CifarLayout = {
   name: 'cifar10',
   classes: 10,
   labels: 1,
   train: [1, 2, 3, 4, 5].map((number) => `data_batch_${number}`),
   test: ['test_batch'],
+  published: cifar10Archive.members,
   maxBytes: MAX_BATCH_BYTES,
   hint: 'set data.path (or --data) to the folder with the six .bin files, or omit it to download CIFAR-10',
 };

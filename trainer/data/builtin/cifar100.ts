@@ -23,6 +23,7 @@ const form: CifarLayout = {
   labels: 2,
   train: ['train'],
   test: ['test'],
+  published: cifar100Archive.members,
   maxBytes: 50_000 * RECORD_BYTES,
   hint: 'set data.path (or --data) to the folder with train.bin and test.bin, or omit it to download CIFAR-100',
 };

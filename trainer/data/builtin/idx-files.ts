@@ -3,6 +3,7 @@ import type { Disk } from '../../../src/system/disk.ts';
 import { type FileConvention, type SampleCounts, usedSamples } from '../data-source.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 import type { LabeledPixels } from '../images/pixel-dataset.ts';
+import { evenSample } from '../sampling/even-sample.ts';
 import { type IdxArray, MAX_IDX_BYTES, parseIdx } from './idx.ts';
 
 /**
@@ -63,7 +64,7 @@ export async function readIdxFiles(
 }
 
 /**
- * Pairs the images with their labels, up to the requested counts.
+ * Pairs the images with their labels, and takes the requested counts.
  *
  * @param classOf maps a label to its class index
  * @throws DATA_CORRUPT if the shapes do not match, CONFIG_INVALID if there are fewer samples than requested
@@ -91,11 +92,12 @@ export function joinIdx(
       );
     }
     const count = usedSamples(name, counts[name], present, images.file);
-    return {
-      file: images.file,
-      pixels: images.bytes.subarray(0, count * size),
-      labels: Int32Array.from(labels.bytes.subarray(0, count), classOf),
-    };
+    const { file, bytes } = images;
+    if (count === present) return { file, pixels: bytes, labels: Int32Array.from(labels.bytes, classOf) };
+    const rows = evenSample(present, count);
+    const pixels = new Uint8Array(count * size);
+    for (const [at, row] of rows.entries()) pixels.set(bytes.subarray(row * size, (row + 1) * size), at * size);
+    return { file, pixels, labels: Int32Array.from(rows, (row) => classOf(labels.bytes[row]!)) };
   };
   return {
     sampleShape: sampleShape[2] === 1 ? sampleShape.slice(0, 2) : sampleShape,

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { groupBy } from '../group-by.ts';
 import type { Folder, FoundFile } from './folder-tree.ts';
 
 /** The data set and part that a file name denotes. */
@@ -97,15 +98,4 @@ function deepestFirst(candidates: readonly Candidate[]): [Folder, Candidate[]][]
     }
   }
   return [...below].sort(([a], [b]) => b.path.length - a.path.length);
-}
-
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return groups;
 }

@@ -1,16 +1,17 @@
 import { basename, dirname, extname, join } from 'node:path';
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { configError, isFailure, MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { arrayFiles } from '../arrays/array-names.ts';
 import type { DataSource, FileConvention } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
 import { openExisting } from '../read-file.ts';
 import { openRecords, RECORDS_NAME } from '../records/open-records.ts';
-import { joinShards } from '../records/shards.ts';
+import { joinShards, requireAllShards } from '../records/shards.ts';
 import { kindOfRecords } from '../records/text-field.ts';
 import { CARD_NAME, hasSplitName, type Splits, splitsOf, tableFiles, tableName } from '../tables/table-files.ts';
 import { type FileSet, type FileSets, fileSets, type NamedPart, type SetFile } from './file-sets.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
+import { refuseLeftOutFiles } from './left-out-files.ts';
 import { unsupportedFormatHint } from './unsupported-formats.ts';
 
 /** The maximum number of data sets that a message lists. */
@@ -46,7 +47,7 @@ export interface Search {
  * precedence. If there are several data sets, the user selects one by giving the path of one of its files.
  *
  * @param place a folder, or one file of a data set
- * @throws DATA_MISSING if there is no data set, CONFIG_INVALID if there are several
+ * @throws DATA_MISSING if there is no complete data set, CONFIG_INVALID if there are several
  */
 export async function findFiles(disk: Disk, place: string, search: Search): Promise<FoundSet> {
   const images = search.sources.find(({ name }) => name === 'images');
@@ -55,7 +56,29 @@ export async function findFiles(disk: Disk, place: string, search: Search): Prom
   }
   const found = await locate(disk, place, search, () => true);
   if ('lacking' in found) throw missing(found.lacking, place, search);
+  await requireWholeSet(disk, { place, field: search.field }, found.sources[0]!.files, found);
   return search.sources.length > 1 ? withKindOfContent(disk, found, search) : found;
+}
+
+/** Throws DATA_MISSING if a shard is missing, or would be left out. A user who names a file gets only that file. */
+async function requireWholeSet(
+  disk: Disk,
+  given: { readonly place: string; readonly field: string },
+  form: FileConvention,
+  set: FileSet,
+): Promise<void> {
+  const tree = set.files.has('train') ? await folderTree(disk, given.place) : null;
+  if (tree === null) return;
+  const isSharded = (set.shards?.get('train')?.length ?? 1) > 1;
+  if (isSharded && !tree.whole && (await folderTree(disk, dirname(set.files.get('train')!), 0))?.whole === false) {
+    throw configError(
+      given.field,
+      `${given.place} has too many files to list all shards`,
+      'join them into fewer files',
+    );
+  }
+  for (const shards of set.shards?.values() ?? []) requireAllShards(given.field, shards);
+  await refuseLeftOutFiles(disk, given, form, set, tree.files);
 }
 
 /** Whether a `metadata` table at this path lists image files. Returns false if the table cannot be read. */
@@ -87,11 +110,13 @@ export interface RecordSplits extends Splits {
  * Finds the Parquet or JSON files of the data set at `place`, a file or a folder. Returns null if there are none.
  *
  * @param field the flag or scenario field that `place` came from, for error messages
- * @throws CONFIG_INVALID if there are several data sets
+ * @throws CONFIG_INVALID if there are several data sets, DATA_MISSING if the data set is incomplete
  */
 export async function findRecordSplits(disk: Disk, place: string, field: string): Promise<RecordSplits | null> {
   const set = await findTables(disk, place, field, RECORDS_NAME);
-  return set === null ? null : { ...splitsOf(set), notes: set.notes ?? [] };
+  if (set === null) return null;
+  await requireWholeSet(disk, { place, field }, tableFiles, set);
+  return { ...splitsOf(set), notes: set.notes ?? [] };
 }
 
 /** The result of a failed search, with the files that were found instead. */

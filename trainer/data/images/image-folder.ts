@@ -1,25 +1,17 @@
-import { extname, join } from 'node:path';
+import { extname, join, sep } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk, FolderEntry } from '../../../src/system/disk.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
 import { isSystemName } from '../discovery/system-files.ts';
-import {
-  imageFormat,
-  isImageName,
-  isSupportedFormat,
-  isSupportedImageName,
-  SIGNATURE_BYTES,
-  SUPPORTED_FORMATS,
-} from './image-formats.ts';
-import { type ImageFile, inOrder } from './image-order.ts';
+import { detectFormat } from './detect-format.ts';
+import { isImageName, isSupportedFormat, isSupportedImageName, SUPPORTED_FORMATS } from './image-formats.ts';
+import { type ImageFile, inOrder, MAX_FILES } from './image-order.ts';
+import type { Cause, LostImage } from './lost-images.ts';
 import { SkippedFiles } from './skipped-files.ts';
+import { unlistedImages } from './unlisted-images.ts';
 
-/** The maximum number of files in a data set. For comparison, ImageNet has 1.3 million. */
-export const MAX_FILES = 4_000_000;
 /** How many levels of subfolders are searched within a class folder, for example for photos sorted by month. */
 const MAX_DEPTH = 4;
-/** Annotation files often accompany every image, and are skipped without being opened. */
-const SIDECAR = /\.(txt|xml|jsonl?|csv|md|ya?ml|xmp|npy|mat)$/i;
 /** Photo galleries keep small copies of a folder's images in a subfolder with such a name. */
 const THUMBNAILS = /^_*thumb(nail)?s?$/i;
 
@@ -29,6 +21,10 @@ const TRAINING = named('train|training');
 const HELD_OUT = [named('test|testing'), named('val|valid|validation|dev|eval|evaluation|holdout')];
 
 const HINT = 'put the images in one folder per class, optionally inside "train" and "test" folders';
+const OUTSIDE: Cause = {
+  reason: `outside the class folders or more than ${MAX_DEPTH} folders below them`,
+  hint: "move them into a class folder, or out of the data set's folder",
+};
 
 /** Whether any subfolder holds image files, which suggests one folder per class. */
 export function hasImages(files: readonly FoundFile[]): boolean {
@@ -42,7 +38,9 @@ export interface ImageListing {
   readonly train: readonly ImageFile[];
   /** Null if the data set has no separate test split. */
   readonly test: readonly ImageFile[] | null;
+  /** Notes on files that are not data. */
   readonly skipped: SkippedFiles;
+  readonly lost: readonly LostImage[];
   /** Loads images that are embedded in a table, so that they can be opened. Undefined for images in folders. */
   load?(files: readonly ImageFile[]): Promise<void>;
 }
@@ -62,7 +60,13 @@ export async function listImageFolder(disk: Disk, place: string): Promise<ImageL
   const lister = new Lister(disk, skipped);
   const { path: root, folders } = await lister.descend(place);
   const [trainFolder] = await foldersOfClasses(lister, root, folders, TRAINING);
-  if (trainFolder === undefined) return numbered(await lister.classes(root), null, skipped);
+  const listing = async (train: readonly ClassFolder[], test: readonly ClassFolder[] | null) => {
+    const files = [...train, ...(test ?? [])].flatMap(({ files }) => files);
+    const { splits, unsupported } = lister;
+    const listed = { files, cause: OUTSIDE, splits, unsupported: new Set(unsupported.keys()) };
+    return { ...numbered(train, test), skipped, lost: await unlistedImages(disk, place, listed) };
+  };
+  if (trainFolder === undefined) return listing(await lister.classes(root), null);
   const train = await lister.classes(trainFolder.path);
   const known = new Set(train.map(({ name }) => foldCase(name)));
   const used = [trainFolder.name];
@@ -77,7 +81,7 @@ export async function listImageFolder(disk: Disk, place: string): Promise<ImageL
   }
   for (const name of folders)
     if (!used.includes(name)) skipped.add('folders outside the training and test splits', name);
-  return numbered(train, test, skipped);
+  return listing(train, test);
 }
 
 /**
@@ -96,8 +100,7 @@ async function foldersOfClasses(lister: Lister, root: string, folders: readonly 
 function numbered(
   train: readonly ClassFolder[],
   test: readonly ClassFolder[] | null,
-  skipped: SkippedFiles,
-): ImageListing {
+): Pick<ImageListing, 'classes' | 'train' | 'test'> {
   const own = new Set(train.map(({ name }) => name));
   const others = new Set(test?.map(({ name }) => name));
   /** Maps a test class to the training class that differs only in case, unless the test split has both spellings. */
@@ -110,7 +113,7 @@ function numbered(
   const numbers = new Map(classes.map((name, number) => [name, number]));
   const labeled = (folders: readonly ClassFolder[]) =>
     inOrder(folders.map(({ name, files }) => files.map((file) => ({ ...file, label: numbers.get(nameOf(name))! }))));
-  return { classes, train: labeled(train), test: test && labeled(test), skipped };
+  return { classes, train: labeled(train), test: test && labeled(test) };
 }
 
 /** Normalizes a class name for comparison across splits. */
@@ -125,13 +128,15 @@ export function byName(a: string, b: string): number {
 }
 
 class Lister {
+  /** The folders whose subfolders were listed as classes. */
+  readonly splits: string[] = [];
+  /** The format of each image that is not supported, by its path. */
+  readonly unsupported = new Map<string, string>();
   readonly #disk: Disk;
   readonly #skipped: SkippedFiles;
   /** Caches the few folders that are listed twice. */
   readonly #seen = new Map<string, Promise<FolderEntry[]>>();
   #left = MAX_FILES;
-  /** The first image found in an unsupported format. */
-  #unsupported: { readonly file: string; readonly format: string } | null = null;
 
   constructor(disk: Disk, skipped: SkippedFiles) {
     this.#disk = disk;
@@ -157,6 +162,7 @@ class Lister {
   async classes(path: string): Promise<ClassFolder[]> {
     const entries = await this.#listOnce(path);
     const classes: ClassFolder[] = [];
+    this.splits.push(path);
     for (const { name, kind } of entries) {
       if (kind === 'folder') {
         const files: Omit<ImageFile, 'label'>[] = [];
@@ -167,8 +173,8 @@ class Lister {
       } else this.#skipped.add(isImageName(name) ? 'images outside a class folder' : 'non-image files', name);
     }
     if (classes.some(({ files }) => files.length > 0)) return classes;
-    if (this.#unsupported !== null) {
-      const { file, format } = this.#unsupported;
+    const [file, format] = [...this.unsupported].find(([file]) => file.startsWith(join(path, sep))) ?? [];
+    if (file !== undefined) {
       const hint = `convert the images to ${SUPPORTED_FORMATS}`;
       throw new MurmurError({
         code: 'DATA_CORRUPT',
@@ -193,26 +199,19 @@ class Lister {
         others += await this.#collect(join(folder, name), into, depth + 1);
       else if (kind === 'file' && (isSupportedImageName(name) || (await this.#sniff(folder, name)))) {
         into.push({ folder, name });
-      } else {
-        others++;
-        if (kind !== 'file') this.#skipped.add('linked or too deeply nested folders', name);
-      }
+      } else others++;
     }
     return others;
   }
 
-  /** Whether a file is a supported image despite its extension. If not, the file is recorded as skipped. */
+  /** Whether a file is a supported image despite its extension. If not, the file is recorded. */
   async #sniff(folder: string, name: string): Promise<boolean> {
     const file = join(folder, name);
-    const opened = SIDECAR.test(name) ? null : await this.#disk.open(file).catch(() => null);
-    const detected = imageFormat(opened?.read(0, Math.min(opened.size, SIGNATURE_BYTES)) ?? new Uint8Array());
+    const detected = await detectFormat(this.#disk, folder, name);
     if (detected !== undefined && isSupportedFormat(detected)) return true;
     const format = detected ?? (isImageName(name) ? extname(name).slice(1).toUpperCase() : null);
     if (format === null) this.#skipped.add('non-image files', name);
-    else {
-      this.#unsupported ??= { file, format };
-      this.#skipped.add(`${format} images, which must be converted to ${SUPPORTED_FORMATS}`, file);
-    }
+    else this.unsupported.set(file, format);
     return false;
   }
 

@@ -15,7 +15,8 @@ const SIGNATURES: readonly (readonly [string, RegExp])[] = [
 export const SIGNATURE_BYTES = 16;
 
 const SUPPORTED_EXTENSION = /\.(png|jpe?g|jpe|jfif|webp|bmp|dib)$/i;
-const UNSUPPORTED_EXTENSION = /\.(gif|tiff?|hei[cf]|avif|jp2|jxl|p[bgpn]m|svg|dcm)$/i;
+const UNSUPPORTED_EXTENSION =
+  /\.(gif|tiff?|hei[cf]|avif|jp2|jxl|p[bgpn]m|svg|dcm|psd|exr|tga|pcx|dng|cr[23]|nef|arw|raf|orf|rw2)$/i;
 
 /** The supported formats, as listed in messages. */
 export const SUPPORTED_FORMATS = 'PNG, JPEG, WebP or BMP';

@@ -13,7 +13,7 @@ const MAX_ENTRIES = 1000;
 
 /** Finds the metadata files of a Hugging Face ImageFolder, which has one for the whole folder or one per split. */
 export async function findMetadata(disk: Disk, place: string): Promise<Splits | null> {
-  if (METADATA_NAMES.includes(basename(place))) return { train: [place], validation: [], test: [] };
+  if (isMetadata(place)) return { train: [place], validation: [], test: [] };
   const own = await metadataIn(disk, place);
   if (own.length > 0) return { train: own, validation: [], test: [] };
   for (const root of [place, join(place, 'data')]) {
@@ -26,6 +26,10 @@ export async function findMetadata(disk: Disk, place: string): Promise<Splits | 
     if (splits.train.length > 0) return splits;
   }
   return null;
+}
+
+export function isMetadata(path: string): boolean {
+  return METADATA_NAMES.includes(basename(path));
 }
 
 /** Returns the split that a folder name denotes, or null. */

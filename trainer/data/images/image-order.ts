@@ -1,3 +1,6 @@
+/** The maximum number of files in a data set. For comparison, ImageNet has 1.3 million. */
+export const MAX_FILES = 4_000_000;
+
 /** A listed image that has not been decoded yet. */
 export interface ImageFile {
   readonly folder: string;
@@ -9,7 +12,7 @@ export interface ImageFile {
 }
 
 /**
- * Merges the images of all classes into one order in which any prefix covers the classes. If the file names are unique
+ * Merges the images of all classes into one order, on which the choice of held-out images depends. If the file names are unique
  * numbers, they give the order, which restores that of the original data set. Otherwise the classes are interleaved in
  * proportion to their sizes.
  */

@@ -1,16 +1,18 @@
-import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { isObject, type RecordColumn, type RecordFile } from '../records/records.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import type { Splits } from '../tables/table-files.ts';
-import { byName, type ImageListing, MAX_FILES } from './image-folder.ts';
+import { byName, type ImageListing } from './image-folder.ts';
 import { isImageName } from './image-formats.ts';
-import { findImageColumn, openImageTable, splitOfFolder } from './image-metadata.ts';
-import { type ImageFile, inOrder } from './image-order.ts';
+import { findImageColumn, isMetadata, openImageTable, splitOfFolder } from './image-metadata.ts';
+import { type ImageFile, inOrder, MAX_FILES } from './image-order.ts';
 import { findLabelColumn, labelColumnNotes, noLabelColumn } from './label-column.ts';
+import type { Cause, LostImage } from './lost-images.ts';
 import { SkippedFiles } from './skipped-files.ts';
+import { unlistedImages } from './unlisted-images.ts';
 
 /** The memory limit for embedded images. They stay in memory because samples are read synchronously in random order. */
 const MAX_EMBEDDED_BYTES = 2 ** 32;
@@ -20,6 +22,12 @@ const MAX_CLASS_NAME = 200;
 /** Longer strings are encoded images, not paths. */
 const MAX_PATH = 4096;
 const UNUSED_VALIDATION = 'the validation split, because there is a test split';
+const FILE_NAME = 'file_name';
+const UNLABELED: Cause = { reason: 'without a label', hint: 'label them, or remove their rows' };
+const UNLISTED: Cause = {
+  reason: 'that the metadata file does not list',
+  hint: "add them to it, or move them out of the data set's folder",
+};
 
 /**
  * A labeled row. `folder` and `name` refer to the table and the row until `loadImages` finds the image's bytes or file.
@@ -65,7 +73,7 @@ export async function imageRecords(disk: Disk, splits: Splits, target: string | 
     if (test.length > 0 && paths[0] === test[0]!.table.path) skipped.notes.push(...missingShardsNote(paths));
   }
   const all = [...train, ...test];
-  if (test.length === 0 && image.name === 'file_name') {
+  if (test.length === 0 && image.name === FILE_NAME) {
     await loadImages(all, image.name);
     ({ train, test } = splitByFolder(all, skipped));
   }
@@ -75,6 +83,7 @@ export async function imageRecords(disk: Disk, splits: Splits, target: string | 
     train: mixed(train, classes.length),
     test: test.length === 0 ? null : mixed(test, classes.length),
     skipped,
+    lost: [...reader.lost, ...(await notInMetadata(disk, new Set(all.map(({ table }) => table))))],
     load(files) {
       const wanted = new Set(files);
       return loadImages(
@@ -88,6 +97,7 @@ export async function imageRecords(disk: Disk, splits: Splits, target: string | 
 class LabelReader {
   /** Maps class names to indices. The names of a `ClassLabel` come first, and then others in order of occurrence. */
   readonly classes = new Map<string, number>();
+  readonly lost: LostImage[] = [];
   readonly #disk: Disk;
   readonly #column: string;
   readonly #skipped: SkippedFiles;
@@ -100,30 +110,43 @@ class LabelReader {
     for (const name of distinctNames(label.classNames ?? [])) this.#numberOf(name);
   }
 
-  /** Returns the rows that have a label. */
+  /** Returns the rows of a split that have a label. A split without any, as in a competition, is no loss. */
   async read(paths: readonly string[]): Promise<ImageRow[]> {
     const rows: ImageRow[] = [];
+    const unlabeled: string[] = [];
+    let withoutColumn: string | undefined;
     for (const path of paths) {
       const table = await openImageTable(this.#disk, path);
       const column = table.columns.find(({ name }) => name === this.#column);
       if (column === undefined) {
-        this.#skipped.add(`files without the column ${this.#column}`, path);
+        withoutColumn ??= path;
         continue;
       }
       const names = column.classNames && distinctNames(column.classNames);
+      const hasFileNames = table.columns.some(({ name }) => name === FILE_NAME);
       let index = 0;
-      await table.read([this.#column], ([value], location) => {
+      await table.read([this.#column, ...(hasFileNames ? [FILE_NAME] : [])], ([value, fileName], location) => {
         if (++this.#count > MAX_FILES) {
           throw unreadable(path, 'rows', `the data set has more than ${MAX_FILES} images`, 'use fewer shards');
         }
         const place = `${path}, ${location}`;
         const name = this.#classOf(value, names, place);
-        if (name === null) this.#skipped.add('images without a label', place);
-        else rows.push({ folder: path, name: location, label: this.#numberOf(name), table, index });
+        if (name !== null) rows.push({ folder: path, name: location, label: this.#numberOf(name), table, index });
+        else if (splitOfPath(String(fileName ?? '')) === 'train') unlabeled.push(place);
+        else this.#skipped.add('test images without a label', place);
         index++;
         return true;
       });
     }
+    if (rows.length === 0) {
+      this.#skipped.add('splits without labels', paths[0]!);
+      return rows;
+    }
+    if (withoutColumn !== undefined) {
+      const problem = `the column ${this.#column} is missing`;
+      throw unreadable(withoutColumn, 'columns', problem, 'give all shards the same columns');
+    }
+    for (const file of unlabeled) this.lost.push({ cause: UNLABELED, file });
     return rows;
   }
 
@@ -159,15 +182,44 @@ class LabelReader {
 /** One metadata file may list the images of several splits, as in `train/1.png` and `test/2.png`. */
 function splitByFolder(rows: ImageRow[], skipped: SkippedFiles): Record<'train' | 'test', ImageRow[]> {
   const splits = { train: [] as ImageRow[], validation: [] as ImageRow[], test: [] as ImageRow[] };
-  for (const row of rows) {
-    const folders = relative(dirname(row.table.path), row.folder).split(sep);
-    splits[folders.map(splitOfFolder).find((split) => split !== null) ?? 'train'].push(row);
-  }
+  for (const row of rows) splits[splitOfPath(relative(dirname(row.table.path), row.folder))].push(row);
   const { train, validation, test } = splits;
   if (train.length === 0) return { train: rows, test: [] };
   if (test.length === 0) return { train, test: validation };
   if (validation.length > 0) skipped.add(UNUSED_VALIDATION, validation[0]!.folder);
   return { train, test };
+}
+
+function splitOfPath(path: string): keyof Splits {
+  return (
+    path
+      .split(/[/\\]/)
+      .map(splitOfFolder)
+      .find((split) => split !== null) ?? 'train'
+  );
+}
+
+/** Finds the images in the folders of metadata files for which these have no row. */
+async function notInMetadata(disk: Disk, tables: Iterable<RecordFile>): Promise<LostImage[]> {
+  const lost: LostImage[][] = [];
+  for (const table of tables) {
+    if (!isMetadata(table.path)) continue;
+    // Columns such as mask_file_name list images too.
+    const columns = table.columns.filter(({ name, type }) => type === 'image' || name.endsWith(FILE_NAME));
+    const files: Pick<ImageFile, 'folder' | 'name'>[] = [];
+    await table.read(
+      columns.map(({ name }) => name),
+      (cells) => {
+        for (const cell of cells) {
+          const { folder, name } = sourceOf(cell, table.path);
+          if (folder !== undefined && name !== undefined) files.push({ folder, name });
+        }
+        return true;
+      },
+    );
+    lost.push(await unlistedImages(disk, dirname(table.path), { files, cause: UNLISTED }));
+  }
+  return lost.flat();
 }
 
 /** Makes class names unique. A repeated name, such as "crane" in ImageNet, gets its class index as a suffix. */
@@ -188,7 +240,7 @@ function sortClasses(names: readonly string[], rows: readonly ImageRow[]): strin
   return sorted;
 }
 
-/** Interleaves rows that are sorted by class, so that the first samples cover all classes. */
+/** Interleaves rows that are sorted by class, as the images of class folders are. */
 function mixed(rows: readonly ImageRow[], classes: number): readonly ImageFile[] {
   const runs = rows.filter((row, at) => row.label !== rows[at - 1]?.label).length;
   if (runs > classes) return rows;

@@ -1,4 +1,5 @@
 import { MurmurError } from '../../../src/support/errors.ts';
+import { requireSmallLosses } from '../data-loss.ts';
 import {
   type DataFields,
   type DataSource,
@@ -10,16 +11,20 @@ import {
 import { classificationFields, type Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import type { Reference } from '../reference.ts';
+import { evenSample } from '../sampling/even-sample.ts';
 import { holdoutSplit } from '../sampling/holdout.ts';
+import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
+import { mergeRows } from '../sampling/merge-rows.ts';
+import type { CheckedImages } from './checked-images.ts';
 import { describeRendering, detectRendering, renderingOf, renderingSample } from './choose-rendering.ts';
 import { imageDecoder } from './decode.ts';
 import { type Image, isGrayscale } from './image.ts';
+import { CHECKED_IMAGES, ImageCheck } from './image-check.ts';
 import { hasImages, type ImageListing } from './image-folder.ts';
-import { SUPPORTED_FORMATS } from './image-formats.ts';
 import type { ImageFile } from './image-order.ts';
 import { type ImageShape, ImageSplit } from './image-split.ts';
+import { imageLosses } from './lost-images.ts';
 import { imagePreparation, normalizationTables } from './normalization.ts';
-import { type ImageReader, openImage } from './open-image.ts';
 import { whiteLevel } from './pixel-range.ts';
 
 /** The number of evenly spaced images per split that are inspected to choose the input size and channels. */
@@ -55,18 +60,23 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
   const { listImages } = await import('./list-images.ts');
   const listed = await listImages(context, fields.target);
   const { classes, skipped } = listed;
-  const { train, test } = withTest(listed, context);
-  const used = {
-    train: train.slice(0, usedSamples('train', fields.train, train.length, folder)),
-    test: test.slice(0, usedSamples('test', fields.test, test.length, folder)),
-  };
+  const splits = withTest(listed, context);
+  if (splits.train.length === 0 || splits.test.length === 0) {
+    requireSmallLosses(folder, imageLosses(listed.lost, listed.lost.length + listed.train.length));
+    throw corrupt(folder, 'there are too few images for a training and a test split', 'add more images');
+  }
+  const [train, test] = (['train', 'test'] as const).map((name) =>
+    select(splits[name], usedSamples(name, fields[name], splits[name].length, folder)),
+  ) as [Selection, Selection];
   const sample = renderingSample(listed);
-  await listed.load?.([...used.train, ...used.test, ...sample]);
+  await listed.load?.([...train.files, ...test.files, ...sample]);
   const decode = await imageDecoder();
   const rendering = reference === null ? detectRendering(sample, { disk, decode }) : renderingOf(reference);
   skipped.notes.push(...describeRendering(rendering));
-  const reader: ImageReader = { disk, decode, skipped: skipped, rendering };
-  const inspected = { train: inspect(used.train, reader, folder), test: inspect(used.test, reader, folder) };
+  const check = new ImageCheck(folder, listed, { disk, decode, skipped, rendering }, [train.files, test.files]);
+  const losses = await check.run();
+  const [trainImages, testImages] = check.splits as [CheckedImages, CheckedImages];
+  const inspected = { train: inspect(trainImages, folder), test: inspect(testImages, folder) };
   const form = chooseShape(inspected.train, inspected.test, fields.size, savedShape(reference));
   const { height, width, channels } = form;
   const sampleShape = channels === 1 ? [height, width] : [height, width, channels];
@@ -77,10 +87,39 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
     ...classificationFields(classes.length),
     preparation: { ...preparation, input: { ...preparation.input, ...rendering } },
     notes: skipped.notes,
+    losses,
+    lateLosses: () => check.lateLosses(),
     isHeldOut: listed.test === null && context.holdsOut,
-    train: new ImageSplit(used.train, reader, form, inspected.train.opened),
-    test: new ImageSplit(used.test, reader, form, inspected.test.opened),
+    train: new ImageSplit(trainImages, train.used, form, inspected.train.opened),
+    test: new ImageSplit(testImages, test.used, form, inspected.test.opened),
+    ...(fields.test !== null && { firstHeldOut: new ImageSplit(testImages, test.first, form, new Map()) }),
   });
+}
+
+/** The images of a split that are loaded and checked. `used` and `first` are indices into `files`. */
+interface Selection {
+  readonly files: readonly ImageFile[];
+  readonly used: Uint32Array;
+  /** The first images of the split. */
+  readonly first: Uint32Array;
+}
+
+/**
+ * Takes `count` images, evenly from each class. If these are few, more are checked, because the share of broken ones
+ * would be a matter of luck.
+ */
+function select(files: readonly ImageFile[], count: number): Selection {
+  const byClass = evenSample(files.length, null).sort((a, b) => files[a]!.label - files[b]!.label || a - b);
+  const used = evenSample(files.length, count)
+    .map((at) => byClass[at]!)
+    .sort();
+  const first = evenSample(Math.min(HASHED_SAMPLES, files.length), null);
+  const { rows, places } = mergeRows([
+    used,
+    first,
+    evenSample(files.length, count < CHECKED_IMAGES ? CHECKED_IMAGES : 0),
+  ]);
+  return { files: Array.from(rows, (row) => files[row]!), used: places[0]!, first: places[1]! };
 }
 
 /** Returns the training and test images. If there is no test split, part of the training images is held out. */
@@ -89,7 +128,7 @@ function withTest(
   holdout: HoldoutOptions,
 ): Record<'train' | 'test', readonly ImageFile[]> {
   if (test !== null) return { train, test };
-  const indices = holdoutSplit(train.length, holdout, { train: null, test: null });
+  const indices = holdoutSplit(train.length, holdout);
   const of = (places: Uint32Array) => Array.from(places, (place) => train[place]!);
   return { train: of(indices.train), test: of(indices.test) };
 }
@@ -97,22 +136,17 @@ function withTest(
 interface Inspected {
   readonly file: string;
   readonly readable: readonly Image[];
-  /** The inspected images by index. Null marks an unreadable image. */
-  readonly opened: ReadonlyMap<number, Image | null>;
+  /** The inspected images by index. */
+  readonly opened: ReadonlyMap<number, Image>;
 }
 
-/** Decodes a few evenly spaced images. Throws DATA_CORRUPT if none can be decoded. */
-function inspect(files: readonly ImageFile[], reader: ImageReader, folder: string): Inspected {
-  if (files.length === 0)
-    throw corrupt(folder, 'there are too few images for a training and a test split', 'add more images');
+/** Decodes a few evenly spaced images. */
+function inspect(images: CheckedImages, folder: string): Inspected {
   const places = Array.from({ length: INSPECTED_IMAGES }, (_, at) =>
-    Math.floor((at * files.length) / INSPECTED_IMAGES),
+    Math.floor((at * images.files.length) / INSPECTED_IMAGES),
   );
-  const opened = new Map([...new Set(places)].map((place) => [place, openImage(files[place]!, reader)]));
-  const readable = [...opened.values()].filter((image) => image !== null);
-  if (readable.length > 0) return { file: folder, readable, opened };
-  const problem = `none of the inspected images could be decoded: ${reader.skipped.notes.at(-1)}`;
-  throw corrupt(folder, problem, `save them as ${SUPPORTED_FORMATS}`);
+  const opened = new Map([...new Set(places)].map((place) => [place, images.openOrReplace(place)]));
+  return { file: folder, readable: [...opened.values()], opened };
 }
 
 /**

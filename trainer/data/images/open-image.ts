@@ -6,17 +6,20 @@ import { isInvisibleOn, type RenderedImage, type Rendering, WHITE } from './rast
 import type { SkippedFiles } from './skipped-files.ts';
 
 /** The maximum size of an image file. It fits a lossless photo of `MAX_PIXELS` pixels. */
-const MAX_FILE_BYTES = 2 ** 28;
+export const MAX_FILE_BYTES = 2 ** 28;
 
 /** The components that are needed to read and decode images, and to record the unreadable ones. */
 export interface ImageReader {
   readonly disk: Disk;
   readonly decode: DecodeImage;
+  /** Receives the images that are rendered poorly. */
   readonly skipped: SkippedFiles;
+  /** @param problem the image's path, and what is wrong with it */
+  onUnreadable?(file: ImageFile, problem: string): void;
   readonly rendering?: Rendering;
 }
 
-/** Reads and decodes an image. If that fails, records the file as skipped and returns null. */
+/** Reads and decodes an image. If that fails, reports the file and returns null. */
 export function openImage(file: ImageFile, reader: ImageReader): RenderedImage | null {
   const { disk, decode, skipped, rendering = {} } = reader;
   const path = file.content === undefined ? join(file.folder, file.name) : `${file.folder}, ${file.name}`;
@@ -28,7 +31,7 @@ export function openImage(file: ImageFile, reader: ImageReader): RenderedImage |
     if (problem !== null) skipped.warn(problem, path);
     return image;
   } catch (error) {
-    skipped.add('unreadable images', `${path} ${error instanceof Error ? error.message : error}`);
+    reader.onUnreadable?.(file, `${path} ${error instanceof Error ? error.message : error}`);
     return null;
   }
 }

@@ -16,6 +16,7 @@ export interface LabeledPixels {
  *
  * @param sampleShape [height, width] for grayscale images, or [height, width, 3] for color images
  * @param classes the class names
+ * @param firstHeldOut see `Dataset`
  * @throws DATA_CORRUPT if the pixels do not span the range from black to white
  */
 export function pixelDataset(
@@ -24,6 +25,7 @@ export function pixelDataset(
   classes: readonly string[],
   train: LabeledPixels,
   test: LabeledPixels,
+  firstHeldOut?: LabeledPixels,
 ): Dataset {
   const white = whiteLevel({ file: train.file, pixels: [train.pixels] }, { file: test.file, pixels: [test.pixels] });
   const numbers = normalizationTables(sampleShape[2] ?? 1, white);
@@ -43,5 +45,6 @@ export function pixelDataset(
     preparation: imagePreparation(sampleShape, classes),
     train: splitOf(train),
     test: splitOf(test),
+    ...(firstHeldOut && { firstHeldOut: splitOf(firstHeldOut) }),
   });
 }

@@ -1,7 +1,7 @@
 /** Collects the files of a data set that are skipped, grouped by reason. */
 export class SkippedFiles {
   /**
-   * One line per reason. The lines can change during training, because unreadable files are found when they are read.
+   * One line per reason. The lines can change during training, because some problems are found when a file is read.
    */
   readonly notes: string[] = [];
   readonly #reasons = new Map<string, { readonly line: number; readonly first: string; count: number }>();

@@ -1,6 +1,9 @@
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { MurmurError } from '../../../src/support/errors.ts';
+import { formatCount, formatList } from '../../../src/support/format.ts';
 import type { SetFile } from '../discovery/file-sets.ts';
 import type { Folder, FoundFile } from '../discovery/folder-tree.ts';
+import { groupBy } from '../group-by.ts';
 import { SPLITS, tableName } from '../tables/table-files.ts';
 
 /** Matches "train-00000-of-00002", with the hash that older Hugging Face uploads append. */
@@ -17,6 +20,8 @@ const NUMBERED = [
   // "wiki_00", but not "sales_2024".
   /^(.*?)[-_.](?:0\d+|\d{5,})$/s,
 ];
+/** The number of missing shards that an error names. */
+const MAX_NAMED = 8;
 const SPLIT_FOLDER = new RegExp(`^(?:partial-|split=)?(${SPLITS})(?:\\.[a-z]+)?$`, 'i');
 const SPLIT_SUFFIX = new RegExp(`(?:^|[-_. ])(?:${SPLITS})(?:[-_. ](?:set|data))?$`, 'i');
 
@@ -44,7 +49,42 @@ export function joinShards(files: readonly FoundFile[]): SetFile[] {
   return joined;
 }
 
-/** Returns a note if the shard names imply that there are more shards than were found. */
+/** Throws DATA_MISSING if the names of a table's shards imply that there are others. */
+export function requireAllShards(field: string, shards: readonly string[]): void {
+  const numbered = shards.flatMap((path) => {
+    const stem = tableName(basename(path))?.stem ?? '';
+    const [, prefix, digits, total] = COUNTED.exec(stem) ?? /^(.*?)(\d+)$/s.exec(stem) ?? [];
+    return digits === undefined ? [] : [{ path, series: join(dirname(path), `${prefix} ${total}`), digits, total }];
+  });
+  for (const series of groupBy(numbered, ({ series }) => series).values()) {
+    const [{ path, digits, total }] = series as [(typeof series)[number]];
+    const numbers = new Set(series.map(({ digits }) => Number(digits)));
+    const last = Math.max(...numbers);
+    const first = numbers.has(0) || (total !== undefined && last < Number(total)) ? 0 : 1;
+    const count = total === undefined ? last + 1 - first : Number(total);
+    // Without a total, only a few gaps suggest lost shards. Other numbers are IDs or dates.
+    if (count <= numbers.size || (total === undefined && (!numbers.has(first) || count >= 2 * numbers.size))) continue;
+    const nameOf = (number: number) =>
+      basename(path).replace(
+        total === undefined ? /\d+(?=\D*$)/ : /\d+(?=[-_]of[-_]\d)/i,
+        String(number).padStart(digits.length, '0'),
+      );
+    const missing: string[] = [];
+    for (let number = first; missing.length < Math.min(MAX_NAMED, count - numbers.size); number++) {
+      if (!numbers.has(number)) missing.push(nameOf(number));
+    }
+    const others = count - numbers.size > missing.length ? ' and others' : '';
+    throw new MurmurError({
+      code: 'DATA_MISSING',
+      field,
+      path: dirname(path),
+      problem: `has only ${formatCount(numbers.size)} of ${formatCount(count)} shards, and lacks ${formatList(missing)}${others}`,
+      hint: 'add the missing files; to use only those that are there, name them like train-1, train-2 and so on, without gaps',
+    });
+  }
+}
+
+/** Returns a note if the user has named one shard of several. */
 export function missingShardsNote(shards: readonly string[]): string[] {
   const [first] = shards;
   const total = Number(COUNTED.exec(tableName(basename(first ?? ''))?.stem ?? '')?.[3] ?? 0);

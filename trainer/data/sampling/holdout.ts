@@ -1,5 +1,6 @@
 import { seededRandom } from '../../../src/support/random.ts';
-import type { HoldoutOptions, SampleCounts } from '../data-source.ts';
+import type { HoldoutOptions } from '../data-source.ts';
+import { evenSample } from './even-sample.ts';
 
 /** If the data has no test split, one sample in each group of this many consecutive samples is held out for testing. */
 export const SAMPLES_PER_TEST = 5;
@@ -21,23 +22,14 @@ export function holdoutSelector(seed: number): () => boolean {
   };
 }
 
-/** Splits the indices below `present` into training and test indices, up to the `wanted` counts. */
+/** Splits the indices below `present` into training and test indices. */
 export function holdoutSplit(
   present: number,
   { seed, holdsOut }: HoldoutOptions,
-  wanted: SampleCounts,
 ): { readonly train: Uint32Array; readonly test: Uint32Array } {
-  if (!holdsOut) {
-    const first = (count: number | null) =>
-      Uint32Array.from({ length: Math.min(count ?? present, present) }, (_, row) => row);
-    return { train: first(wanted.train), test: first(wanted.test) };
-  }
+  const all = evenSample(present, null);
+  if (!holdsOut) return { train: all, test: all };
   const isHeldOut = holdoutSelector(seed);
-  const rows = { train: [] as number[], test: [] as number[] };
-  const isFull = (part: 'train' | 'test') => rows[part].length >= (wanted[part] ?? present);
-  for (let row = 0; row < present && !(isFull('train') && isFull('test')); row++) {
-    const part = isHeldOut() ? 'test' : 'train';
-    if (!isFull(part)) rows[part].push(row);
-  }
-  return { train: Uint32Array.from(rows.train), test: Uint32Array.from(rows.test) };
+  const marks = Uint8Array.from(all, () => Number(isHeldOut()));
+  return { train: all.filter((row) => marks[row] === 0), test: all.filter((row) => marks[row] === 1) };
 }

@@ -159,3 +159,33 @@ it('targets follow the task that the user sets', async () => {
   expect(await open(rows)).toMatchObject({ task: 'classification', targetSize: 1 });
   expect(await open(rows, { task: 'labels' })).toMatchObject({ task: 'labels', targetSize: 2 });
 });
+
+describe('arrays that are sorted by class', () => {
+  const classes = Uint8Array.from({ length: 100 }, (_, at) => Math.floor(at / 20));
+  const x = npyBytes(
+    '<f4',
+    [100, 1],
+    Float32Array.from(classes, (label, at) => label / 5 + at / 10_000),
+  );
+  const y = npyBytes('|u1', [100], classes);
+
+  it.each([
+    ['with', { x_train: x, y_train: y, x_test: x, y_test: y }],
+    ['without', { x, y }],
+  ])('are sampled evenly by a limit, %s a test split', async (_, arrays) => {
+    const files = { 'a.npz': npzBytes(arrays) };
+    const [all, few] = [await open(files), await open(files, { train: 10, test: 10 })];
+    for (const split of ['train', 'test'] as const) {
+      expect([...few[split].labels!]).toEqual([0, 0, 1, 1, 2, 2, 3, 3, 4, 4]);
+      expect(samplesOf(all, all[split])).toEqual(expect.arrayContaining(samplesOf(few, few[split])));
+    }
+    expect(few.preparation!.holdout?.digest).toBe(all.preparation!.holdout?.digest);
+  });
+
+  it('are refused if further labeled samples would be left out', async () => {
+    const parts = npzBytes({ x_train_1: x, y_train_1: y, x_train_2: x, y_train_2: y });
+    await expect(open({ 'a.npz': parts })).rejects.toThrow('more labeled samples in x_train_2');
+    const whole = npzBytes({ x, y });
+    await expect(open({ 'train.npz': whole, 'more.npz': whole })).rejects.toThrow('would not be read: /data/more.npz');
+  });
+});

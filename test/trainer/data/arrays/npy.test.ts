@@ -3,13 +3,13 @@ import { readNpy } from '../../../../trainer/data/arrays/npy.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { npyBytes } from './npy-bytes.ts';
 
-const read = (bytes: Uint8Array, count = Number.POSITIVE_INFINITY, piece = bytes.length) =>
+const read = (bytes: Uint8Array, rows?: number[], piece = bytes.length) =>
   readNpy(
     'a.npy',
     (function* () {
       for (let at = 0; at < bytes.length; at += piece) yield bytes.subarray(at, at + piece);
     })(),
-    () => count,
+    rows && Uint32Array.from(rows),
   );
 const swapped = (array: Int32Array | Float64Array) => {
   const buffer = Buffer.from(array.buffer.slice(0));
@@ -53,13 +53,15 @@ describe('a NumPy array', () => {
     const columns = Uint8Array.of(0, 6, 2, 8, 4, 10, 1, 7, 3, 9, 5, 11);
     const fortran = npyBytes('|u1', shape, columns, { isFortran: true });
     expect((await read(fortran)).values).toEqual((await read(npyBytes('|u1', shape, rows))).values);
-    expect((await read(fortran, 1)).values).toEqual(rows.subarray(0, 6));
+    expect((await read(fortran, [0])).values).toEqual(rows.subarray(0, 6));
+    for (const bytes of [fortran, npyBytes('|u1', shape, rows)])
+      expect((await read(bytes, [1], 5)).values).toEqual(rows.subarray(6));
   });
 
   it('is read only up to the requested samples', async () => {
     const bytes = npyBytes('|u1', [1000, 2], new Uint8Array(8), { version: 2 });
-    expect(await read(bytes, 4)).toMatchObject({ shape: [4, 2] });
-    expect((await failureOf(read(bytes, 5), 'DATA_CORRUPT')).failure).toMatchObject({ field: 'elements' });
+    expect(await read(bytes, [0, 1, 2, 3])).toMatchObject({ shape: [4, 2] });
+    expect((await failureOf(read(bytes, [4]), 'DATA_CORRUPT')).failure).toMatchObject({ field: 'elements' });
   });
 
   it.each([

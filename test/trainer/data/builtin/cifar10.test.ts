@@ -1,11 +1,14 @@
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { datasetPath } from '../../../../benchmarks/local-datasets.ts';
+import { readCifar } from '../../../../trainer/data/builtin/cifar.ts';
 import { MAX_BATCH_BYTES, RECORD_BYTES } from '../../../../trainer/data/builtin/cifar10.ts';
 import { sampleSize } from '../../../../trainer/data/dataset.ts';
+import { memoryDisk } from '../../../support/memory-disk.ts';
 import { openData } from '../../../support/open-data.ts';
 
 const packed = datasetPath('cifar10');
@@ -69,11 +72,38 @@ describe('CIFAR-10', () => {
     expect([row[0], sampleSize({ sampleShape: [32, 32, 3] } as never)]).toEqual([-100, 3072]);
   });
 
-  it('reads only the files that the requested samples need', async () => {
+  it('needs only the files that hold as many samples as requested', async () => {
     await writeAll();
     for (const file of trainFiles.slice(2)) await rm(join(folder, file));
-    const { train, test } = await openData('cifar10', folder, { train: 3, test: 1 });
-    expect([[...train.labels!], [...test.labels!]]).toEqual([[0, 9, 1], [7]]);
+    const { train } = await openData('cifar10', folder, { train: 4, test: null });
+    expect([...train.labels!]).toEqual([0, 9, 1, 8]);
+  });
+
+  it('takes the requested samples evenly from sorted files', async () => {
+    for (const [at, file] of trainFiles.entries()) await writeFile(join(folder, file), records(at, at, at));
+    await writeFile(join(folder, 'test_batch.bin'), records(7, 7, 8, 8));
+    const { train, test } = await openData('cifar10', folder, { train: 5, test: 2 });
+    expect([...train.labels!, ...test.labels!]).toEqual([0, 1, 2, 3, 4, 7, 8]);
+  });
+
+  it('takes the first samples of the published files, which are shuffled', async () => {
+    const bytes = records(3, 1, 4, 5, 9, 2);
+    const published = [
+      { name: 'a.bin', bytes: bytes.length, sha256: createHash('sha256').update(bytes).digest('hex') },
+    ];
+    const form = {
+      name: 'a',
+      classes: 10,
+      labels: 1,
+      train: ['a', 'b'],
+      test: ['a'],
+      published,
+      maxBytes: 1e5,
+      hint: '',
+    };
+    const found = { folder: '/data', set: '', files: new Map(['a', 'b'].map((part) => [part, `/data/${part}.bin`])) };
+    const disk = memoryDisk({ 'a.bin': bytes, 'b.bin': 'not read' });
+    expect([...(await readCifar(disk, form, found, { train: 3, test: 1 })).train.labels!]).toEqual([3, 1, 4]);
   });
 
   it('refuses to take more samples than there are', async () => {

@@ -49,10 +49,18 @@ describe('mnistDataset', () => {
     expect([...row]).toEqual([-1, ...[30, 35, 40, 45, 50, 55].map((byte) => Math.fround(byte / 255)), -1]);
   });
 
-  it('uses the first samples if fewer are requested', () => {
-    const { train, test } = mnistDataset(arrays(), { train: 3, test: 1 });
-    expect([train.count, test.count]).toEqual([3, 1]);
-    expect([...train.labels!]).toEqual([3, 0, 9]);
+  it('takes the requested samples evenly from sorted files', () => {
+    const labels = Uint8Array.from({ length: 100 }, (_, at) => Math.floor(at / 10));
+    const pixels = Uint8Array.from([...labels].flatMap((label) => [label, 255]));
+    const trainImages = parseIdx('images', idxBytes([100, 1, 2], pixels), 3);
+    const trainLabels = parseIdx('labels', idxBytes([100], labels), 1);
+    const sorted = { trainImages, trainLabels, testImages: trainImages, testLabels: trainLabels };
+    const { train, test } = mnistDataset(sorted, { train: 10, test: 20 });
+    expect([...train.labels!]).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+    expect([...test.labels!]).toEqual([...train.labels!].flatMap((label) => [label, label]));
+    const row = new Float32Array(2);
+    train.read(7, row, 0);
+    expect([...row]).toEqual([Math.fround(7 / 255), 1]);
   });
 
   it('refuses to take more samples than there are', () => {

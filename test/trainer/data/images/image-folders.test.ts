@@ -77,15 +77,18 @@ test('images with a wrong extension or none are found by their content', async (
 });
 
 test.each([
-  ['GIF', 'gif', 'GIF89a'],
-  ['HEIC', 'HEIC', '\0\0\0\x18ftypheic'],
-  ['TIFF', 'jpg', 'II*\0'],
-])('a folder of %s files named .%s is refused with the format and a file', async (format, extension, head) => {
-  const folder = await twoClasses(Buffer.from(head), Buffer.from(head), extension);
-  const { message } = await failureOf(openImages(folder), 'DATA_CORRUPT');
-  expect(message).toContain(join(folder, 'train/a', `x.${extension}`));
-  expect(message).toMatch(new RegExp(`${format} (is not supported|file)`));
-});
+  ['GIF', 'gif', 'GIF89a', 'DATA_CORRUPT'],
+  ['HEIC', 'HEIC', '\0\0\0\x18ftypheic', 'DATA_CORRUPT'],
+  ['TIFF', 'jpg', 'II*\0', 'DATA_MISSING'],
+] as const)(
+  'a folder of %s files named .%s is refused with the format and a file',
+  async (format, extension, head, code) => {
+    const folder = await twoClasses(Buffer.from(head), Buffer.from(head), extension);
+    const { message } = await failureOf(openImages(folder), code);
+    expect(message).toContain(join(folder, 'train/a', `x.${extension}`));
+    expect(message).toMatch(new RegExp(`${format} (is not supported|file)`));
+  },
+);
 
 test.each(['@eaDir', '.thumbnails', '@__thumb', '#recycle', '$RECYCLE.BIN'])(
   '%s is neither class nor sample',

@@ -42,7 +42,7 @@ describe('Parquet', () => {
     folderWith({
       'README.md': '# Animals',
       'assets/teaser.png': gray(1),
-      'data/train-00000-of-00002.parquet': shard([100, 2], [110, 0], [115, -1], [120, 1]),
+      'data/train-00000-of-00002.parquet': shard([100, 2], [110, 0], [120, 1]),
       'data/train-00001-of-00002.parquet': shard([130, 0]),
       'data/validation-00000-of-00001.parquet': shard([140, 1]),
       'data/test-00000-of-00001.parquet': shard([150, -1]),
@@ -62,14 +62,14 @@ describe('Parquet', () => {
     expect(samplesOf(dataset, 'test')).toEqual([['ant', 140]]);
     expect(dataset.notes).toEqual([
       'the labels are in the column fine_label; set data.target to use another: coarse_label',
-      expect.stringMatching(/images without a label \(.*train-00000-of-00002.parquet, row 3 and 1 more\)/),
+      expect.stringMatching(/splits without labels \(.*test-00000-of-00001.parquet\)/),
     ]);
   });
 
   test('data.target chooses the label column', async () => {
     const folder = await repository();
-    const dataset = await openImages(folder, { target: 'coarse_label', train: 2 });
-    expect(samplesOf(dataset)).toEqual([
+    const dataset = await openImages(folder, { target: 'coarse_label' });
+    expect(samplesOf(dataset).slice(0, 2)).toEqual([
       ['insect', 100],
       ['mammal', 110],
     ]);
@@ -77,18 +77,33 @@ describe('Parquet', () => {
     expect(message).toContain('fine_label, coarse_label');
   });
 
-  test('the first samples of a file that is sorted by class cover all classes', async () => {
+  test('a few samples of a file that is sorted by class cover all classes', async () => {
     const rows = Array.from({ length: 600 }, (_, at): [number, number] => [
       100 + Math.floor(at / 200),
       Math.floor(at / 200),
     ]);
     const folder = await folderWith({ 'train.parquet': shard(...rows), 'test.parquet': shard([100, 0]) });
     const dataset = await openImages(folder, { train: 3 });
-    expect(samplesOf(dataset)).toEqual([
-      ['zebra', 100],
+    expect(samplesOf(dataset).sort()).toEqual([
       ['ant', 101],
       ['moth', 102],
+      ['zebra', 100],
     ]);
+  });
+
+  test('rows without a label are recorded, and refused if they are many', async () => {
+    const open = async (labeled: number) => {
+      const rows = Array.from({ length: labeled }, (_, at): [number, number] => [100, at % 3]);
+      return openImages(await folderWith({ 'train.parquet': shard([100, -1], ...rows) }));
+    };
+    const files = [expect.stringMatching(/train.parquet, row 1$/)];
+    expect((await open(99)).losses).toMatchObject([{ count: 1, total: 100, reason: 'without a label', files }]);
+    await expect(open(50)).rejects.toThrow(/1 of 51 images without a label \(.*train.parquet, row 1\)/);
+  });
+
+  test('a missing shard is refused', async () => {
+    const folder = await folderWith({ 'train-00001-of-00003.parquet': shard([100, 0], [110, 1]) });
+    await expect(openImages(folder)).rejects.toThrow(/lacks train-00000-of-00003.parquet.*train-00002-of-00003/);
   });
 
   test('a label beyond the class names is refused with its row', async () => {

@@ -169,7 +169,6 @@ describe('a file that is not a PNG, JPEG, WebP or BMP image', () => {
       'train/cat/notes.txt': '',
       'train/.ipynb_checkpoints/a.png': gray(1),
       'train/dog/b.jpg': gray(200),
-      'train/dog/c.gif': '',
       'train/masks/d.txt': '',
       'train/e.png': gray(1),
       'train/bird/.keep': '',
@@ -181,7 +180,6 @@ describe('a file that is not a PNG, JPEG, WebP or BMP image', () => {
     expect(classesOf(dataset)).toEqual(['bird', 'cat', 'dog']);
     expect(levels(dataset)).toEqual([100, 200]);
     expect([...dataset.notes!].sort()).toEqual([
-      `skipped GIF images, which must be converted to PNG, JPEG, WebP or BMP (${join(folder, 'train/dog/c.gif')})`,
       'skipped folders without a supported image (masks)',
       'skipped hidden files (.ipynb_checkpoints and 3 more)',
       'skipped images outside a class folder (e.png)',
@@ -189,25 +187,12 @@ describe('a file that is not a PNG, JPEG, WebP or BMP image', () => {
     ]);
   });
 
-  test('is noted when it is read, and is replaced by the next image of its class', async () => {
-    const sound = Array.from({ length: 40 }, (_, at) => [`train/${at % 2}/${100 + at}.png`, gray(100 + at)] as const);
-    await write({
-      ...Object.fromEntries(sound),
-      'test/0/1.png': gray(100),
-      'train/1/103.png': gray(103).subarray(0, 50),
-    });
-    const dataset = await open();
-    expect(dataset.notes).toEqual([]);
-    expect([levels(dataset).slice(0, 6), levels(dataset)[3]]).toEqual([[100, 101, 102, 105, 104, 105], 105]);
-    const broken = join(folder, 'train/1/103.png');
-    expect(dataset.notes).toEqual([`skipped unreadable images (${broken} is damaged or truncated)`]);
-  });
-
   test('is refused if all images are unreadable, as is a folder without classes', async () => {
     await write({ 'cat/a.png': 'a', 'dog/b.png': 'b' });
-    const broken = await failureOf(open(), 'DATA_CORRUPT');
+    await write(Object.fromEntries(['c', 'd', 'e'].map((name) => [`dog/${name}.png`, name])));
+    const broken = await failureOf(open(), 'DATA_MISSING');
     expect(broken.failure).toMatchObject({
-      file: folder,
+      path: folder,
       problem: expect.stringContaining('is not a PNG, JPEG, WebP or BMP image'),
     });
     await rm(join(folder, 'cat'), { recursive: true });

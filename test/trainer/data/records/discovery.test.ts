@@ -87,19 +87,45 @@ describe('shards', () => {
 
   test('a test split without labels yields to the validation split', async () => {
     const dataset = await openFiles({
-      'data/train-00000-of-00003.parquet': parquet('labeled'),
-      'data/train-00001-of-00003.parquet': parquet('labeled'),
+      'data/train-00000-of-00002.parquet': parquet('labeled'),
+      'data/train-00001-of-00002.parquet': parquet('labeled'),
       'data/validation-00000-of-00001.parquet': parquet('labeled'),
       'data/test-00000-of-00001.parquet': parquet('unlabeled'),
     });
     expect([dataset.train.count, dataset.test.count]).toEqual([24, 12]);
     expect(dataset.preparation?.outputs).toEqual(['neg', 'pos']);
-    expect(dataset.notes).toContainEqual(expect.stringContaining('only 2 of 3 shards'));
   });
 
-  test('a whole file wins over numbered files beside it', async () => {
-    const dataset = await openFiles({ 'train-1.csv': csv(0, 4), 'train.csv': csv(0, 10), 'test.csv': csv(10, 14) });
-    expect(dataset.train.count).toBe(10);
+  test.each([
+    [['train-00000-of-00003', 'train-00001-of-00003'], 'only 2 of 3 shards, and lacks train-00002-of-00003.jsonl'],
+    [['train-1-of-3', 'train-3-of-3'], 'lacks train-2-of-3.jsonl'],
+    [['train-0-of-1', 'test-0-of-2'], 'lacks test-1-of-2.jsonl'],
+    [['train/0000', 'train/0001', 'train/0003'], 'lacks 0002.jsonl'],
+  ])('%j are refused, because one is missing', async (stems, problem) => {
+    const files = Object.fromEntries(stems.map((stem) => [`${stem}.jsonl`, jsonLines(rows(0, 10))]));
+    await expect(openFiles(files)).rejects.toThrow(problem);
+    await expect(openFiles(files, { kind: 'table' })).rejects.toThrow(problem);
+  });
+
+  test('a missing shard of a text is refused', async () => {
+    await expect(textOf({ 'train-0-of-2.jsonl': documents('a b') })).rejects.toThrow('lacks train-1-of-2.jsonl');
+  });
+
+  test('numbers far apart are not taken for gaps, and a shard that the user names is read alone', async () => {
+    expect((await openFiles({ 'part-1.csv': csv(0, 10), 'part-70.csv': csv(10, 20) })).train.count).toBe(16);
+    const named = await openFiles({ 'a-0-of-3.csv': csv(0, 10) }, { path: '/data/a-0-of-3.csv' });
+    expect(named.notes).toContainEqual(expect.stringContaining('only 1 of 3 shards'));
+  });
+
+  test.each(['train-1.csv', 'more.csv', 'later/train.csv'])('%s is refused if it would be left out', async (name) => {
+    const files = { [name]: csv(0, 4), 'train.csv': csv(0, 10), 'test.csv': csv(10, 14) };
+    await expect(openFiles(files)).rejects.toThrow(`would not be read: /data/${name}`);
+    expect((await openFiles(files, { path: '/data/train.csv' })).train.count).toBe(10);
+  });
+
+  test('other tables and files for prediction are no loss', async () => {
+    const others = { 'stores.csv': 'store,city\n1,a\n2,b\n', 'to_predict.csv': csv(0, 4) };
+    expect((await openFiles({ ...others, 'train.csv': csv(0, 10), 'test.csv': csv(10, 14) })).train.count).toBe(10);
   });
 
   test('shards with different columns are refused', async () => {
