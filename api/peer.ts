@@ -13,11 +13,11 @@ export interface PeerOptions {
   readonly port?: number | undefined;
   /** The addresses that other peers should dial, if they differ from `listen`. */
   readonly announce?: readonly string[] | undefined;
-  /** The addresses of any other peers in the run, or `lan` to find them on the local network, which requires a key. */
+  /** The addresses of any other peers in the run, or `lan` to find them on the local network. */
   readonly join?: readonly string[] | undefined;
-  /** The addresses of relays, for peers that cannot reach each other. They require a key. */
+  /** The addresses of relays, for peers that cannot reach each other. */
   readonly relay?: readonly string[] | undefined;
-  /** The key file that `plan` wrote. The default is the key in the environment variable `MURMUR_KEY`, if any. */
+  /** The key file that `plan` wrote. The default is the key in `MURMUR_KEY`, or else the user's key. */
   readonly key?: string | undefined;
   /** A file that lists the allowed peer IDs, one per line. By default, any peer with the key may join. */
   readonly allow?: string | undefined;

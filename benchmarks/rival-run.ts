@@ -1,8 +1,7 @@
-import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { formatSharedKey, KEY_BYTES } from '../protocols/transports/libp2p/shared-key.ts';
+import { drawSharedKey, formatSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
 import { type PythonProcess, startTraining } from '../runner/trainer/compare/external/python.ts';
 import { PeerHosts } from '../runner/trainer/compare/peer-hosts.ts';
 import { systemClock } from '../src/system/system-clock.ts';
@@ -56,7 +55,7 @@ export async function rivalRun(job: Job, paths: { readonly data: string; readonl
     PYTHONPATH: PYTHON_PACKAGE,
     // The processes are killed, and would leave their temporary files behind.
     TMPDIR: scratch,
-    MURMUR_KEY: formatSharedKey(randomBytes(KEY_BYTES)),
+    MURMUR_KEY: formatSharedKey(drawSharedKey()),
     MURMUR_EVENTS: paths.events,
     // A namespace cannot reach the Hub. The runs of one machine have downloaded the model.
     ...(hosts && { HF_HUB_OFFLINE: '1' }),

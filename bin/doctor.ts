@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import pc from 'picocolors';
 import { readInvitation } from '../runner/keys/invitation.ts';
-import { readRunKey, requireRunKey } from '../runner/keys/run-key.ts';
+import { readGivenKey, readRunKey } from '../runner/keys/run-key.ts';
 import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
@@ -43,7 +43,7 @@ export const doctorCommand = (loadBackendCheck: LoadBackendCheck | null): Comman
       collectAddresses('--relay'),
     )
     .option('--invite <invitation>', 'invitation, or a file with it, that supplies the addresses and the key')
-    .option('--key <file>', 'key file of the run')
+    .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY, or else your user key)')
     .option(
       '--device <name>',
       'instead, train two PyTorch peers on cuda, mps or cpu, and check their weights and speed',
@@ -69,13 +69,13 @@ async function* runChecks(
   const addresses = [...(invitation?.join ?? []), ...(flags.join ?? [])];
   const relays = [...(invitation?.relays ?? []), ...(flags.relay ?? [])];
   const manifest = run === undefined ? null : await readManifest(run);
-  const key = invitation?.key ?? (await (relays.length > 0 ? requireRunKey(keyFile) : readRunKey(keyFile)));
+  const key = invitation?.key ?? (await readGivenKey(keyFile));
   const { machineFindings } = await import('./doctor/machine.ts');
   for (const finding of machineFindings(port)) yield await finding;
   if (loadBackendCheck !== null) yield* (await loadBackendCheck())(systemClock);
   if (addresses.length + relays.length === 0) return;
   const { peerFindings } = await import('./doctor/peers.ts');
-  yield* await peerFindings(systemClock, { manifest, addresses, relays, key });
+  yield* await peerFindings(systemClock, { manifest, addresses, relays, key: key ?? (await readRunKey(undefined)) });
 }
 
 function lineOf({ check, state, found, hint }: Finding): string {

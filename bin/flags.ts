@@ -31,7 +31,6 @@ export const parsePeers = whole('--peers', 1, MAX_PEERS);
 export const parseProcesses = whole('--processes', 1, MAX_PEERS);
 export const parseJobs = whole('--jobs', 1, 1_024);
 export const parsePort = whole('--port', 1, 65_535);
-export const parseMetricsPort = whole('--metrics', 1, 65_535);
 export const parseWatchPort = whole('--port', 0, 65_535);
 const parseShard = whole('--shard', 0, MAX_PEERS - 1);
 export const parseLocalRank = whole('--local-rank', 0, MAX_PEERS - 1);

@@ -1,10 +1,12 @@
+import { fchmodSync, fstatSync } from 'node:fs';
 import { Command } from 'commander';
 import { MAX_NAMED_RELAYS } from '../protocols/transports/libp2p/relay/constants.ts';
 import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/keys/invitation.ts';
-import { requireRunKey } from '../runner/keys/run-key.ts';
+import { readGivenKey, userKeyFile } from '../runner/keys/run-key.ts';
 import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { manifestDigest } from '../src/config/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';
+import { PRIVATE_FILE_MODE } from '../src/system/private-files.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { collectAddresses, parseExpiry, parsePeers } from './flags.ts';
 
@@ -34,7 +36,7 @@ export const inviteCommand = new Command('invite')
       if (file !== undefined && peers !== undefined) {
         throw invalid('--peers', 'the manifest determines the number of peers', 'remove this option');
       }
-      const key = await requireRunKey(keyFile);
+      const key = await keyToShare(keyFile);
       const manifest = file === undefined ? null : await readManifest(file);
       const digest = manifest && manifestDigest(manifest);
       const usage = manifest === null ? 'murmuration.join(..., invite=INVITATION)' : 'murmur join INVITATION';
@@ -43,9 +45,28 @@ export const inviteCommand = new Command('invite')
       );
       const expiresAt = expires && Math.ceil(systemClock.nowMs() / 1000 + expires);
       const invitation = { key, digest, peers: manifest?.peers ?? peers ?? null, join, relays, expiresAt };
+      restrictOutputFile();
       process.stdout.write(`${formatInvitation(invitation)}\n`);
     },
   );
+
+/** The user's key is no default here, because it would admit the guest to all of the user's other runs too. */
+async function keyToShare(file: string | undefined): Promise<Uint8Array> {
+  const key = await readGivenKey(file);
+  if (key !== null) return key;
+  const problem = 'an invitation needs a key for this run alone, because your user key admits to all your runs';
+  const hint =
+    'create one with murmur key swarm.key, and pass it as --key here and to every peer and relay; ' +
+    `for machines of your own, pass --key ${userKeyFile()}`;
+  throw invalid('--key', problem, hint);
+}
+
+/** The shell has created the file of `> invitation.txt` with the default mode. */
+function restrictOutputFile(): void {
+  const { fd } = process.stdout;
+  const output = fstatSync(fd);
+  if (output.isFile() && output.uid === process.geteuid?.()) fchmodSync(fd, PRIVATE_FILE_MODE);
+}
 
 function checkAddresses(join: readonly string[], relays: readonly string[]): void {
   if (join.length + relays.length === 0) {

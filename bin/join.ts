@@ -7,7 +7,7 @@ import { LAN } from '../protocols/transports/libp2p/host-port.ts';
 import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
 import { allowedPeers } from '../runner/keys/allowed-peers.ts';
 import { INVITATION_VARIABLE, readInvitation } from '../runner/keys/invitation.ts';
-import { readRunKey } from '../runner/keys/run-key.ts';
+import { readKeyFile } from '../runner/keys/key-file.ts';
 import { fetchRun } from '../runner/trainer/fetch-run.ts';
 import type { DataChoices } from '../runner/trainer/local-data.ts';
 import { withCodeOfScenario } from '../runner/trainer/methods-file.ts';
@@ -42,7 +42,7 @@ async function prepareInvited(argument: string | undefined, flags: JoinFlags): R
     throw invalid('none was given', `pass the string or a file with it, or set ${INVITATION_VARIABLE}`);
   const { key: invitedKey, digest, ...invited } = await readInvitation(given, 'invitation');
   if (digest === null) throw invalid('is for your own training loop', 'pass it as invite= to murmuration.join');
-  const key = flags.key === undefined ? invitedKey : await readRunKey(flags.key);
+  const key = flags.key === undefined ? invitedKey : await readKeyFile(flags.key);
   const addresses = {
     join: [...invited.join, ...(flags.join ?? [])],
     relays: [...invited.relays, ...(flags.relay ?? [])],

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import '../src/system/no-debugger.ts';
 import '../src/system/polyfill.ts';
 import { once } from 'node:events';
 import { CommanderError } from 'commander';

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import type { PeerEvent } from '../peer/events/events.ts';
 import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
+import { type HttpAddress, parseHttpAddress } from '../runner/results/http-server.ts';
 import { peerFiles, peerResultLines, peerSinks } from '../runner/trainer/peer-output.ts';
 import type { PeerSettings, PreparedPeers } from '../runner/trainer/prepare-peers.ts';
 import { exitStatus, printLines } from './exit-status.ts';
@@ -14,7 +15,6 @@ import {
   parseLocalRank,
   parseLocalSize,
   parseLogBytes,
-  parseMetricsPort,
   parsePort,
   parseThreads,
 } from './flags.ts';
@@ -24,7 +24,7 @@ export interface PeerFlags extends Omit<PeerSettings, 'shards'> {
   shard?: number[];
   /** The former name of `--models`. */
   replicas?: string;
-  metrics?: number;
+  metrics?: HttpAddress;
   json?: boolean;
 }
 
@@ -57,7 +57,7 @@ export function takesPeerFlags(command: Command): Command {
       'address or wss:// URL of a relay, for peers that cannot reach each other (repeatable)',
       collectAddresses('--relay'),
     )
-    .option('--key <file>', 'key file written by murmur plan --key (default: the key in MURMUR_KEY)')
+    .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY, or else your user key)')
     .option('--allow <file>', 'file of allowed peer IDs, one per line (default: any peer with the key)')
     .option(
       '--shard <k>',
@@ -86,7 +86,11 @@ export function takesPeerFlags(command: Command): Command {
       'folder in which to save the trained model as <shard>.mur (default: replicas in the --state folder, or in a new folder in runs)',
     )
     .addOption(new Option('--replicas <folder>').hideHelp().conflicts('models'))
-    .option('--metrics <port>', 'serve Prometheus metrics on this port at /metrics', parseMetricsPort)
+    .option(
+      '--metrics <[host:]port>',
+      'serve Prometheus metrics at /metrics, and events for murmur watch; without a host, only to this machine',
+      (text) => parseHttpAddress(text, '--metrics'),
+    )
     .option('--json', 'print events as JSON Lines');
 }
 

@@ -5,7 +5,7 @@ import { RelayForwarder } from '../peer/forwarding/relay-forwarder.ts';
 import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
 import { RELAY_BYTES_PER_SECOND } from '../protocols/transports/libp2p/relay/constants.ts';
 import { allowedPeers } from '../runner/keys/allowed-peers.ts';
-import { requireRunKey } from '../runner/keys/run-key.ts';
+import { readRunKey } from '../runner/keys/run-key.ts';
 import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import type { PeerName } from '../src/sum/origin.ts';
 import { formatBytes } from '../src/support/format.ts';
@@ -34,7 +34,7 @@ export const relayCommand = new Command('relay')
     `address to listen on; open its port for TCP and UDP, or use ws://host:port behind a reverse proxy (repeatable, default: 0.0.0.0:${FIRST_PORT})`,
     collectAddresses('--listen'),
   )
-  .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY)')
+  .option('--key <file>', 'key file of the run (default: the key in MURMUR_KEY, or else your user key)')
   .option('--allow <file>', 'file with the peer IDs that may use the relay, one per line (default: all with the key)')
   .option(
     '--budget <bytes>',
@@ -46,7 +46,7 @@ export const relayCommand = new Command('relay')
   .action(async (flags: RelayFlags) => {
     const { signal } = stopOnSignals();
     const stopped = once(signal, 'abort');
-    const sharedKey = await requireRunKey(flags.key);
+    const sharedKey = await readRunKey(flags.key);
     const allowed = flags.allow === undefined ? null : await allowedPeers(flags.allow);
     const { createLibp2pNetwork } = await import('../protocols/transports/libp2p/network.ts');
     const state = flags.state === undefined ? null : await StateFolder.open(nodeDisk, flags.state);

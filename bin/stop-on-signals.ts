@@ -4,6 +4,9 @@ import { isatty } from 'node:tty';
 /** Slurm and other supervisors repeat a signal within milliseconds, so signals this close together count as one. */
 const REPEAT_MS = 1_000;
 
+/** Batch systems send these ahead of a time limit. SIGTERM follows, and must not count as a second request. */
+const WARNINGS: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGUSR2'];
+
 export interface StopSignal {
   readonly signal: AbortSignal;
   /** Handles the parent's exit: starts a graceful stop, or exits immediately if a stop was already requested. */
@@ -19,8 +22,8 @@ interface StopOptions {
 }
 
 /**
- * Returns a signal that aborts on any of `requests`, when the terminal closes, or when standard output breaks. A second
- * request at least one second later exits the process immediately.
+ * Returns a signal that aborts on any of `requests` or `WARNINGS`, when the terminal closes, or when standard output
+ * breaks. A second request at least one second later exits the process immediately.
  */
 export function stopOnSignals({
   requests = ['SIGINT', 'SIGTERM'],
@@ -46,6 +49,7 @@ export function stopOnSignals({
     ask();
   };
   for (const name of requests) process.on(name, ask);
+  for (const name of WARNINGS) process.on(name, begin);
   const hangUp = () => outlivesTerminal || begin();
   process.on('SIGHUP', hangUp);
   const leaveOutput = onLostOutput(({ code }) => {
@@ -56,6 +60,7 @@ export function stopOnSignals({
   });
   const release = () => {
     for (const name of requests) process.off(name, ask);
+    for (const name of WARNINGS) process.off(name, begin);
     process.off('SIGHUP', hangUp);
     leaveOutput();
   };

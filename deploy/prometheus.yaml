@@ -1,4 +1,5 @@
-# Scrapes peers that were started with --metrics 9400. deploy/grafana-dashboard.json plots their metrics.
+# Scrapes peers that were started with --metrics 0.0.0.0:9400, which anyone who can reach that port can read.
+# deploy/grafana-dashboard.json plots their metrics.
 scrape_configs:
   - job_name: murmuration
     scrape_interval: 5s

@@ -20,8 +20,8 @@ if [ -z "${MURMUR_KEY:-}" ]; then
   export MURMUR_KEY
 fi
 
-# Slurm sends SIGTERM to this script too. Keep running, so that the report is built after the peers exit.
-trap : TERM
+# Slurm signals this script too. Keep running, so that the report is built after the peers exit.
+trap : TERM USR1 USR2
 
 # Each peer reads its shard and the first peer's host from Slurm's environment. {run} counts the runs of one script.
 status=0

@@ -63,13 +63,13 @@ export interface JoinOptions<Batch = unknown> {
   readonly listen?: string | readonly string[] | undefined;
   /** The addresses that other peers should dial, if they differ from `listen`. */
   readonly announce?: string | readonly string[] | undefined;
-  /** The addresses of any other peers in the run, or `lan` to find them on the local network, which requires a key. */
+  /** The addresses of any other peers in the run, or `lan` to find them on the local network. */
   readonly join?: string | readonly string[] | undefined;
-  /** The addresses of relays, for peers that cannot reach each other. They require a key. */
+  /** The addresses of relays, for peers that cannot reach each other. */
   readonly relay?: string | readonly string[] | undefined;
   /** The string that `murmur invite` printed, or a file with it. It supplies the addresses, the key and `peers`. */
   readonly invite?: string | undefined;
-  /** A key file, which every peer must have. The default is the key in the variable `MURMUR_KEY`, if any. */
+  /** A key file, which every peer must have. The default is the key in `MURMUR_KEY`, or else the user's key. */
   readonly key?: string | undefined;
   /** A file that lists the allowed peer IDs, one per line. By default, any peer with the key may join. */
   readonly allow?: string | undefined;
@@ -81,8 +81,8 @@ export interface JoinOptions<Batch = unknown> {
   readonly untrusted?: LossProbeOptions<Batch> | undefined;
   /** The JSON Lines file to append events to, for `murmur report`. The default is `events.jsonl` in `state`. */
   readonly events?: string | undefined;
-  /** The port on which to serve Prometheus metrics and `murmur watch`. */
-  readonly metrics?: number | undefined;
+  /** Where to serve Prometheus metrics and `murmur watch`: a port for this machine only, or `host:port`. */
+  readonly metrics?: number | string | undefined;
   /** Called with each warning. By default, warnings go to `console.warn`. */
   readonly onWarning?: ((message: string) => void) | undefined;
   /** Called with each progress line. By default, they go to standard error unless `MURMUR_LOG_LEVEL` is `warning`. */

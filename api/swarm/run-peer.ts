@@ -7,13 +7,15 @@ import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { uploadBudgetOf } from '../../peer/strategies/strategy.ts';
+import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
+import { unlessKeysDiffer } from '../../runner/keys/key-watch.ts';
+import { readRunKey } from '../../runner/keys/run-key.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
 import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
-
-const KEY_BYTES = 32;
 
 export interface RunPeerOptions {
   /** Multiaddrs to listen on, such as `/ip4/0.0.0.0/tcp/4001`. */
@@ -22,7 +24,7 @@ export interface RunPeerOptions {
   readonly join?: readonly string[];
   /** This peer's shard, counted from 0. By default the peers agree on one each. */
   readonly shard?: number;
-  /** A pre-shared key of 32 bytes. Without one, anyone who can reach the port can join. */
+  /** A pre-shared key of 32 bytes. The default is the key in `MURMUR_KEY`, or else the user's key. */
   readonly key?: Uint8Array;
   readonly onEvent?: (event: PeerEvent) => void;
   /** Makes the peer leave early. It still returns its weights. */
@@ -34,14 +36,15 @@ export interface RunPeerOptions {
  * than a few seconds. Throws CONFIG_INVALID, ADDRESS_UNAVAILABLE, JOIN_FAILED, MANIFEST_MISMATCH, TRAINING_DIVERGED.
  */
 export async function runPeer(definition: SwarmDefinition, options: RunPeerOptions): Promise<PeerResult> {
-  const { listen, join = [], key = null, onEvent = () => {}, signal = new AbortController().signal } = options;
+  const { listen, join = [], onEvent = () => {}, signal = new AbortController().signal } = options;
   const swarm = resolveSwarm(definition);
   checkOptions(options, swarm.config.peers);
   // Simulations do not need libp2p, which takes a while to load.
   const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
   const strategy = strategyOf(swarm.config.exchange);
   const budget = uploadBudgetOf(swarm.config.exchange, strategy);
-  const network = await createLibp2pNetwork({ listen, announce: [], sharedKey: key, allowed: null, budget });
+  const sharedKey = options.key ?? (await readRunKey(undefined));
+  const network = await createLibp2pNetwork({ listen, announce: [], sharedKey, allowed: null, budget });
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const shard = new OwnShard(options.shard ?? null);
   const clock = systemClock;
@@ -53,8 +56,10 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
     return answerCall(runner, call);
   };
   const learner = new HostedLearner({ clock, send, pause: yieldWhenDue }, { ...swarm, origin: identity.origin });
+  const warn: Warn = (code, message) =>
+    onEvent({ atMs: clock.nowMs(), peer: network.self, type: 'warning', code, message });
   const peer = new Peer(
-    { network, clock, learner },
+    { network, clock, learner, watchJoin: (joining) => unlessKeysDiffer(network, join, warn, joining) },
     { config: swarm.config, shard, identity, join, emit: onEvent, signal },
   );
   const report = await peer.run();

@@ -5,7 +5,11 @@ import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
 import { MAX_WINDOW_BYTES } from '../../protocols/transports/libp2p/constants.ts';
+import { keyProtector } from '../../protocols/transports/libp2p/key-protector.ts';
+import { drawSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { Countdown, type Pair } from './countdown.ts';
+
+const KEY = drawSharedKey();
 
 const PROTOCOL = '/bench/raw/1';
 
@@ -33,6 +37,7 @@ function rawNode(listen: string[]) {
   return createLibp2p({
     addresses: { listen },
     transports: [tcp()],
+    connectionProtector: () => keyProtector(KEY),
     connectionEncrypters: [noise()],
     streamMuxers: [yamux({ streamOptions: { maxStreamWindowSize: MAX_WINDOW_BYTES } })],
     services: { identify: identify() },

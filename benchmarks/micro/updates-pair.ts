@@ -1,4 +1,5 @@
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
+import { drawSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { MAX_BATCH_BYTES, MAX_UPDATE_ENVELOPE_BYTES } from '../../protocols/updates/constants.ts';
 import { UpdateFeed } from '../../protocols/updates/update-feed.ts';
 import { UpdateSource } from '../../protocols/updates/update-source.ts';
@@ -17,8 +18,9 @@ const WINDOW_BYTES = 2 ** 20;
  * The `updates` protocol between two nodes. One appends frames to its log, and the other's feed consumes them at once.
  */
 export async function updatesPair(frameBytes: number, frames: number): Promise<Pair> {
-  const server = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'] });
-  const client = await createLibp2pNetwork({ listen: [] });
+  const sharedKey = drawSharedKey();
+  const server = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], sharedKey });
+  const client = await createLibp2pNetwork({ listen: [], sharedKey });
   const log = new UpdateLog(LOG_BYTES);
   const identity = new Identity(server.self, () => 0n);
   const source = new UpdateSource(

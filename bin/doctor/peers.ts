@@ -3,6 +3,7 @@ import type { Network } from '../../protocols/network.ts';
 import { statusTopic } from '../../protocols/status/constants.ts';
 import { decodeStatus } from '../../protocols/status/messages.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
+import { keysDiffer } from '../../runner/keys/key-watch.ts';
 import { manifestDigest, manifestDigests } from '../../src/config/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -24,7 +25,7 @@ export interface PeersInit {
   readonly manifest: Manifest | null;
   readonly addresses: readonly string[];
   readonly relays: readonly string[];
-  readonly key: Uint8Array | null;
+  readonly key: Uint8Array;
 }
 
 /**
@@ -37,7 +38,11 @@ export async function peerFindings(clock: Clock, { manifest, addresses, relays, 
   const clockLead = manifest && watchClockLead(network, clock, manifest);
   hello?.start();
   await network.start();
-  const dial = (address: string) => network.dial(address, AbortSignal.timeout(DIAL_WITHIN_MS));
+  const dial = (address: string) =>
+    network.dial(address, AbortSignal.timeout(DIAL_WITHIN_MS)).catch(async (error: unknown) => {
+      const comparison = await network.compareKeys(address, AbortSignal.timeout(DIAL_WITHIN_MS));
+      throw comparison === 'different' ? keysDiffer(address) : error;
+    });
   const met: PeerName[] = [];
   const greet = async (peer: PeerName) => {
     await (hello === null ? fetchGreeting({ network, clock }, peer) : hello.greet(peer));

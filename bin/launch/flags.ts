@@ -1,7 +1,6 @@
-import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
-import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
-import { readRunKey } from '../../runner/keys/run-key.ts';
+import { drawSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
+import { readGivenKey, readRunKey } from '../../runner/keys/run-key.ts';
 import { FIRST_PORT } from '../../runner/local/launcher-environment.ts';
 import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
 import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
@@ -61,7 +60,7 @@ export function takesConnections(command: Command): Command {
 /** Adds the flags of `murmur launch` that both packages have. */
 export function takesHosts(command: Command): Command {
   return takesConnections(command)
-    .option('--key <file>', 'key file of the run (default: a new key)')
+    .option('--key <file>', 'key file of the run (default: a new key, or your user key with --relay)')
     .option(
       '--relay <host:port>',
       'address of a relay with the same --key, for hosts that cannot reach each other (repeatable)',
@@ -97,10 +96,10 @@ export function takesHosts(command: Command): Command {
 
 /** Returns the host of each peer, and the key of the run. Throws CONFIG_INVALID. */
 export async function readHostFlags(flags: HostFlags, peers?: number): Promise<{ hosts: string[]; key: Uint8Array }> {
-  const [hosts, key] = [await readHosts(flags, peers), await readRunKey(flags.key)];
-  if (key === null && flags.relay !== undefined)
-    throw configError('--relay', 'the peers need the key of the relay', 'pass its key file as --key');
-  return { hosts, key: key ?? randomBytes(KEY_BYTES) };
+  const hosts = await readHosts(flags, peers);
+  // A relay is already running, so it cannot have a new key.
+  const key = flags.relay === undefined ? await readGivenKey(flags.key) : await readRunKey(flags.key);
+  return { hosts, key: key ?? drawSharedKey() };
 }
 
 /** Returns the host of each peer. Throws CONFIG_INVALID. */

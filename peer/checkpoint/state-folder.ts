@@ -1,17 +1,16 @@
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { type Disk, DRAFT_PREFIX } from '../../src/system/disk.ts';
 import type { Holder } from '../../src/system/file-lock.ts';
 import { FileLock, LOCK_POLL_MS } from '../../src/system/file-lock.ts';
+import { makePrivateFolder, privateDisk } from '../../src/system/private-files.ts';
 import { explainWriteError } from '../../src/system/write-errors.ts';
 import { type CheckpointStore, checkpointFile, stateError, withStateErrors } from './checkpoint-store.ts';
 
 /** A generous limit. A private key takes about 70 bytes. */
 const MAX_KEY_BYTES = 4096;
-/** The key file is readable only by its owner, from the moment it is created. */
-const KEY_MODE = 0o600;
 
 /**
  * The `--state` folder, which holds a peer's identity key and latest checkpoint across restarts. A lock file restricts
@@ -36,16 +35,14 @@ export class StateFolder {
    * @param waitMs how long to wait for another process to release the lock
    */
   static async open(disk: Disk, folder: string, waitMs = 0): Promise<StateFolder> {
+    await makeStateFolder(folder);
     try {
-      await mkdir(folder, { recursive: true });
       const lock = await acquireLock(folder, waitMs);
       const drafts = (await readdir(folder)).filter((name) => name.startsWith(DRAFT_PREFIX));
       for (const name of drafts) await rm(join(folder, name), { recursive: true, force: true });
-      return new StateFolder(disk, folder, lock);
+      return new StateFolder(privateDisk(disk), folder, lock);
     } catch (error) {
-      if (isFailure(error)) throw error;
-      const { cause, hint } = explainWriteError(error, folder, 'use a different --state folder');
-      throw stateError(folder, `cannot be used (${cause})`, hint);
+      throw isFailure(error) ? error : unusable(folder, error);
     }
   }
 
@@ -55,7 +52,7 @@ export class StateFolder {
     let bytes = await withStateErrors(path, this.#disk.read(path, MAX_KEY_BYTES));
     if (bytes === null) {
       bytes = await draw();
-      await withStateErrors(path, this.#disk.replace(path, bytes, KEY_MODE));
+      await withStateErrors(path, this.#disk.replace(path, bytes));
     }
     try {
       return read(bytes);
@@ -67,6 +64,18 @@ export class StateFolder {
   close(): Promise<void> {
     return this.#lock.release();
   }
+}
+
+/** Creates a state folder that only its owner can read. Throws STATE_UNUSABLE. */
+export async function makeStateFolder(folder: string): Promise<void> {
+  await makePrivateFolder(folder).catch((error: unknown) => {
+    throw unusable(folder, error);
+  });
+}
+
+function unusable(folder: string, error: unknown): MurmurError {
+  const { cause, hint } = explainWriteError(error, folder, 'use a different --state folder');
+  return stateError(folder, `cannot be used (${cause})`, hint);
 }
 
 async function acquireLock(folder: string, waitMs: number): Promise<FileLock> {

@@ -1,6 +1,7 @@
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isMethodFailure } from '../../src/methods/checked-method.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { requireSameRun } from '../checkpoint/saved-manifest.ts';
 import type { Engine, EngineInit } from '../engine/engine.ts';
 import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
@@ -99,7 +100,7 @@ export class Peer {
     const { config, signal } = this.#init;
     const { metrics, reporter, tasks } = this.engine.node;
     const end = AbortSignal.any([signal, this.#overtime.signal]);
-    await this.#rounds.join({ onSettled: (shard) => this.#plan.begin(shard) }, end);
+    await this.#join(end);
     tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
     const { scores, saved, completeness } = await this.#train().catch((error) => this.#fail(error));
     const { file, replicaBytes } = saved;
@@ -114,6 +115,17 @@ export class Peer {
     });
     reporter.emit({ type: 'finished', report });
     return report;
+  }
+
+  async #join(end: AbortSignal): Promise<void> {
+    const { watchJoin = (joining) => joining } = this.#components;
+    const abandon = linkedAbort(end);
+    try {
+      await watchJoin(this.#rounds.join({ onSettled: (shard) => this.#plan.begin(shard) }, abandon.signal));
+    } catch (error) {
+      abandon.abort();
+      throw error;
+    }
   }
 
   /** The target applies to the saved model, so all peers resume training if the last updates made the model miss it. */

@@ -26,6 +26,8 @@ export interface Rounds {
 export interface PeerComponents
   extends Omit<EngineComponents, 'accumulator' | 'reader' | 'allocate' | 'pause' | 'yieldThread'> {
   readonly learner: HostedLearner;
+  /** Settles like `joining`, but may fail sooner if it finds that the peer cannot be admitted. */
+  readonly watchJoin?: (joining: Promise<void>) => Promise<void>;
 }
 
 export interface RoundsInit extends Omit<EngineInit, 'planning'> {

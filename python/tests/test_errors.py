@@ -50,9 +50,16 @@ def test_a_wrong_key(tmp_path):
     assert "key" in str(error)
 
 
-def test_a_differing_tensor_is_named():
+def test_nobody_can_join_a_lone_peer():
     model = mlp()
     with murmuration.join(model, sgd(model)) as swarm:
+        error = error_of_join(mlp(), listen=ANY_PORT, join=swarm.addresses)
+    assert "different key" in str(error)
+
+
+def test_a_differing_tensor_is_named():
+    model = mlp()
+    with murmuration.join(model, sgd(model), listen=ANY_PORT) as swarm:
         error = error_of_join(mlp(hidden=17), listen=ANY_PORT, join=swarm.addresses)
     assert error.code == "TENSORS_DIFFER"
     assert "0.bias" in str(error)

@@ -82,7 +82,7 @@ def test_a_joiner_with_a_far_higher_learning_rate_does_no_harm(caplog):
     models = [mlp(), mlp()]
     train(models[0], torch.optim.Adam(models[0].parameters(), lr=0.01), 300)
     optimizers = [torch.optim.Adam(model.parameters(), lr=lr) for model, lr in zip(models, (1e-4, 0.1), strict=True)]
-    first = murmuration.join(models[0], optimizers[0])
+    first = murmuration.join(models[0], optimizers[0], listen=ANY_PORT)
     train_slowly(models[0], optimizers[0], 400, 0)
     before = loss_of(models[0], 99_999).item()
     late = murmuration.join(models[1], optimizers[1], peers=2, listen=ANY_PORT, join=first.addresses)

@@ -1,48 +1,57 @@
 import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
 import type { KeyComparison } from '../../protocols/transports/libp2p/key-probe.ts';
 import type { ProbingNetwork } from '../../protocols/transports/libp2p/network.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import { sleep } from '../../src/system/clock.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import { KEY_VARIABLE } from './key-file.ts';
+import { userKeyFile } from './run-key.ts';
 
 /** The delay before each probe. Most dials succeed sooner, and then nothing is probed. */
 const PROBE_INTERVAL_MS = 1_000;
 const PROBE_TIMEOUT_MS = 10_000;
 
-const problems: Partial<Record<KeyComparison, string>> = {
-  different: 'the peer there has a different key',
-  'only-theirs': 'the peer there requires a key, but this peer has none',
-  'only-ours': 'the peer there has no key, but this peer has one',
-};
+export function keysDiffer(address: string): MurmurError {
+  const hint =
+    `give all peers one key: copy ${userKeyFile()} to the same place on the other machines, ` +
+    `or pass one key file to every peer, as the key option or in ${KEY_VARIABLE}`;
+  return new MurmurError({ code: 'JOIN_FAILED', address, problem: 'the peer there has a different key', hint });
+}
 
-/** Settles like `joining`, but throws JOIN_FAILED as soon as a peer at one of the addresses proves to have another key. */
+/**
+ * Settles like `joining`, but throws JOIN_FAILED as soon as the peers at the addresses prove to have another key. While
+ * some address has not answered, it only warns, because the other key may belong to another user's run on that host.
+ */
 export async function unlessKeysDiffer<T>(
   network: ProbingNetwork,
   addresses: readonly string[],
+  warn: Warn,
   joining: Promise<T>,
 ): Promise<T> {
   const end = new AbortController();
+  const isOver = () => end.signal.aborted || network.connected.size > 0;
   // Peers with another key do not find each other on the local network.
-  const watching = Promise.all(
-    addresses.filter((address) => address !== LAN).map((address) => watch(network, address, end.signal)),
-  );
+  const unanswered = new Set(addresses.filter((address) => address !== LAN));
+  let difference: MurmurError | undefined;
+  const watch = async (address: string) => {
+    let comparison: KeyComparison = 'unknown';
+    while (comparison === 'unknown') {
+      await sleep(systemClock, PROBE_INTERVAL_MS, end.signal);
+      if (isOver()) return;
+      comparison = await network.compareKeys(address, AbortSignal.timeout(PROBE_TIMEOUT_MS));
+    }
+    if (isOver()) return;
+    unanswered.delete(address);
+    if (comparison === 'different') difference = keysDiffer(address);
+    if (difference !== undefined && unanswered.size === 0) throw difference;
+    if (comparison === 'different') warn('KEY_DIFFERS', difference!.message);
+  };
   try {
-    return await Promise.race([joining, watching.then(() => joining)]);
+    return await Promise.race([joining, Promise.all([...unanswered].map(watch)).then(() => joining)]);
+  } catch (error) {
+    throw isFailure(error, 'JOIN_FAILED') ? (difference ?? error) : error;
   } finally {
     end.abort();
-  }
-}
-
-async function watch(network: ProbingNetwork, address: string, signal: AbortSignal): Promise<void> {
-  const isOver = () => signal.aborted || network.connected.size > 0;
-  for (;;) {
-    await sleep(systemClock, PROBE_INTERVAL_MS, signal);
-    if (isOver()) return;
-    const comparison = await network.compareKeys(address, AbortSignal.timeout(PROBE_TIMEOUT_MS));
-    if (comparison === 'same' || isOver()) return;
-    const problem = problems[comparison];
-    if (problem === undefined) continue;
-    const hint = 'pass the same key file to every peer, as the key option or in MURMUR_KEY';
-    throw new MurmurError({ code: 'JOIN_FAILED', address, problem, hint });
   }
 }

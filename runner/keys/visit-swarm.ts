@@ -5,6 +5,7 @@ import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.t
 import type { Libp2pNetworkInit } from '../../protocols/transports/libp2p/node-options.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type FailureCode, isFailure, MurmurError } from '../../src/support/errors.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import { sleep } from '../../src/system/clock.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { unlessKeysDiffer } from './key-watch.ts';
@@ -32,7 +33,8 @@ export async function visitSwarm<T>(
   ask: (network: Network, peer: PeerName) => Promise<T>,
 ): Promise<T> {
   const { join, relays, notify } = init;
-  const network = await createLibp2pNetwork({ ...init, listen: [], onWarning: (_code, message) => notify(message) });
+  const warn: Warn = (_code, message) => notify(message);
+  const network = await createLibp2pNetwork({ ...init, listen: [], onWarning: warn });
   const end = new AbortController();
   const { signal } = end;
   const address = [...join, ...relays].join(', ');
@@ -72,7 +74,7 @@ export async function visitSwarm<T>(
   };
   await network.start();
   try {
-    return await unlessKeysDiffer(network, [...join, ...relays], Promise.race([keepAsking(), keepDialing()]));
+    return await unlessKeysDiffer(network, [...join, ...relays], warn, Promise.race([keepAsking(), keepDialing()]));
   } finally {
     end.abort();
     await network.stop();

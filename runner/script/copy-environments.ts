@@ -1,5 +1,4 @@
-import { randomBytes } from 'node:crypto';
-import { formatSharedKey, KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
+import { drawSharedKey, formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import type { ScriptScenario } from '../../scenarios/resolution/script-scenario.ts';
 import type { MachineParts } from '../local/machine-shares.ts';
 import { machineShares } from '../local/machine-shares.ts';
@@ -33,7 +32,7 @@ export function copyVariables({ name, peers, budget, seed }: SwarmSettings, shar
 /** Returns the environment of each copy of a real swarm on this machine. */
 export function copyEnvironments(swarm: LocalSwarm, inherited: NodeJS.ProcessEnv): NodeJS.ProcessEnv[] {
   const { peers, port, eventsFile, gpuParts } = swarm;
-  const key = formatSharedKey(randomBytes(KEY_BYTES));
+  const key = formatSharedKey(drawSharedKey());
   const shareOf = machineShares(peers, inherited, { gpuParts });
   return Array.from({ length: peers }, (_, shard) => ({
     ...shareOf(shard),

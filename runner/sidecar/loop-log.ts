@@ -6,7 +6,6 @@ import type { SidecarResult } from '../../peer/sidecar/finishing/loop-ending.ts'
 import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { Activity } from '../../peer/sidecar/sidecar.ts';
 import type { CompressedReplica } from '../../peer/sidecar/syncing/loop-compression.ts';
-import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
 import { formatBytes, formatCount, formatQuantity, formatSeconds } from '../../src/support/format.ts';
 import type { Clock } from '../../src/system/clock.ts';
 
@@ -45,7 +44,7 @@ export class LoopLog {
 
   readonly warn = (line: string): void => this.#write('warning', line);
 
-  event(event: PeerEvent, hasKey: boolean): void {
+  event(event: PeerEvent): void {
     if (event.type === 'warning') {
       this.warnings.add(event.code);
       this.warn(event.message);
@@ -61,9 +60,6 @@ export class LoopLog {
     } else if (event.type === 'forwarding') {
       const once = `uploading each update once, to the forwarder ${event.forwarder}`;
       this.#write('info', event.forwarder === null ? 'uploading updates to every peer again' : once);
-    } else if (event.type === 'listening' && !hasKey && event.addresses.some(isExternallyReachable)) {
-      const hint = 'create a key with murmur key swarm.key, and pass that file as key to every peer';
-      this.warn(`listening without a key, so anyone who can reach the port can join; ${hint}`);
     }
   }
 

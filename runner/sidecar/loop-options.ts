@@ -40,7 +40,7 @@ export const loopOptionsSchema = z
     keepBest: z.string().min(1).max(MAX_SCORE_NAME_LENGTH),
     greaterIsBetter: z.boolean(),
     untrusted: z.boolean(),
-    metrics: z.int().min(0).max(65_535),
+    metrics: z.union([z.int(), z.string().max(256)]),
     ...compressionOptionsSchema.shape,
   })
   .partial();
@@ -52,6 +52,8 @@ export interface ResolvedOptions extends LoopOptions, Pick<JobAddresses, 'job' |
   readonly announce: string[];
   readonly join: string[];
   readonly relay: string[];
+  /** Whether the peer trains by itself and has asked for no address, so that nobody is meant to join it. */
+  readonly isAlone: boolean;
 }
 
 /** In `state`, this stands for the number of the run, so that a script that trains twice has two folders. */
@@ -71,7 +73,7 @@ const variables = {
   state: String,
   budget: Number,
   events: String,
-  metrics: Number,
+  metrics: String,
 };
 
 /**
@@ -106,6 +108,7 @@ export function resolveLoopOptions(
   return {
     ...options,
     peers,
+    isAlone: isFirst && peers === 1 && options.listen === undefined,
     // As in DDP, the peer that the others join has rank 0.
     shard: shard ?? (isFirst ? 0 : undefined),
     listen: listen.map((address) => toMultiaddr(address, 'listen')),

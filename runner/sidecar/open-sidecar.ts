@@ -10,17 +10,20 @@ import { fetchDescription } from '../../protocols/tensors/tensor-fetch.ts';
 import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
 import { identityKey } from '../../protocols/transports/libp2p/identity-key.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
+import { drawSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { Identity } from '../../src/sum/identity.ts';
+import type { Warn } from '../../src/support/warnings.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { FileSpool } from '../../src/system/file-spool.ts';
+import { privateDisk } from '../../src/system/private-files.ts';
 import { memoryOfProcess } from '../../src/system/process-memory.ts';
 import { arePeersStarting, isRestarted } from '../../src/system/supervision.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { allowedPeers } from '../keys/allowed-peers.ts';
-import { INVITATION_VARIABLE, readInvitation } from '../keys/invitation.ts';
+import { INVITATION_VARIABLE, type Invitation, readInvitation } from '../keys/invitation.ts';
 import { unlessKeysDiffer } from '../keys/key-watch.ts';
-import { readRunKey } from '../keys/run-key.ts';
+import { readGivenKey, readRunKey } from '../keys/run-key.ts';
 import { type VisitInit, visitSwarm } from '../keys/visit-swarm.ts';
 import { claimJobPort } from '../local/job-placement.ts';
 import { ownLoopSinks } from '../results/sinks/own-loop-sinks.ts';
@@ -29,6 +32,7 @@ import type { LoopLog } from './loop-log.ts';
 import {
   compressionOf,
   criterionOf,
+  type ResolvedOptions,
   RUN_PLACEHOLDER,
   resolveLoopOptions,
   warningsAboutVariables,
@@ -58,7 +62,7 @@ export async function openSidecar(
   const resolved = resolveLoopOptions(given, process.env, inGroup, invitation);
   const options = { ...resolved, ...(await claimJobPort(resolved)) };
   options.state &&= options.state.replaceAll(RUN_PLACEHOLDER, String(1 + (request.finishedRuns ?? 0)));
-  const sharedKey = invitation !== null && options.key === undefined ? invitation.key : await readRunKey(options.key);
+  const sharedKey = await keyOf(options, invitation);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
   const pool = await startSidecarPool(model.trainable.size, process.env);
   const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state, LOCK_WAIT_MS);
@@ -71,18 +75,19 @@ export async function openSidecar(
     const { run, config } = settings;
     const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
     const digest = manifestDigest(config.manifest);
-    const sinks = await ownLoopSinks({ run, digest, eventsFile, metricsPort: options.metrics ?? null });
+    const sinks = await ownLoopSinks({ run, digest, eventsFile, metrics: options.metrics });
     const emit = (event: PeerEvent) => {
       sinks.event(event);
-      log.event(event, sharedKey !== null);
+      log.event(event);
     };
+    const warn: Warn = (code, message) =>
+      emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message });
     const network = await createLibp2pNetwork({
       ...access,
       listen: options.listen,
       announce: options.announce,
       budget: options.budget ?? null,
-      onWarning: (code, message): void =>
-        emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message }),
+      onWarning: warn,
     });
     const createSpool = () => new FileSpool(tmpdir());
     const shard = new OwnShard(options.shard ?? null);
@@ -92,7 +97,7 @@ export async function openSidecar(
       {
         network,
         clock: systemClock,
-        disk: nodeDisk,
+        disk: privateDisk(nodeDisk),
         createSpool,
         yieldToIo,
         cpuMs,
@@ -115,7 +120,7 @@ export async function openSidecar(
       await sidecar.stop();
       await Promise.all([sinks.end(), state?.close()]);
     };
-    const joinSwarm = () => unlessKeysDiffer(network, [...options.join, ...options.relay], sidecar.join());
+    const joinSwarm = () => unlessKeysDiffer(network, [...options.join, ...options.relay], warn, sidecar.join());
     return {
       sidecar,
       options,
@@ -131,6 +136,11 @@ export async function openSidecar(
     await state?.close();
     throw error;
   }
+}
+
+async function keyOf({ key, isAlone }: ResolvedOptions, invitation: Invitation | null): Promise<Uint8Array> {
+  if (invitation !== null && key === undefined) return invitation.key;
+  return isAlone ? ((await readGivenKey(key)) ?? drawSharedKey()) : readRunKey(key);
 }
 
 function cpuMs(): number {

@@ -2,6 +2,7 @@
  * The child process that serves a user's own training loop. It answers one request per line of standard input, and
  * leaves the swarm when that stream closes, which it also does if the parent dies. See README.md.
  */
+import '../../src/system/no-debugger.ts';
 import '../../src/system/polyfill.ts';
 import { enableCodeCache } from '../../src/system/code-cache.ts';
 import { useStartupFlags } from './garbage-collection.ts';

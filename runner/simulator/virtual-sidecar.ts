@@ -155,7 +155,7 @@ export class VirtualSidecar {
         join,
         emit: (event) => {
           emit(event);
-          log.event(event, true);
+          log.event(event);
         },
       },
     );

@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { drawSharedKey, formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { isMethodFailure } from '../../src/methods/checked-method.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { MurmurError } from '../../src/support/errors.ts';
@@ -88,6 +89,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
   readonly #init: SwarmInit;
   readonly #supervisor: Supervisor<PeerExit>;
   readonly #deadline: RunDeadline;
+  readonly #key = formatSharedKey(drawSharedKey());
   #firstPort = 0;
   /** The address of each running process, by its first shard. */
   readonly #addresses = new Map<number, string>();
@@ -142,10 +144,8 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     // A prepared process runs on this host, so it cannot be used for a virtual host.
     const command = places === undefined ? peerCommand : { module, execArgv, before: places[first]!.before };
     this.#deadline.restart();
-    return startPeerProcess({ ...command, variables: attempt.variables }, this.#argumentsOf(attempt), {
-      onEvent,
-      onInvalidLine,
-    });
+    const variables = { ...attempt.variables, MURMUR_KEY: this.#key };
+    return startPeerProcess({ ...command, variables }, this.#argumentsOf(attempt), { onEvent, onInvalidLine });
   }
 
   /** A process that dies before its peers have trained is restarted once, because the others wait for them. */

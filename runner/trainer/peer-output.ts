@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { makeStateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerReport } from '../../peer/events/events.ts';
 import { configError } from '../../src/support/errors.ts';
 import { isSupervised } from '../../src/system/supervision.ts';
@@ -9,6 +10,7 @@ import type { EventSink } from '../events/event-sink.ts';
 import { combineSinks } from '../events/event-sink.ts';
 import { thinnedUnlessSupervised } from '../events/thinned-sink.ts';
 import { createFreshFolder, folderName } from '../local/run-folder.ts';
+import type { HttpAddress } from '../results/http-server.ts';
 import { readRun } from '../results/logs/read-run.ts';
 import { AppendedLog } from '../results/sinks/appended-log.ts';
 import { JsonLines, PeerLines } from '../results/sinks/peer-lines.ts';
@@ -20,8 +22,8 @@ export interface PeerOutputOptions {
   readonly state?: string | undefined;
   readonly models?: string | undefined;
   readonly json?: boolean | undefined;
-  /** The port of the HTTP endpoint. */
-  readonly metrics?: number | undefined;
+  /** The address of the HTTP endpoint. */
+  readonly metrics?: HttpAddress | undefined;
 }
 
 /** Where a peer process keeps its results. */
@@ -38,6 +40,7 @@ export interface PeerFiles {
  */
 export async function peerFiles(manifest: Manifest, { state, models, json }: PeerOutputOptions): Promise<PeerFiles> {
   if (isSupervised()) return { models, events: null };
+  if (state !== undefined) await makeStateFolder(state);
   const needsEvents = state !== undefined || !json;
   if (!needsEvents && models !== undefined) return { models, events: null };
   const folder =

@@ -74,11 +74,7 @@ export async function preparePeers(manifestFile: string, given: PeerSettings): P
 }
 
 /** Like `preparePeers`, for a manifest and a key that are already known. */
-export async function prepareRun(
-  planned: Manifest,
-  key: Uint8Array | null,
-  given: PeerSettings,
-): Promise<PreparedPeers> {
+export async function prepareRun(planned: Manifest, key: Uint8Array, given: PeerSettings): Promise<PreparedPeers> {
   const placed = withLauncherDefaults(given, planned);
   const settings = { ...placed, ...(await claimJobPort(placed)) };
   const manifest = withLocalOverrides(planned, settings);
@@ -97,7 +93,7 @@ async function run(
   { emit, signal, progress }: PeerComponents,
   manifest: Manifest,
   settings: PlacedSettings,
-  key: Uint8Array | null,
+  key: Uint8Array,
 ): ReturnType<PreparedPeers['run']> {
   await showDownloads(progress, (onProgress) => fillDataCache(manifest.data, onProgress, signal));
   if (signal.aborted) return { converged: false, reports: [] };

@@ -9,10 +9,9 @@ import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { uploadBudgetOf } from '../../peer/strategies/strategy.ts';
-import type { Network } from '../../protocols/network.ts';
 import { serveRunFiles } from '../../protocols/run-files/run-files.ts';
 import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
-import { isExternallyReachable } from '../../protocols/transports/libp2p/own-addresses.ts';
+import type { ProbingNetwork } from '../../protocols/transports/libp2p/network.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
@@ -33,6 +32,7 @@ import { LearnerThreads } from '../../trainer/learner/threads/learner-threads.ts
 import { requireHostMemory } from '../../trainer/machine/memory-needs.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import { unlessKeysDiffer } from '../keys/key-watch.ts';
 import { backUpIfChanged } from '../local/output-files.ts';
 import { readRunFile } from './run-files.ts';
 
@@ -48,10 +48,10 @@ export interface PeersOptions {
   readonly join: readonly string[];
   /** See `HelloOptions`. */
   readonly job?: string | undefined;
-  /** Multiaddrs of relays. They require a key. */
+  /** Multiaddrs of relays. */
   readonly relays?: readonly string[];
-  /** The run's pre-shared key, which every peer must have. If null, any peer may connect. */
-  readonly key: Uint8Array | null;
+  /** The run's pre-shared key, which every peer must have. */
+  readonly key: Uint8Array;
   /** Allowlist of peer names. If null, any peer with the key may join. */
   readonly allowed: ReadonlySet<PeerName> | null;
   /** The shard of each peer in this process. A null entry is negotiated with the other peers. */
@@ -137,11 +137,7 @@ async function runAll(options: PeersOptions, threads: LearnerThreads, state: Sta
       const emit = (event: PeerEvent) => {
         options.emit(event);
         // The next peer joins this one first, to take handshakes off the bootstrap peer that other processes use.
-        if (event.type === 'listening') {
-          join = [...event.addresses, ...options.join];
-          if (options.key === null && isFirst && event.addresses.some(isExternallyReachable))
-            options.emit(noKeyWarning(event));
-        }
+        if (event.type === 'listening') join = [...event.addresses, ...options.join];
         if (event.type === awaited) ready();
       };
       const resources = isFirst ? first : { ...first, state: null, memory: null };
@@ -154,12 +150,6 @@ async function runAll(options: PeersOptions, threads: LearnerThreads, state: Sta
   const failed = (await Promise.allSettled(runs)).find((end) => end.status === 'rejected');
   stop.abort();
   if (failed !== undefined) throw failed.reason;
-}
-
-function noKeyWarning({ atMs, peer }: PeerEvent): PeerEvent {
-  const hint = 'create a key with murmur plan --key FILE and pass --key FILE to every peer';
-  const message = `listening without a key, so anyone who can reach the port can join; ${hint}`;
-  return { atMs, peer, type: 'warning', code: 'NO_KEY', message };
 }
 
 /** Replaces the TCP port with 0. Only the first peer of a process gets the requested port. */
@@ -189,7 +179,7 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
   const network = await createNetwork(options, state);
   const warn: Warn = (code, message) =>
     emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message });
-  if (options.key !== null) serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file, warn));
+  serveRunFiles({ network, clock: systemClock }, (file) => readRunFile(manifest, file, warn));
   const shard = new OwnShard(wanted);
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const config = swarmConfigOf(manifest);
@@ -206,8 +196,11 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
     { config, start, origin: identity.origin },
   );
   const optional = { ...(memory && { memory }), ...(state && { checkpoints: state.checkpoints }) };
+  // A supervisor gives all its peers one key.
+  const probed = isSupervised() ? [] : [...join, ...(options.relays ?? [])];
+  const watchJoin = (joining: Promise<void>) => unlessKeysDiffer(network, probed, warn, joining);
   const peer = new Peer(
-    { network, clock, learner, arePeersStarting, ...optional },
+    { network, clock, learner, arePeersStarting, watchJoin, ...optional },
     { config, shard, identity, join, job, emit, signal, logBytes, checkpointSeconds },
   );
   await peer.run();
@@ -217,11 +210,11 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
 async function createNetwork(
   { manifest, join, listen, announce, relays = [], key: sharedKey, allowed, emit }: PeersOptions,
   state: StateFolder | null,
-): Promise<Network> {
+): Promise<ProbingNetwork> {
   // Imported late, so that libp2p loads in parallel with the learner thread's startup.
   const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
   const { identityKey } = await import('../../protocols/transports/libp2p/identity-key.ts');
-  const network: Network = await createLibp2pNetwork({
+  const network: ProbingNetwork = await createLibp2pNetwork({
     listen,
     announce,
     relays,

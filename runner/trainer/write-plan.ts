@@ -9,7 +9,7 @@ import { isDownloaded } from '../../trainer/data/load.ts';
 import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
-import { makeKey } from '../keys/make-key.ts';
+import { ensureKeyFile } from '../keys/key-file.ts';
 import { writeFileAt, writeInitialWeights } from '../local/output-files.ts';
 import { manifestJson } from './manifest-file.ts';
 import { methodsFiles } from './methods-file.ts';
@@ -61,7 +61,7 @@ export async function writePlan(
     manifestFile: out,
     startFile: start && join(dirname(out), start.path),
     methodsFile,
-    isNewKey: key !== undefined && (await makeKey(key)),
+    isNewKey: key !== undefined && (await ensureKeyFile(key)).isNew,
     backupFile,
     notes,
   };

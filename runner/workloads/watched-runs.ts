@@ -93,7 +93,7 @@ export async function* peerEventStream(address: string, signal: AbortSignal): As
     if (signal.aborted) return;
     const { cause, message } = error as Error & { cause?: Error };
     const problem = `cannot read events from ${address} (${cause?.message ?? message})`;
-    const hint = 'start the peer with --metrics PORT and check that the port is reachable';
+    const hint = 'start the peer with --metrics PORT; from another machine, forward that port with ssh -L';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'address', problem, hint });
   }
   try {

@@ -30,7 +30,10 @@ export const RUN_WARNINGS = {
 
 /** The codes of a peer's `warning` events. */
 export const PEER_WARNINGS = {
-  NO_KEY: { meaning: 'The peer is reachable from other machines and has no [key](../concepts/security.md).' },
+  KEY_DIFFERS: {
+    meaning:
+      'The peer at one of several addresses has [another key](../concepts/security.md). The others are still tried.',
+  },
   BACKEND_FALLBACK: { meaning: 'A backend failed its trial step, so the next backend is used.', level: 'urgent' },
   PEERS_MISSING: { meaning: 'Training started without all planned peers.' },
   METHOD_FAILED: {

@@ -43,12 +43,12 @@ test('a repeated signal stops the process immediately only if it comes at least 
   clearInterval(again);
 });
 
-test('closing the terminal never cuts short a shutdown in progress', async () => {
+test.each(['SIGHUP', 'SIGUSR1'] as const)('%s never cuts short a shutdown in progress', async (signal) => {
   const { child, says, staysAlive } = await dawdler();
-  child.kill('SIGHUP');
+  child.kill(signal);
   expect(await says()).toBe('ending');
   await new Promise((later) => setTimeout(later, 1_200));
-  child.kill('SIGHUP');
+  child.kill(signal);
   child.kill('SIGTERM');
   await staysAlive();
 });

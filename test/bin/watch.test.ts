@@ -7,6 +7,7 @@ import { type BuiltMurmur, until } from '../end-to-end/built-murmur.ts';
 import { freePort } from '../end-to-end/severable-wire.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { jsonLines, losses, ownLoopEvents } from '../runner/results/logs/own-loop-logs.ts';
+import { statusFor } from '../support/http-status.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const workplace = new Workplace();
@@ -76,4 +77,5 @@ test("shows the newest run of a user's own training loop, which has no manifest"
   const content = async () => (await fetch(`${url}/content`)).text();
   await until(async () => (await content()).includes('has ended'));
   expect(cellsOf(await content())).toEqual(expect.arrayContaining(['1.25', '1.5', 'finished']));
+  expect(await statusFor(url, 'example.org')).toBe(403);
 });

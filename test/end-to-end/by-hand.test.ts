@@ -89,3 +89,17 @@ test('two jobs that are given the same port do not train together', async () => 
   await first.told('converged');
   expect(stranger.events().map(({ type }) => type)).not.toContain('started');
 });
+
+test('a peer with another home folder is turned away, and says how to share a key', async () => {
+  await workplace.run('plan', 'small.mjs', '--peers', '2', '--out', 'two.json');
+  const peer = (user: string, ...flags: string[]) => {
+    const args = ['peer', '--json', '--run', 'two.json', '--listen', '127.0.0.1:0', ...flags];
+    return workplace.startWith({ HOME: workplace.path(user), XDG_CONFIG_HOME: '' }, args);
+  };
+  const owner = peer('owner');
+  const { addresses } = await owner.told('listening');
+  const { status, stderr } = await peer('stranger', '--join', addresses[0]!).ended;
+  expect(status).toBe(1);
+  expect(stderr).toMatch(/has a different key.*copy \S*stranger\/\.config\/murmuration\/swarm\.key/s);
+  expect(owner.event('member')).toBeUndefined();
+});

@@ -50,10 +50,10 @@ describe('a training peer stops gracefully and saves its model', () => {
     expect(await holdsReplica('repeated')).toBe(true);
   });
 
-  test('on SIGHUP', async () => {
-    const end = await endOf('hung-up', (each) => each.kill('SIGHUP'));
+  test.each(['SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const)('on %s', async (signal) => {
+    const end = await endOf(signal, (each) => each.kill(signal));
     expect(end).toMatchObject({ status: 3, stderr: '', reason: 'asked', finished: { type: 'finished' } });
-    expect(await holdsReplica('hung-up')).toBe(true);
+    expect(await holdsReplica(signal)).toBe(true);
   });
 
   test('when its output pipe closes', async () => {

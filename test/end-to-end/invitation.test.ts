@@ -1,4 +1,5 @@
-import { readFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { readFile, stat } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../bin/doctor/finding.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
@@ -6,7 +7,7 @@ import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.t
 import { readInvitation } from '../../runner/keys/invitation.ts';
 import { readRunKey } from '../../runner/keys/run-key.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
-import { until } from './built-murmur.ts';
+import { builtModule, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
@@ -45,6 +46,15 @@ test('an invited peer fetches the manifest and the initial weights, and an outda
   expect(ends.map(({ status }) => status)).toEqual([0, 0, 0]);
   const models = await Promise.all([0, 1, 2].map((shard) => readFile(workplace.path(`out/${shard}.mur`), 'base64')));
   expect(new Set(models).size).toBe(1);
+});
+
+test('an invitation has a key of its own, and its file is private', async () => {
+  const refused = await workplace.run('invite', '--join', '127.0.0.1:9');
+  expect(refused).toMatchObject({ status: 2, stdout: '', stderr: expect.stringContaining('murmur key swarm.key') });
+  await workplace.run('key', 'swarm.key');
+  const line = 'umask 022; "$0" "$1" invite --key swarm.key --join 127.0.0.1:9 > private.txt';
+  execFileSync('sh', ['-c', line, process.execPath, builtModule], { cwd: workplace.folder, stdio: 'ignore' });
+  expect((await stat(workplace.path('private.txt'))).mode & 0o777).toBe(0o600);
 });
 
 test('an invitation expires', async () => {

@@ -123,7 +123,7 @@ test('a lone peer keeps its variables, leaks no tensor, and resumes from its sta
   expect(w.arraySync()).toEqual([[1.5, 2.5]]);
 });
 
-test('a peer with another key, no key or other tensors is told so', async () => {
+test('a peer with another key, the user key or other tensors is told so', async () => {
   const [key, other] = [workplace.path('first.key'), workplace.path('other.key')];
   await workplace.write('first.key', `${'1'.repeat(64)}\n`);
   await workplace.write('other.key', `${'2'.repeat(64)}\n`);
@@ -135,7 +135,7 @@ test('a peer with another key, no key or other tensors is told so', async () => 
   ]);
   expect(errors).toEqual([
     expect.stringMatching(/^JOIN_FAILED join \S+: the peer there has a different key; /),
-    expect.stringMatching(/^JOIN_FAILED join \S+: the peer there requires a key/),
+    expect.stringMatching(/^JOIN_FAILED join \S+: the peer there has a different key; .* copy \S+swarm\.key /),
     expect.stringMatching(/^TENSORS_DIFFER tensor w: has shape \[5\] here, but \[4\] in peer/),
   ]);
 });
@@ -186,7 +186,7 @@ test('a variable that is unfrozen and trained is refused, and keeps its values',
 
 test('a loop that restores its own copy of the weights is refused, and the swarm keeps its model', async () => {
   const [trained, late] = [new Float32Array(64).fill(1), new Float32Array(64)];
-  const first = await join({ tensors: { w: trained } });
+  const first = await join({ tensors: { w: trained }, listen: '127.0.0.1:0' });
   const second = await join({ tensors: { w: late }, join: first.addresses, peers: 2 });
   late.fill(0);
   expect(await errorOf(second.step())).toMatch(/would undo the training of other peers/);

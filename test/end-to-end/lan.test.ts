@@ -160,28 +160,14 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
     await run.expectOneModel(peers);
   });
 
-  test('refuse to look for peers without a key, and send no multicast unless asked to', async () => {
-    const keyless = await new Run({ key: undefined, join: 'LAN' }).start('desktop');
-    await keyless.ended;
-    expect(keyless.stderr).toContain('lan needs a key');
+  test('send no multicast unless asked to', async () => {
     await new Run({ join: [] }).start('laptop');
     expect(hosts.run('laptop', 'ss', '-Hlun')).not.toContain(':5353');
   });
 
   test('train with the built-in trainer', async () => {
     await workplace.run('plan', 'small.mjs', '--out', 'manifest.json');
-    const command = [
-      'peer',
-      '--run',
-      'manifest.json',
-      '--key',
-      'swarm.key',
-      '--join',
-      'lan',
-      '--threads',
-      '1',
-      '--json',
-    ];
+    const command = ['peer', '--run', 'manifest.json', '--join', 'lan', '--threads', '1', '--json'];
     const peers = HOSTS.map((host) => new BuiltMurmur(command, workplace.folder, hosts.on(host)));
     expect((await Promise.all(peers.map(({ ended }) => ended))).map(({ status }) => status)).toEqual([0, 0, 0]);
     const reports = peers.map((peer) => peer.event('finished')!.report);

@@ -44,7 +44,6 @@ describeOnHosts('murmur launch of a script', () => {
     const peers = [2, 1].map((starts) => ({ starts, ending: 'finished' }));
     expect(JSON.parse(stdout)).toMatchObject({ fingerprint: expect.any(String), peers });
     expect(stderr).toContain(`[1] arguments ${JSON.stringify(ARGUMENTS)}`);
-    expect(stderr).not.toContain('without a key');
     const steps = [...stderr.matchAll(/^\[1\] step (\d+)$/gm)].map(([, step]) => Number(step));
     expect(steps).toEqual(steps.map((_, index) => steps[0]! + index));
     expect([await cluster.leftOn('first'), await cluster.leftOn('second')]).toEqual([[], []]);

@@ -34,7 +34,6 @@ describeOnHosts('murmur launch of a scenario', () => {
     const { status, stdout, stderr } = await cluster.launch('small.mjs', '--json').ended;
     expect(status, stderr).toBe(0);
     expect(stderr.match(/installing this version of murmur/g)).toHaveLength(3);
-    expect(stderr).not.toContain('without a key');
     const summary: Summary = JSON.parse(stdout);
     expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
     expect(summary.peers.map(({ file }) => file)).toEqual(MODELS.map((name) => `replicas/${name}`));

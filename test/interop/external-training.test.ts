@@ -55,7 +55,7 @@ function scenarioOf(model: string) {
 describe.skipIf(!hasTorch)('the PyTorch baseline', () => {
   test('starts from the same weights and samples as the peers', async () => {
     const manifest = await manifestOf(scenarioOf('lenet-5'), folder);
-    await writeJob(folder, manifest, { system: 'ddp', addresses: ['127.0.0.1'], port: 1 });
+    await writeJob(folder, manifest, { system: 'ddp', addresses: ['127.0.0.1'] });
     const { status, stdout, stderr } = spawnSync(python, ['-c', losses, external, folder], { encoding: 'utf8' });
     expect([status, stderr]).toEqual([0, '']);
 
@@ -90,7 +90,7 @@ test.skipIf(!hasTorch)(
 test('rejects unsupported models and tasks', async () => {
   const write = async (change: object) => {
     const manifest = { ...(await manifestOf(scenarioOf('mlp-100'), folder)), ...change };
-    return writeJob(folder, manifest, { system: 'ddp', addresses: [], port: 1 });
+    return writeJob(folder, manifest, { system: 'ddp', addresses: [] });
   };
   const field = (name: string) => ({ failure: { code: 'CONFIG_INVALID', field: name } });
   const model = { name: 'forked', topology: { class_name: 'Functional', config: { layers: [] } } };

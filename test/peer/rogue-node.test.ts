@@ -27,6 +27,7 @@ import { UpdateLog } from '../../src/sum/update-log.ts';
 import { systemClock as clock } from '../../src/system/system-clock.ts';
 import { frameLayout, frameOf, frameUnit } from '../support/frames.ts';
 import { testManifest } from '../support/manifest.ts';
+import { connectionProtector, sharedKey } from '../support/test-key.ts';
 
 const listen = ['/ip4/127.0.0.1/tcp/0'];
 const digests = manifestDigests(testManifest());
@@ -105,7 +106,7 @@ class Node {
 }
 
 async function nodeOf(): Promise<Node> {
-  const network = await createLibp2pNetwork({ listen });
+  const network = await createLibp2pNetwork({ listen, sharedKey });
   const node = new Node(network);
   stops.push(() => network.stop());
   await network.start();
@@ -116,6 +117,7 @@ async function rogueOf(serve: Readonly<Record<string, (stream: Stream) => unknow
   const rogue = await createLibp2p({
     addresses: { listen },
     transports: [tcp()],
+    connectionProtector,
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
   });

@@ -1,12 +1,13 @@
-import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { allowedPeers } from '../../runner/keys/allowed-peers.ts';
-import { makeKey } from '../../runner/keys/make-key.ts';
-import { readRunKey } from '../../runner/keys/run-key.ts';
+import { ensureKeyFile } from '../../runner/keys/key-file.ts';
+import { readGivenKey, readRunKey, userKeyFile } from '../../runner/keys/run-key.ts';
 import { failureOf } from '../support/failures.ts';
 
+const makeKey = async (path: string) => (await ensureKeyFile(path)).isNew;
 let folder: string;
 const file = (name: string) => join(folder, name);
 beforeAll(async () => {
@@ -20,11 +21,39 @@ test('a key is made once, for its owner alone, and found by flag or variable', a
   expect((await stat(file('swarm.key'))).mode & 0o777).toBe(0o600);
   const key = await readRunKey(file('swarm.key'));
   expect(key).toHaveLength(32);
-  expect(await readRunKey(undefined)).toBeNull();
+  expect(await readGivenKey(undefined)).toBeNull();
   vi.stubEnv('MURMUR_KEY', await readFile(file('swarm.key'), 'utf8'));
   expect(await readRunKey(undefined)).toEqual(key);
   await makeKey(file('other.key'));
   expect(await readRunKey(file('other.key'))).not.toEqual(key);
+});
+
+test('64 peers that start at once in an empty home folder get one private key', async () => {
+  vi.stubEnv('HOME', file('home'));
+  vi.stubEnv('XDG_CONFIG_HOME', '');
+  const keys = await Promise.all(Array.from({ length: 64 }, () => readRunKey(undefined)));
+  const path = file('home/.config/murmuration/swarm.key');
+  expect(keys).toEqual(Array(64).fill(await readRunKey(path)));
+  expect((await stat(path)).mode & 0o777).toBe(0o600);
+  await chmod(path, 0o644);
+  expect(await readRunKey(undefined)).toEqual(keys[0]);
+  expect((await stat(path)).mode & 0o777).toBe(0o600);
+  vi.stubEnv('XDG_CONFIG_HOME', file('elsewhere'));
+  expect(userKeyFile()).toBe(file('elsewhere/murmuration/swarm.key'));
+  expect(await readRunKey(undefined)).not.toEqual(keys[0]);
+});
+
+test('a key that another process has created but not yet written is awaited', async () => {
+  await writeFile(file('slow.key'), '');
+  const waiting = ensureKeyFile(file('slow.key'));
+  setTimeout(() => writeFile(file('slow.key'), 'ab'.repeat(32)), 200);
+  expect(await waiting).toEqual({ key: Buffer.alloc(32, 0xab), isNew: false });
+});
+
+test('without a writable home folder, the error says how to pass a key', async () => {
+  await writeFile(file('no-folder'), '');
+  vi.stubEnv('XDG_CONFIG_HOME', file('no-folder'));
+  expect((await failureOf(readRunKey(undefined), 'CONFIG_INVALID')).message).toMatch(/cannot write .*MURMUR_KEY/);
 });
 
 test('a key that PowerShell has copied into UTF-16 is the same', async () => {

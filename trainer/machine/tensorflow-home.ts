@@ -15,6 +15,7 @@ const KEPT_STDERR_CHARACTERS = 4096;
 
 /** The child's script. It runs one probe with the module given as its argument, and exits if its parent does. */
 const PROBE_SCRIPT = `
+  process.on('SIGUSR1', () => {});
   process.once('message', async (request) => process.send(await (await import(process.argv[1])).runProbe(request)));
   process.once('disconnect', () => process.exit());`;
 

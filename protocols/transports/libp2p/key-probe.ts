@@ -6,7 +6,7 @@ import { SocketCounter } from './counted-tcp.ts';
 import { keyProtector } from './key-protector.ts';
 import { WebSocketTransport } from './websocket/transport.ts';
 
-/** The first message of multistream-select, which a listener echoes. It is shorter than the nonce of a keyed peer. */
+/** The first message of multistream-select, which a listener echoes. It is shorter than a peer's nonce. */
 const HEADER = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
 /** Longer than any message that multistream-select waits for, so a listener that decrypts it to noise hangs up. */
 const LONG_GREETING = Buffer.concat(Array.from({ length: 64 }, () => HEADER));
@@ -14,7 +14,7 @@ const LONG_GREETING = Buffer.concat(Array.from({ length: 64 }, () => HEADER));
 const REJECTIONS = 3;
 
 /** How the key of a listening peer compares with this peer's. It is `unknown` if no peer answered in time. */
-export type KeyComparison = 'same' | 'different' | 'only-theirs' | 'only-ours' | 'unknown';
+export type KeyComparison = 'same' | 'different' | 'unknown';
 
 /**
  * Finds out whether a listener has the same pre-shared key. A failed dial cannot tell, because a peer with another key
@@ -22,18 +22,16 @@ export type KeyComparison = 'same' | 'different' | 'only-theirs' | 'only-ours' |
  */
 export class KeyProbe {
   readonly #logger: ComponentLogger;
-  readonly #key: Uint8Array | null;
+  readonly #key: Uint8Array;
 
-  constructor(logger: ComponentLogger, key: Uint8Array | null) {
+  constructor(logger: ComponentLogger, key: Uint8Array) {
     this.#logger = logger;
     this.#key = key;
   }
 
   async compare(address: Multiaddr, signal: AbortSignal): Promise<KeyComparison> {
     const plain = await this.#replyAt(address, null, signal);
-    if (plain?.equals(HEADER)) return this.#key === null ? 'same' : 'only-ours';
     if (plain === null || !isNonce(plain)) return 'unknown';
-    if (this.#key === null) return 'only-theirs';
     for (let rejections = 0; rejections < REJECTIONS; rejections++) {
       const reply = await this.#replyAt(address, this.#key, signal);
       if (reply === null) return 'unknown';

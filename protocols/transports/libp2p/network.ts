@@ -4,7 +4,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, MurmurError } from '../../../src/support/errors.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import {
   assertGossipBound,
@@ -48,11 +48,6 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Prob
   const counter = new SocketCounter();
   for (const address of init.listen) parseListenAddress(address);
   for (const address of init.announce ?? []) parseAddress(address, '--announce');
-  if (typeof init.lan === 'string' && !init.sharedKey) {
-    const problem = `${LAN} needs a key, so that strangers on the network cannot join`;
-    const hint = 'create one with murmur key swarm.key, and pass that file as the key of every peer';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'join', problem, hint });
-  }
   const meter = new TrafficMeter();
   const privateKey = init.privateKey ?? (await generateKeyPair('Ed25519'));
   const { budget = null } = init;
@@ -61,21 +56,18 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit): Promise<Prob
   const relaying = relayingOf(init, counter, shaper);
   const options = nodeOptions({ ...init, privateKey }, counter, relaying);
   const node = await createLibp2p({ ...options, metrics: () => new StreamMeter(meter) });
-  await relaying?.attach(node);
+  await relaying.attach(node);
   return new Libp2pNetwork({ node, counter, meter, shaper, relaying, signer: new KeySigner(privateKey) }, init);
 }
 
-/** Returns null for a node without a key, which must not relay for strangers. Throws CONFIG_INVALID. */
-function relayingOf(init: Libp2pNetworkInit, counter: SocketCounter, shaper: UploadShaper | null): Relaying | null {
-  const { listen, sharedKey, dedicatedRelay, onWarning = () => {} } = init;
+/** Throws CONFIG_INVALID. */
+function relayingOf(init: Libp2pNetworkInit, counter: SocketCounter, shaper: UploadShaper | null): Relaying {
+  const { listen, dedicatedRelay, onWarning = () => {} } = init;
   const relays = [...new Set(init.relays)].map((address) => parseAddress(address, '--relay'));
-  const invalid = (problem: string, hint: string) =>
-    new MurmurError({ code: 'CONFIG_INVALID', field: '--relay', problem, hint });
   if (relays.length > MAX_NAMED_RELAYS)
-    throw invalid(`got ${relays.length} relays`, `name at most ${MAX_NAMED_RELAYS}`);
-  if (!sharedKey && relays.length > 0) throw invalid('a relay serves only peers with its key', 'also pass the key');
+    throw configError('--relay', `got ${relays.length} relays`, `name at most ${MAX_NAMED_RELAYS}`);
   const bytesPerSecond = dedicatedRelay?.bytesPerSecond ?? RELAY_BYTES_PER_SECOND;
-  return sharedKey ? new Relaying({ listen, relays, bytesPerSecond, counter, shaper, onWarning }) : null;
+  return new Relaying({ listen, relays, bytesPerSecond, counter, shaper, onWarning });
 }
 
 interface NetworkComponents {
@@ -84,7 +76,7 @@ interface NetworkComponents {
   readonly meter: TrafficMeter;
   /** Null for a node without a budget. */
   readonly shaper: UploadShaper | null;
-  readonly relaying: Relaying | null;
+  readonly relaying: Relaying;
   readonly signer: Signer;
 }
 
@@ -99,7 +91,7 @@ class Libp2pNetwork implements ProbingNetwork {
   readonly #listen: readonly string[];
   readonly #gossip: Gossip;
   readonly #keyProbe: KeyProbe;
-  readonly #relaying: Relaying | null;
+  readonly #relaying: Relaying;
   readonly #lan: LanDiscovery | null;
   readonly #monitor: PathMonitor;
   readonly #peers: ConnectedPeers;
@@ -109,7 +101,7 @@ class Libp2pNetwork implements ProbingNetwork {
 
   constructor(
     { node, counter, meter, shaper, relaying, signer }: NetworkComponents,
-    { listen, sharedKey = null, allowed, lan = null }: Libp2pNetworkInit,
+    { listen, sharedKey, allowed, lan = null }: Libp2pNetworkInit,
   ) {
     this.self = node.peerId.toString();
     this.signer = signer;
@@ -126,7 +118,7 @@ class Libp2pNetwork implements ProbingNetwork {
     this.#peers = new ConnectedPeers(node, this.#monitor);
     // A relay would forward updates to any holder of the key, whatever the allowlist says.
     this.relays = allowed ? new Set() : this.#peers.relays;
-    this.#lan = lan === null || sharedKey === null ? null : this.#discoverOnLan(serviceTagOf(sharedKey, lan));
+    this.#lan = lan === null ? null : this.#discoverOnLan(serviceTagOf(sharedKey, lan));
     node.addEventListener('connection:open', ({ detail }) => this.#leaveRelay(detail));
   }
 
@@ -135,7 +127,7 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   get addresses(): readonly string[] {
-    const circuits = (this.#relaying?.relays ?? []).map((relay) => `${relay}/p2p-circuit/p2p/${this.self}`);
+    const circuits = this.#relaying.relays.map((relay) => `${relay}/p2p-circuit/p2p/${this.self}`);
     const own = this.#node.services.addresses.all();
     return circuits.length === 0 ? own : [...own.slice(0, STATUS_MAX_ADDRESSES - circuits.length), ...circuits];
   }
@@ -169,7 +161,7 @@ class Libp2pNetwork implements ProbingNetwork {
     }
     this.#node.services.addresses.confirm();
     this.#gossip.start();
-    this.#relaying?.connect();
+    this.#relaying.connect();
     await this.#lan?.start();
   }
 
@@ -187,8 +179,7 @@ class Libp2pNetwork implements ProbingNetwork {
       return await this.#node.services.dialer.dial(targets, signal);
     } catch (error) {
       const problem = targets.length === 0 ? 'no address was given' : causeOf(error);
-      const hint =
-        'check that a peer is listening there, that no firewall blocks it, and that both use the same --key (or none)';
+      const hint = 'check that a peer is listening there, that no firewall blocks it, and that both have the same key';
       throw new MurmurError({ code: 'JOIN_FAILED', address: targets.join(', '), problem, hint });
     }
   }
@@ -244,7 +235,7 @@ class Libp2pNetwork implements ProbingNetwork {
   /** Closes connections before stopping the node, because a stopped node emits no disconnect events. */
   async #shutDown(): Promise<void> {
     this.#monitor.stop();
-    this.#relaying?.stop();
+    this.#relaying.stop();
     this.#node.services.dialer.stop();
     await this.#lan?.stop();
     const connections = this.#node.getConnections();

@@ -1,4 +1,5 @@
 import { noise } from '@chainsafe/libp2p-noise';
+import type { CircuitRelayService } from '@libp2p/circuit-relay-v2';
 import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
 import { type Identify, identify } from '@libp2p/identify';
 import type { ConnectionGater, PeerId, PrivateKey } from '@libp2p/interface';
@@ -27,6 +28,7 @@ export type Services = {
   identify: Identify;
   links: GossipLinks;
   gossip: GossipSub;
+  relay: CircuitRelayService;
 };
 
 export interface Libp2pNetworkInit {
@@ -36,15 +38,15 @@ export interface Libp2pNetworkInit {
   readonly announce?: readonly string[];
   /** The peer's identity key. Defaults to a new Ed25519 key. */
   readonly privateKey?: PrivateKey;
-  /** A 32-byte pre-shared key that every peer must have to connect. By default, no key is required. */
-  readonly sharedKey?: Uint8Array | null;
-  /** Allowlist of peer names. By default, any peer may connect. */
+  /** A 32-byte pre-shared key that every peer must have to connect. */
+  readonly sharedKey: Uint8Array;
+  /** Allowlist of peer names. By default, any peer with the key may connect. */
   readonly allowed?: ReadonlySet<PeerName> | null;
   /** Called whenever the allowlist turns a peer away. */
   readonly onDenied?: (peer: PeerName) => void;
-  /** Addresses of relays, through which this peer finds and is found by others. They require a `sharedKey`. */
+  /** Addresses of relays, through which this peer finds and is found by others. */
   readonly relays?: readonly string[];
-  /** The name of the run whose peers this node finds on the local network, for `dial(LAN)`. It requires a `sharedKey`. */
+  /** The name of the run whose peers this node finds on the local network, for `dial(LAN)`. */
   readonly lan?: string | null;
   /** Makes this node a dedicated relay, which forwards at most this many bytes per second. */
   readonly dedicatedRelay?: { readonly bytesPerSecond: number };
@@ -60,11 +62,11 @@ const multiplexer = yamux({
   streamOptions: { maxStreamWindowSize: limits.MAX_WINDOW_BYTES },
 });
 
-/** Returns the options of a node with TCP, WebSocket, Noise and yamux. `relaying` is null for a node without a key. */
+/** Returns the options of a node with TCP, WebSocket, Noise and yamux. */
 export function nodeOptions(
   init: Libp2pNetworkInit & { readonly privateKey: PrivateKey },
   counter: SocketCounter,
-  relaying: Relaying | null,
+  relaying: Relaying,
 ): Libp2pOptions<Services> {
   return {
     start: false,
@@ -74,10 +76,10 @@ export function nodeOptions(
       (components) => limitConnects(limitFailedHandshakes(countedTcp(counter)(components)), limits.CONNECT_TIMEOUT_MS),
       ({ logger }) =>
         limitConnects(limitFailedHandshakes(new WebSocketTransport(logger, counter)), limits.WEBSOCKET_TIMEOUT_MS),
-      ...(relaying ? [relaying.transport] : []),
+      relaying.transport,
     ],
     ...(init.dedicatedRelay && { nodeInfo: { userAgent: DEDICATED_RELAY_AGENT } }),
-    ...(init.sharedKey && { connectionProtector: () => keyProtector(init.sharedKey!) }),
+    connectionProtector: () => keyProtector(init.sharedKey),
     ...(init.allowed && { connectionGater: gaterOf(init.allowed, init.onDenied) }),
     connectionEncrypters: [noise()],
     streamMuxers: [() => withRareWindowUpdates(withSafeWindowUpdates(multiplexer()))],
@@ -102,7 +104,7 @@ export function nodeOptions(
       identify: identify({ timeout: limits.OPEN_TIMEOUT_MS }),
       links: (components) => new GossipLinks(components),
       gossip: (components) => gossipsub(gossipOptions)(throughLinks(components)),
-      ...(relaying && { relay: relaying.service }),
+      relay: relaying.service,
     },
   };
 }

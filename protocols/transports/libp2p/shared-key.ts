@@ -1,7 +1,13 @@
+import { randomBytes } from 'node:crypto';
+
 /** The first line of a libp2p key file. The second line names the encoding. */
 const HEADER = '/key/swarm/psk/1.0.0/';
 const HEXADECIMAL = '/base16/';
 export const KEY_BYTES = 32;
+
+export function drawSharedKey(): Uint8Array {
+  return randomBytes(KEY_BYTES);
+}
 
 /** Formats a pre-shared key as a libp2p key file, the same format as IPFS's `swarm.key`. */
 export function formatSharedKey(key: Uint8Array): string {

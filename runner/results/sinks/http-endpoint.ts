@@ -1,7 +1,6 @@
-import { once } from 'node:events';
-import { createServer, type Server } from 'node:http';
-import { MurmurError } from '../../../src/support/errors.ts';
+import type { Server } from 'node:http';
 import type { EventSink, RunEvent } from '../../events/event-sink.ts';
+import { type HttpAddress, serveHttp } from '../http-server.ts';
 import { EventFeed } from './event-feed.ts';
 import { PrometheusMetrics } from './prometheus.ts';
 
@@ -13,37 +12,32 @@ const MAX_CONNECTIONS = 64;
 
 /** A peer's HTTP server. It serves Prometheus metrics and the event stream for `murmur watch`. */
 export class HttpEndpoint implements EventSink {
-  readonly #metrics = new PrometheusMetrics();
+  readonly #metrics: PrometheusMetrics;
   readonly #feed: EventFeed;
   readonly #server: Server;
 
-  private constructor(header: object) {
-    this.#feed = new EventFeed(header);
-    this.#server = createServer(async ({ url }, response) => {
-      const path = url?.split('?')[0];
-      if (path === '/metrics') {
-        response.setHeader('content-type', this.#metrics.contentType).end(await this.#metrics.text());
-      } else if (path === EVENTS_PATH) this.#feed.serve(response);
-      else response.writeHead(404).end(`see /metrics and ${EVENTS_PATH}\n`);
-    });
-    this.#server.maxConnections = MAX_CONNECTIONS;
+  private constructor(metrics: PrometheusMetrics, feed: EventFeed, server: Server) {
+    this.#metrics = metrics;
+    this.#feed = feed;
+    this.#server = server;
   }
 
   /**
-   * Throws CONFIG_INVALID if the port is unavailable.
+   * Throws CONFIG_INVALID if the address is unavailable.
    *
    * @param header the first line of the event stream
-   * @param field the flag or option that chose the port
+   * @param field the flag or option that chose the address
    */
-  static async start(header: object, port: number, field = '--metrics'): Promise<HttpEndpoint> {
-    const endpoint = new HttpEndpoint(header);
-    try {
-      await once(endpoint.#server.listen(port), 'listening');
-    } catch (error) {
-      const problem = `cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code})`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'choose another port' });
-    }
-    return endpoint;
+  static async start(header: object, address: HttpAddress, field = '--metrics'): Promise<HttpEndpoint> {
+    const [metrics, feed] = [new PrometheusMetrics(), new EventFeed(header)];
+    const server = await serveHttp(address, field, async ({ url }, response) => {
+      const path = url?.split('?')[0];
+      if (path === '/metrics') response.setHeader('content-type', metrics.contentType).end(await metrics.text());
+      else if (path === EVENTS_PATH) feed.serve(response);
+      else response.writeHead(404).end(`see /metrics and ${EVENTS_PATH}\n`);
+    });
+    server.maxConnections = MAX_CONNECTIONS;
+    return new HttpEndpoint(metrics, feed, server);
   }
 
   event(event: RunEvent): void {

@@ -10,21 +10,23 @@ export interface OwnLoopSinksInit {
   readonly digest: string;
   /** The JSON Lines file that events are appended to, or null for none. */
   readonly eventsFile: string | null;
-  /** The port of the HTTP endpoint, or null to disable it. */
-  readonly metricsPort: number | null;
+  /** The port or `host:port` of the HTTP endpoint, if there is one. */
+  readonly metrics?: number | string | undefined;
 }
 
 /**
  * Creates the event sinks of a peer that serves a user's own training loop. They never write to standard output. Throws
  * CONFIG_INVALID if the file is not writable or the port is unavailable.
  */
-export async function ownLoopSinks({ run, digest, eventsFile, metricsPort }: OwnLoopSinksInit): Promise<EventSink> {
+export async function ownLoopSinks({ run, digest, eventsFile, metrics }: OwnLoopSinksInit): Promise<EventSink> {
   const sinks: EventSink[] = eventsFile === null ? [] : [logAt(eventsFile)];
-  if (metricsPort === null) return combineSinks(sinks);
+  if (metrics === undefined) return combineSinks(sinks);
   try {
     // Imported on demand, because the Prometheus client is slow to load.
     const { HttpEndpoint } = await import('./http-endpoint.ts');
-    return combineSinks([...sinks, await HttpEndpoint.start({ run, digest }, metricsPort, 'metrics')]);
+    const { parseHttpAddress } = await import('../http-server.ts');
+    const address = parseHttpAddress(String(metrics), 'metrics');
+    return combineSinks([...sinks, await HttpEndpoint.start({ run, digest }, address, 'metrics')]);
   } catch (error) {
     await combineSinks(sinks).end();
     throw error;

@@ -1,13 +1,8 @@
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { MurmurError } from '../../../src/support/errors.ts';
 import type { Clock } from '../../../src/system/clock.ts';
+import { LOOPBACK, serveHttp } from '../http-server.ts';
 import type { FollowedRun } from './followed-run.ts';
 import { CONTENT_PATH, liveContent, liveFigures, livePage } from './live-page.ts';
-
-/** Loopback only, because the page has no authentication. */
-const HOST = '127.0.0.1';
 
 /** How long rendered plots are cached, so that watching takes little CPU time from training. */
 const FIGURE_CACHE_MS = 10_000;
@@ -23,7 +18,7 @@ export async function servePage(run: FollowedRun, clock: Clock, port: number): P
     }
     return liveContent(run, await figures);
   };
-  const server = createServer(async ({ url }, response) => {
+  const server = await serveHttp({ host: LOOPBACK, port }, '--port', async ({ url }, response) => {
     const path = url?.split('?')[0];
     if (path !== '/' && path !== CONTENT_PATH) {
       response.writeHead(404).end();
@@ -32,11 +27,5 @@ export async function servePage(run: FollowedRun, clock: Clock, port: number): P
     response.setHeader('content-type', 'text/html; charset=utf-8');
     response.end(path === '/' ? livePage(run) : await content());
   });
-  try {
-    await once(server.listen(port, HOST), 'listening');
-  } catch (error) {
-    const problem = `cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code})`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--port', problem, hint: 'choose another port' });
-  }
-  return `http://${HOST}:${(server.address() as AddressInfo).port}`;
+  return `http://${LOOPBACK}:${(server.address() as AddressInfo).port}`;
 }

@@ -2,6 +2,7 @@
  * The process that supervises a launch's peers on one host, in the launch's folder there. Its argument is the number of
  * agents that have run there before. See ../README.md.
  */
+import '../../../src/system/no-debugger.ts';
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { homedir, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -146,7 +147,8 @@ function writeResults(): void {
 }
 
 process.on('SIGHUP', () => {});
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt('was stopped by a signal'));
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2'])
+  process.on(signal, () => interrupt('was stopped by a signal'));
 setInterval(poll, POLL_INTERVAL_MS);
 setInterval(beat, HEARTBEAT_MS);
 beat();

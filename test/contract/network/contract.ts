@@ -7,6 +7,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { type Clock, sleep } from '../../../src/system/clock.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { VirtualClock } from '../../../src/system/virtual-clock.ts';
+import { sharedKey } from '../../support/test-key.ts';
 
 /** One kind of network, and the time that it lives in. */
 interface World {
@@ -18,7 +19,7 @@ interface World {
 function libp2pWorld(listen: string): World {
   return {
     clock: systemClock,
-    network: () => createLibp2pNetwork({ listen: [listen] }),
+    network: () => createLibp2pNetwork({ listen: [listen], sharedKey }),
     run: (body) => body(),
   };
 }

@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -103,6 +103,16 @@ test('the key file is never readable by other users', async () => {
   };
   await (await StateFolder.open(watched, folder)).key(identityKey);
   expect(modes).toEqual([0o600]);
+});
+
+test('the folder and its checkpoint are private, but a folder with other files keeps its mode', async () => {
+  const modeOf = async (path: string) => (await stat(path)).mode & 0o777;
+  await mkdir(folder, { recursive: true, mode: 0o755 });
+  await (await open()).checkpoints.save(Uint8Array.of(1));
+  expect([await modeOf(folder), await modeOf(join(folder, 'checkpoint'))]).toEqual([0o700, 0o600]);
+  await chmod(root, 0o755);
+  await StateFolder.open(nodeDisk, root);
+  expect(await modeOf(root)).toBe(0o755);
 });
 
 test('an unusable folder or file is reported with a hint', async () => {

@@ -5,13 +5,14 @@ import { createLibp2pNetwork } from '../../../protocols/transports/libp2p/networ
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { cutAfter, largeSnapshot, largeSnapshotHash } from '../../support/replica-meeting.ts';
 import { fetchFrom, serveReplica, watched } from '../../support/snapshot-transfers.ts';
+import { sharedKey } from '../../support/test-key.ts';
 
 describe('over libp2p', () => {
   const started: Network[] = [];
   afterEach(() => Promise.all(started.splice(0).map((network) => network.stop())));
 
   async function start(prepare: (network: Network) => void = () => {}): Promise<Network> {
-    const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'] });
+    const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], sharedKey });
     prepare(network);
     await network.start();
     started.push(network);

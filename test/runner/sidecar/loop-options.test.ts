@@ -2,7 +2,15 @@ import { expect, test } from 'vitest';
 import { resolveLoopOptions } from '../../../runner/sidecar/loop-options.ts';
 import { failureOf } from '../../support/failures.ts';
 
-const alone = { peers: 1, shard: 0, listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], join: [], relay: [] };
+const alone = {
+  peers: 1,
+  isAlone: true,
+  shard: 0,
+  listen: ['/ip4/127.0.0.1/tcp/0'],
+  announce: [],
+  join: [],
+  relay: [],
+};
 const torchrun = { RANK: '3', WORLD_SIZE: '4', LOCAL_RANK: '1', MASTER_ADDR: 'node0' };
 
 test.each([
@@ -16,6 +24,7 @@ test.each([
 test('the first peer listens on the default port, and a joiner learns the size of the swarm', () => {
   expect(resolveLoopOptions({ peers: 2 }, {}, false)).toMatchObject({ shard: 0, listen: ['/ip4/0.0.0.0/tcp/4001'] });
   expect(resolveLoopOptions({ join: ['node0:4001'] }, {}, false)).toEqual({
+    isAlone: false,
     listen: ['/ip4/0.0.0.0/tcp/0'],
     announce: [],
     relay: [],

@@ -40,7 +40,7 @@ class JoinOptions(TypedDict, total=False):
     state: str | os.PathLike[str] | None
     events: str | os.PathLike[str] | None
     budget: float | None
-    metrics: int | None
+    metrics: int | str | None
     seed: int | None
     broadcast_buffers: bool
     keep_best: str | None
@@ -147,8 +147,13 @@ def _seconds(value: Any) -> float | None:
     return float(value) if math.isfinite(value) else None
 
 
+def _port_or_address(value: Any) -> int | str:
+    return value if isinstance(value, str) else operator.index(value)
+
+
 _OPTIONS: dict[str, tuple[Callable[[Any], object], str]] = {
-    **dict.fromkeys(["peers", "shard", "metrics", "seed", "step", "bits"], (operator.index, "an integer")),
+    **dict.fromkeys(["peers", "shard", "seed", "step", "bits"], (operator.index, "an integer")),
+    "metrics": (_port_or_address, "a port, or a string such as '0.0.0.0:9400'"),
     **dict.fromkeys(_COUNTS, (_positive, "a positive integer")),
     **dict.fromkeys(
         ["listen", "announce", "join", "relay"], (_strings, "a string such as 'node0:4001', or a list of them")

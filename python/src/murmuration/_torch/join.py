@@ -53,7 +53,7 @@ def join(
     announce: Addresses | None = None,
     allow: PathLike | None = None,
     events: PathLike | None = None,
-    metrics: int | None = None,
+    metrics: int | str | None = None,
     keep_best: str | None = None,
     greater_is_better: bool | None = None,
     untrusted: Untrusted | None = None,
@@ -79,8 +79,8 @@ def join(
             one that updates the model counts. A loop without `optimizer.step()` calls `Swarm.step` instead.
         peers: The number of peers to wait for, and of data shards. Defaults to that of the swarm, or to 1.
         listen: Where to listen, as `host:port` or a multiaddr. The first peer defaults to port 4001.
-        join: The addresses of any other peers in the run, or "lan" to find them on the local network, with a key.
-        key: A key file, which every peer must have. Defaults to the key in the variable `MURMUR_KEY`.
+        join: The addresses of any other peers in the run, or "lan" to find them on the local network.
+        key: A key file, which every peer must have. Defaults to the key in `MURMUR_KEY`, or else the user's key.
         state: The folder for the peer's identity, checkpoints and events, from which it resumes after a crash.
         budget: The limit on the average rate of all that this peer uploads, in bytes per second.
         name: The name of the run. Peers with different names refuse each other.
@@ -97,12 +97,12 @@ def join(
             `AveragedModel`, an `EMAModel` of diffusers, or a list of tensors.
         broadcast_buffers: Whether all peers end with the buffers of one of them, such as batch norm statistics.
         invite: The string that `murmur invite` printed, or a file with it. It supplies the addresses, key and `peers`.
-        relay: The addresses or `wss://` URLs of relays, for peers that cannot reach each other. They require a key.
+        relay: The addresses or `wss://` URLs of relays, for peers that cannot reach each other.
         shard: This peer's data shard, counted from 0. By default, the peers agree on one each.
         announce: The addresses that other peers should dial, if they differ from `listen`.
         allow: A file that lists the allowed peer IDs, one per line.
         events: The JSON Lines file to append events to, for `murmur report`. Defaults to `events.jsonl` in `state`.
-        metrics: The port on which to serve Prometheus metrics and `murmur watch`.
+        metrics: Where to serve Prometheus metrics and `murmur watch`: a port for this machine only, or "host:port".
         keep_best: The name of a score of `Swarm.evaluate`. `finish` then ends with the model that was best in it.
         greater_is_better: Required with `keep_best`, unless that names a standard metric, such as "loss" or "accuracy".
         untrusted: Set this on every peer if some may be malicious: a pair of batches and a function that returns the

@@ -6,7 +6,6 @@ import * as z from 'zod';
 import { MurmurError } from '../../../../src/support/errors.ts';
 import type { Clock } from '../../../../src/system/clock.ts';
 import type { Manifest } from '../../../../trainer/manifest.ts';
-import { freePort } from '../../../local/free-port.ts';
 import type { PeerPlace } from '../../local-swarm.ts';
 import type { Measures } from '../compared-run.ts';
 import type { SentBy } from '../peer-hosts.ts';
@@ -81,7 +80,7 @@ export async function externalRun(
   };
   const started: ReturnType<typeof startTraining>[] = [];
   try {
-    await writeJob(job, manifest, { system, addresses, port: await freePort() });
+    await writeJob(job, manifest, { system, addresses });
     const script = fileURLToPath(new URL('./train.py', import.meta.url));
     startedMs = clock.nowMs();
     for (let rank = 0; rank < peers; rank++) {

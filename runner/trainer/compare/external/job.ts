@@ -25,19 +25,13 @@ export interface JobInit {
   readonly system: string;
   /** The host address of each process. */
   readonly addresses: readonly string[];
-  /** The rendezvous port at the first address. */
-  readonly port: number;
 }
 
 /**
  * Writes the input of `train.py`: the model, its initial weights, the data, and for each process the same sample order
  * that the corresponding peer would use. Throws CONFIG_INVALID if `train.py` cannot train the manifest.
  */
-export async function writeJob(
-  folder: string,
-  manifest: Manifest,
-  { system, addresses, port }: JobInit,
-): Promise<void> {
+export async function writeJob(folder: string, manifest: Manifest, { system, addresses }: JobInit): Promise<void> {
   const layers = layersOf(manifest);
   const { training, exchange, evaluation, limits, target, seed, peers } = manifest;
   const { layout } = modelSpecOf(manifest.model.topology);
@@ -64,7 +58,6 @@ export async function writeJob(
   const job = {
     system,
     addresses,
-    port,
     layers,
     tensors: layout.tensors.map(({ name, shape, offset }) => [name, shape, offset]),
     parameters: layout.size,

@@ -174,9 +174,10 @@ def main(folder: Path, rank: int) -> None:
     job = json.loads((folder / "job.json").read_text())
     torch.set_num_threads(1)
     peers, system = len(job["addresses"]), job["system"]
-    store = f"tcp://{job['addresses'][0]}:{job['port']}"
     if system != "hivemind":
-        dist.init_process_group("gloo", store, timedelta(minutes=30), peers, rank)
+        # A TCP store would listen on all interfaces.
+        store = dist.FileStore(str(folder / "store"), peers)
+        dist.init_process_group("gloo", timeout=timedelta(minutes=30), world_size=peers, rank=rank, store=store)
     model: nn.Module = Chain(folder, job)
     rates = floats(folder / "rates.f32", job["steps"]).tolist()
     optimizer = torch.optim.SGD(model.parameters(), lr=1.0, momentum=job["momentum"])

@@ -8,7 +8,7 @@ const key = new Uint8Array(KEY_BYTES).fill(1);
 const other = new Uint8Array(KEY_BYTES).fill(2);
 const nonce = Buffer.alloc(24, 0xc3);
 
-async function start(sharedKey: Uint8Array | null) {
+async function start(sharedKey: Uint8Array) {
   const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], sharedKey });
   await network.start();
   onTestFinished(() => network.stop());
@@ -17,10 +17,7 @@ async function start(sharedKey: Uint8Array | null) {
 
 test.each([
   ['same', key, key],
-  ['same', null, null],
   ['different', key, other],
-  ['only-ours', key, null],
-  ['only-theirs', null, key],
 ] as const)('a probe finds that the keys are %s', async (expected, ours, theirs) => {
   const [one, two] = [await start(ours), await start(theirs)];
   // What a listener makes of noise depends on the random nonces. It rarely stalls, and then the probe is repeated.
@@ -32,16 +29,16 @@ test.each([
   expect(two.connected.size).toBe(0);
 });
 
-test.each<[string, Uint8Array | null, (socket: Socket) => void]>([
-  ['a proxy that accepts and closes', key, (socket) => socket.end()],
-  ['a proxy that resets', null, (socket) => socket.resetAndDestroy()],
-  ['a proxy that answers in HTTP', null, (socket) => socket.end('HTTP/1.1 503 Service Unavailable\r\n\r\n')],
-  ['a peer that is too busy to answer', null, () => {}],
-  ['a peer that stalls after its nonce', key, (socket) => socket.write(nonce)],
-])('%s is not taken for a peer with another key', async (_, ours, serve) => {
+test.each<[string, (socket: Socket) => void]>([
+  ['a proxy that accepts and closes', (socket) => socket.end()],
+  ['a proxy that resets', (socket) => socket.resetAndDestroy()],
+  ['a proxy that answers in HTTP', (socket) => socket.end('HTTP/1.1 503 Service Unavailable\r\n\r\n')],
+  ['a peer that is too busy to answer', () => {}],
+  ['a peer that stalls after its nonce', (socket) => socket.write(nonce)],
+])('%s is not taken for a peer with another key', async (_, serve) => {
   const server = createServer((socket) => serve(socket.on('error', () => {}).resume())).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
   const address = `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`;
-  expect(await (await start(ours)).compareKeys(address, AbortSignal.timeout(300))).toBe('unknown');
+  expect(await (await start(key)).compareKeys(address, AbortSignal.timeout(300))).toBe('unknown');
 });

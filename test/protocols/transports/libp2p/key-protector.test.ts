@@ -1,13 +1,10 @@
 import { once } from 'node:events';
-import { generateKeyPair } from '@libp2p/crypto/keys';
-import type { ConnectionProtector, MessageStream } from '@libp2p/interface';
+import type { MessageStream } from '@libp2p/interface';
 import { multiaddrConnectionPair } from '@libp2p/utils';
 import { expect, test } from 'vitest';
-import { SocketCounter } from '../../../../protocols/transports/libp2p/counted-tcp.ts';
-import { nodeOptions } from '../../../../protocols/transports/libp2p/node-options.ts';
+import { connectionProtector } from '../../../support/test-key.ts';
 
-const init = { listen: [], privateKey: await generateKeyPair('Ed25519'), sharedKey: new Uint8Array(32).fill(7) };
-const protector = nodeOptions(init, new SocketCounter(), null).connectionProtector!({} as never) as ConnectionProtector;
+const protector = connectionProtector();
 
 const connect = () => Promise.all(multiaddrConnectionPair({ delay: 0 }).map((each) => protector.protect(each)));
 

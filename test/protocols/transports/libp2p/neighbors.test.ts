@@ -11,6 +11,7 @@ import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/net
 import { sleep } from '../../../../src/system/clock.ts';
 import { systemClock } from '../../../../src/system/system-clock.ts';
 import { SeverableWire } from '../../../end-to-end/severable-wire.ts';
+import { connectionProtector, sharedKey } from '../../../support/test-key.ts';
 
 const TOPIC = 't';
 const PROTOCOL = '/test/1';
@@ -23,7 +24,7 @@ describe('neighbors over libp2p', () => {
 
   /** Creates a network and records the gossip that it receives. */
   async function start(): Promise<{ network: Network; heard: Set<number> }> {
-    const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'] });
+    const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], sharedKey });
     const heard = new Set<number>();
     network.subscribe(TOPIC, (_from, [word]) => heard.add(word!));
     network.handle(PROTOCOL, OPTIONS, (channel) => void channel.close());
@@ -46,6 +47,7 @@ describe('neighbors over libp2p', () => {
   async function connectMute(address: string): Promise<Stream> {
     const node = await createLibp2p({
       transports: [tcp()],
+      connectionProtector,
       connectionEncrypters: [noise()],
       streamMuxers: [yamux()],
       services: { identify: identify() },

@@ -15,6 +15,7 @@ import { isFailure } from '../../../../src/support/errors.ts';
 import { sleep } from '../../../../src/system/clock.ts';
 import { systemClock } from '../../../../src/system/system-clock.ts';
 import { failureOf } from '../../../support/failures.ts';
+import { sharedKey } from '../../../support/test-key.ts';
 
 const LISTEN = ['/ip4/127.0.0.1/tcp/0'];
 const PROTOCOL = '/test/1';
@@ -64,7 +65,7 @@ describe('libp2p network', () => {
   });
 
   async function start(prepare: (network: Network) => void = () => {}, listen = LISTEN): Promise<Network> {
-    const network = await createLibp2pNetwork({ listen });
+    const network = await createLibp2pNetwork({ listen, sharedKey });
     prepare(network);
     await network.start();
     started.push(network);
@@ -93,7 +94,7 @@ describe('libp2p network', () => {
 
   it('takes its name from the key', async () => {
     const privateKey = await generateKeyPair('Ed25519');
-    const network = await createLibp2pNetwork({ listen: LISTEN, privateKey });
+    const network = await createLibp2pNetwork({ listen: LISTEN, privateKey, sharedKey });
     expect(network.self).toBe(peerIdFromPrivateKey(privateKey).toString());
   });
 
@@ -235,7 +236,7 @@ describe('libp2p network', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as { port: number };
     const taken = `/ip4/127.0.0.1/tcp/${port}`;
-    const network = await createLibp2pNetwork({ listen: [taken] });
+    const network = await createLibp2pNetwork({ listen: [taken], sharedKey });
     const { failure } = await failureOf(network.start(), 'ADDRESS_UNAVAILABLE');
     expect(failure).toMatchObject({ address: taken, problem: expect.stringContaining('EADDRINUSE') });
     await network.stop();
@@ -250,7 +251,7 @@ describe('libp2p network', () => {
     '/ip4/127.0.0.1/tcp/99999',
     '/ip4/1.1.1/tcp/1',
   ])('refuses the malformed address "%s"', async (address) => {
-    const listening = await failureOf(createLibp2pNetwork({ listen: [address] }), 'CONFIG_INVALID');
+    const listening = await failureOf(createLibp2pNetwork({ listen: [address], sharedKey }), 'CONFIG_INVALID');
     expect(listening.failure).toMatchObject({ field: '--listen' });
     const network = await start();
     const dialing = await failureOf(network.dial(address), 'CONFIG_INVALID');

@@ -3,12 +3,13 @@ import type { Network } from '../../../../protocols/network.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
 import { sleep } from '../../../../src/system/clock.ts';
 import { systemClock } from '../../../../src/system/system-clock.ts';
+import { sharedKey } from '../../../support/test-key.ts';
 
 const OPTIONS = { maxMessageBytes: 1000 };
 const MESSAGES = 400;
 
 async function start(prepare: (network: Network) => void = () => {}): Promise<Network> {
-  const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'] });
+  const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], sharedKey });
   onTestFinished(() => network.stop());
   prepare(network);
   await network.start();

@@ -76,12 +76,9 @@ test('peers upgrade to WebRTC, keep backpressure on it, and outlive the relay', 
   expect(one.traffic().bytesSent).toBeGreaterThan(pieces * PIECE.length);
 });
 
-test.each([
-  ['no key', null],
-  ['another key', new Uint8Array(32).fill(8)],
-])('with %s, neither the relay nor the peer behind it can be dialed', async (_name, sharedKey) => {
+test('with another key, neither the relay nor the peer behind it can be dialed', async () => {
   const { relay, peer, visitor } = await relayedPair(() => {});
-  const stranger = await start({ sharedKey });
+  const stranger = await start({ sharedKey: new Uint8Array(32).fill(8) });
   const addresses = [...relay.addresses, ...peer.addresses];
   await expect(stranger.dial(addresses, AbortSignal.timeout(1_500))).rejects.toMatchObject({ code: 'JOIN_FAILED' });
   expect(stranger.connected.size).toBe(0);
@@ -114,8 +111,4 @@ test('a relay warns if its UDP port is taken, and still relays', async () => {
   const peer = await start({ relays: relay.addresses });
   await soon(() => expect(warnings).toEqual(['STUN_UNAVAILABLE']));
   await soon(() => expect(peer.addresses.at(-1)).toContain('/p2p-circuit/'));
-});
-
-test('a relay cannot be named without a key', async () => {
-  await expect(createLibp2pNetwork({ listen: LISTEN, relays: LISTEN })).rejects.toThrow(/--relay: .*key/);
 });

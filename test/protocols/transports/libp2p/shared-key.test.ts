@@ -46,7 +46,7 @@ describe('a network with a key', () => {
   const started: Network[] = [];
   afterEach(() => Promise.all(started.splice(0).map((network) => network.stop())));
 
-  async function start(sharedKey: Uint8Array | null, allowed: ReadonlySet<string> | null = null): Promise<Network> {
+  async function start(sharedKey: Uint8Array, allowed: ReadonlySet<string> | null = null): Promise<Network> {
     const network = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], sharedKey, allowed });
     await network.start();
     started.push(network);
@@ -59,15 +59,11 @@ describe('a network with a key', () => {
     expect(await two.dial(one.addresses)).toBe(one.self);
   });
 
-  test.each([
-    ['another key', key, other],
-    ['none', key, null],
-    ['one, where this side has none', null, key],
-  ])('does not connect to a peer that has %s', async (_, own, theirs) => {
-    const one = await start(own);
-    const two = await start(theirs);
+  test('does not connect to a peer that has another key', async () => {
+    const one = await start(key);
+    const two = await start(other);
     const dialing = two.dial(one.addresses, AbortSignal.timeout(1_000));
-    expect((await failureOf(dialing, 'JOIN_FAILED')).message).toContain('--key');
+    expect((await failureOf(dialing, 'JOIN_FAILED')).message).toContain('the same key');
     expect([one.connected.size, two.connected.size]).toEqual([0, 0]);
   });
 

@@ -40,7 +40,6 @@ test('a relay connects a peer on WebSocket with one on TCP', async () => {
 test.each([
   ['same', KEY],
   ['different', new Uint8Array(32).fill(8)],
-  ['only-theirs', null],
 ])('the key probe reports "%s"', async (comparison, sharedKey) => {
   const listener = await start({ listen: [WEBSOCKET] });
   const dialer = await start({ sharedKey });

@@ -3,10 +3,11 @@ import { expect, test } from 'vitest';
 import { freePort } from '../../../../runner/local/free-port.ts';
 import { ownLoopSinks } from '../../../../runner/results/sinks/own-loop-sinks.ts';
 import { Workplace } from '../../../end-to-end/workplace.ts';
+import { statusFor } from '../../../support/http-status.ts';
 import { jsonLines, losses, ownLoopEvents } from '../logs/own-loop-logs.ts';
 
 const workplace = new Workplace();
-const init = { run: { name: 'tiny', peers: 1, parameters: 1000 }, digest: 'ab', eventsFile: null, metricsPort: null };
+const init = { run: { name: 'tiny', peers: 1, parameters: 1000 }, digest: 'ab', eventsFile: null };
 
 test('a restarted peer appends to its log', async () => {
   const events = ownLoopEvents([{ logged: losses(1) }]).flat();
@@ -25,9 +26,19 @@ test('rejects a log that cannot be written', async () => {
   });
 });
 
+test('metrics are served at the given host, and only to requests for it', async () => {
+  const address = `127.0.0.1:${await freePort()}`;
+  const sinks = await ownLoopSinks({ ...init, metrics: address });
+  const statuses = await Promise.all(
+    [address, 'example.org'].map((host) => statusFor(`http://${address}/events`, host)),
+  );
+  await sinks.end();
+  expect(statuses).toEqual([200, 403]);
+});
+
 test('logged values are gauges with escaped names', async () => {
   const metricsPort = await freePort();
-  const sinks = await ownLoopSinks({ ...init, metricsPort });
+  const sinks = await ownLoopSinks({ ...init, metrics: metricsPort });
   for (const event of ownLoopEvents([{ logged: [{ 'a"\nb': 1 }, { 'a"\nb': 2 }] }]).flat()) sinks.event(event);
   const text = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text();
   await sinks.end();

@@ -16,6 +16,7 @@ import { sleep } from '../../../../../src/system/clock.ts';
 import { systemClock } from '../../../../../src/system/system-clock.ts';
 import { VirtualClock } from '../../../../../src/system/virtual-clock.ts';
 import { frameLayout, frameOf, frameUnit } from '../../../../support/frames.ts';
+import { sharedKey } from '../../../../support/test-key.ts';
 
 const BUDGET = 100_000;
 const MESSAGE = Uint8Array.from({ length: BUDGET / 2 }, (_, index) => index % 251);
@@ -27,8 +28,8 @@ afterEach(() => Promise.all(networks.splice(0).map((network) => network.stop()))
 
 /** Connects a client to a server with a budget. */
 async function connect(budget: number, prepare: (server: Network) => void) {
-  const server = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], budget });
-  const client = await createLibp2pNetwork({ listen: [] });
+  const server = await createLibp2pNetwork({ listen: ['/ip4/127.0.0.1/tcp/0'], budget, sharedKey });
+  const client = await createLibp2pNetwork({ listen: [], sharedKey });
   networks.push(server, client);
   prepare(server);
   await Promise.all([server.start(), client.start()]);

@@ -1,0 +1,51 @@
+/** The HTTP servers that show a run. They have no authentication, so only this machine can reach them by default. */
+import { once } from 'node:events';
+import { createServer, type RequestListener, type Server } from 'node:http';
+import { type AddressInfo, BlockList, isIPv6 } from 'node:net';
+import { configError } from '../../src/support/errors.ts';
+
+export const LOOPBACK = '127.0.0.1';
+
+export interface HttpAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+const loopbackAddresses = new BlockList();
+loopbackAddresses.addSubnet('127.0.0.0', 8);
+loopbackAddresses.addAddress('::1', 'ipv6');
+
+/** Parses `PORT`, which stands for loopback, `HOST:PORT` or `[IPV6]:PORT`. Throws CONFIG_INVALID. */
+export function parseHttpAddress(text: string, field: string): HttpAddress {
+  const [, bracketed, plain, port] = /^(?:\[([\da-f:.]+)\]:|([\w.-]+):)?(\d{1,5})$/i.exec(text) ?? [];
+  if (Number(port) >= 1 && Number(port) <= 65_535) return { host: bracketed ?? plain ?? LOOPBACK, port: Number(port) };
+  const hint = 'use a port such as 9400 for this machine only, or 0.0.0.0:9400 for anyone who can reach it';
+  throw configError(field, `expected PORT or HOST:PORT, got ${JSON.stringify(text)}`, hint);
+}
+
+/**
+ * Starts a server. On loopback, it answers only requests for a loopback name, because any web page can point a name of
+ * its own at 127.0.0.1 (DNS rebinding). Throws CONFIG_INVALID if the address is unavailable.
+ *
+ * @param field The flag or option that chose the address.
+ */
+export async function serveHttp({ host, port }: HttpAddress, field: string, answer: RequestListener): Promise<Server> {
+  const server = createServer();
+  try {
+    await once(server.listen(port, host), 'listening');
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const hint = code === 'EADDRINUSE' || code === 'EACCES' ? 'choose another port' : 'use an address of this machine';
+    throw configError(field, `cannot listen on port ${port} of ${host} (${code})`, hint);
+  }
+  const isLocal = isLoopback((server.address() as AddressInfo).address);
+  return server.on('request', (request, response) => {
+    const name = (request.headers.host ?? '').toLowerCase().replace(/:\d*$/, '');
+    if (!isLocal || name === host || isLoopback(name.replace(/^\[(.*)\]$/, '$1'))) answer(request, response);
+    else response.writeHead(403).end('this server answers only at localhost; forward its port with ssh -L\n');
+  });
+}
+
+function isLoopback(host: string): boolean {
+  return host === 'localhost' || loopbackAddresses.check(host, isIPv6(host) ? 'ipv6' : 'ipv4');
+}
