@@ -2,13 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { START_FILE } from '../../scenarios/resolution/manifest.ts';
 import { backUpFile, hashOf, hashOfFile } from '../../src/system/backup.ts';
-import {
-  type FileContent,
-  requireReplaceable,
-  type SaveOptions,
-  saveFiles,
-  writeFailure,
-} from '../../src/system/save-files.ts';
+import { type FileContent, requireReplaceable, saveFiles, writeFailure } from '../../src/system/save-files.ts';
 
 const OUT = '--out';
 
@@ -37,14 +31,7 @@ export async function backUpIfChanged(path: string, content: Uint8Array): Promis
   }
 }
 
-/**
- * Writes an output file atomically. Returns the backup of a different file that was there, or null. Throws
- * CONFIG_INVALID, attributed to `flag`.
- */
-export function writeFileAt(
-  path: string,
-  content: FileContent,
-  { flag = OUT, ...options }: Omit<SaveOptions, 'field'> & { readonly flag?: string } = {},
-): Promise<string | null> {
-  return saveFiles([[path, content]], { field: flag, ...options });
+/** Writes an output file atomically. Returns the backup of a different file that was there, or null. Throws CONFIG_INVALID. */
+export function writeFileAt(path: string, content: FileContent): Promise<string | null> {
+  return saveFiles([[path, content]], { field: OUT });
 }

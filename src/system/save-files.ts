@@ -18,8 +18,6 @@ export interface OutputOptions {
 }
 
 export interface SaveOptions extends OutputOptions {
-  /** Permission bits, before the umask is applied. */
-  readonly mode?: number | undefined;
   /** Whether what is there is the caller's own earlier output, which needs no backup. */
   readonly isOwn?: boolean | undefined;
 }
@@ -44,7 +42,7 @@ export async function saveFiles(
     drafts = await mkdtemp(join(dirname(current), DRAFT_PREFIX));
     for (const [path, content] of files) {
       current = path;
-      await writeFile(draftOf(path), content, { flush: true, mode: options.mode ?? 0o666 });
+      await writeFile(draftOf(path), content, { flush: true });
     }
     const backup = options.isOwn ? null : backUp(paths, draftOf);
     for (const path of paths) await rename(draftOf(path), path);
