@@ -24,30 +24,41 @@ export function characterTokenizer(characters: string): Tokenizer {
       return tokens.subarray(0, count);
     },
     decode: (tokens) => Array.from(tokens, (token) => known[token] ?? '').join(''),
-    knows: (character) => known.includes(character),
+    knows: (character) => known[tokenOf[character.codePointAt(0)!]!] === character,
     joinsCharacters: false,
   };
+}
+
+/** How often each character occurs in a text, in the order of their code points. */
+export type CharacterCounts = ReadonlyMap<string, number>;
+
+export function countCharacters(pieces: Iterable<string>): CharacterCounts {
+  const counts = new Float64Array(CODE_POINTS);
+  for (const piece of pieces) addCounts(piece, counts);
+  const seen = new Map<string, number>();
+  for (let point = 0; point < CODE_POINTS; point++) {
+    if (counts[point]! > 0) seen.set(String.fromCodePoint(point), counts[point]!);
+  }
+  return seen;
+}
+
+function addCounts(text: string, counts: Float64Array): void {
+  for (let at = 0; at < text.length; at++) {
+    const point = text.codePointAt(at)!;
+    if (point > 0xffff) at++;
+    counts[point]!++;
+  }
 }
 
 /**
  * Builds the character vocabulary of a text, sorted by code point as in nanoGPT.
  *
- * @param whole whether `pieces` cover the entire text. If not, `UNKNOWN` is added for characters that were not seen.
+ * @param isClosed whether to omit `UNKNOWN` if all characters fit
  * @param maxSize the maximum vocabulary size. The rarest characters are dropped to fit it.
  */
-export function charactersOf(pieces: Iterable<string>, whole: boolean, maxSize: number): string {
-  const counts = new Float64Array(CODE_POINTS);
-  for (const piece of pieces) {
-    for (let at = 0; at < piece.length; at++) {
-      const point = piece.codePointAt(at)!;
-      if (point > 0xffff) at++;
-      counts[point]!++;
-    }
-  }
-  const unknown = UNKNOWN.codePointAt(0)!;
-  const seen: number[] = [];
-  for (const [point, count] of counts.entries()) if (count > 0 && point !== unknown) seen.push(point);
-  if (whole && counts[unknown] === 0 && seen.length <= maxSize) return String.fromCodePoint(...seen);
-  const frequent = seen.sort((a, b) => counts[b]! - counts[a]!).slice(0, maxSize - 1);
-  return String.fromCodePoint(...[...frequent, unknown].sort((a, b) => a - b));
+export function charactersOf(counts: CharacterCounts, isClosed: boolean, maxSize: number): string {
+  const seen = [...counts.keys()].filter((character) => character !== UNKNOWN);
+  if (isClosed && !counts.has(UNKNOWN) && seen.length <= maxSize) return seen.join('');
+  const frequent = seen.sort((a, b) => counts.get(b)! - counts.get(a)!).slice(0, maxSize - 1);
+  return [...frequent, UNKNOWN].sort((a, b) => a.codePointAt(0)! - b.codePointAt(0)!).join('');
 }

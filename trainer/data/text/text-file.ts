@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { detectEncoding, ENCODING_HEAD_BYTES, type TextEncoding } from '../../../src/support/decode-text.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
+import type { DataLoss } from '../data-loss.ts';
 
 const NEWLINE = 0x0a;
 /** The number of bytes on each side of an invalid byte that an error message shows. */
@@ -10,6 +11,31 @@ const EXCERPT_BYTES = 16;
 const HEAD_BYTES = 4096;
 /** The control characters that are allowed in text: whitespace, backspace, and the escape of terminal colors. */
 const CONTROLS = '\t\n\v\f\r\b\x1b';
+
+/** The text that was found at a path. */
+export interface TextFiles {
+  readonly train: readonly TextFile[];
+  /** Null if there is no validation split, in which case part of the training text is held out. */
+  readonly heldOut: readonly TextFile[] | null;
+  /**
+   * The start of each split, if the text was read from records. The held-out text is the end of this part, and the
+   * character vocabulary is sampled from it. Stored manifests and models depend on both.
+   */
+  readonly head?: Pick<TextFiles, 'train' | 'heldOut'>;
+  /** Notes on what the reader guessed, for the user to check. */
+  readonly notes: readonly string[];
+  /** The files and the training records that are left out. The caller decides whether that is too much. */
+  readonly losses: readonly DataLoss[];
+  /** The records of the validation split that are left out. */
+  readonly heldOutLosses: readonly DataLoss[];
+}
+
+/** A text that can be read at arbitrary byte offsets. */
+export type TextPart = Pick<TextFile, 'size' | 'read'>;
+
+export function sizeOf(parts: readonly { readonly size: number }[]): number {
+  return parts.reduce((sum, { size }) => sum + size, 0);
+}
 
 /** A text file that can be read at arbitrary byte offsets. */
 export class TextFile {

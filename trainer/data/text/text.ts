@@ -5,13 +5,17 @@ import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { PublishedFile } from '../../../src/system/download.ts';
 import { downloadFiles } from '../builtin/download.ts';
+import { type DataLoss, requireSmallLosses } from '../data-loss.ts';
 import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import type { Reference } from '../reference.ts';
-import { charactersOf, UNKNOWN } from './characters.ts';
+import { UNKNOWN } from './characters.ts';
 import { type Passage, passagesOf } from './passage.ts';
-import { findText, TOKENIZER_NAME } from './text-files.ts';
+import { TextAlphabet } from './text-alphabet.ts';
+import type { TextFiles } from './text-file.ts';
+import { locateText } from './text-files.ts';
+import { TEXT_NAME, TOKENIZER_NAME } from './text-folder.ts';
 import { MAX_CHARACTERS, MAX_TOKENIZER_BYTES, type Tokens, tokenizerOf } from './tokens.ts';
 import { windowsOf } from './windows.ts';
 
@@ -31,11 +35,6 @@ const SHAKESPEARE_CHARACTERS = 65;
 const MAX_IN_MEMORY_BYTES = 2 ** 26;
 /** The in-memory limit for text that is tokenized with a tokenizer.json, which is a hundred times slower. */
 const MAX_TOKENIZED_BYTES = 2 ** 22;
-/** The size of each piece that is sampled from a long text to build its character vocabulary (4 MB in total). */
-const PIECE_BYTES = 2 ** 14;
-
-/** The extensions that are detected as text. Other files are read as text only with data.kind=text. */
-const TEXT_NAME = /\.(txt|text|md|rst|tex|tokens|log|html?|py|[cm]?[jt]sx?|c|h|cpp|java|go|rs)$/i;
 
 /** The official location of Tiny Shakespeare, in the char-rnn repository. */
 const shakespeareMirrors: readonly string[] = [
@@ -85,14 +84,27 @@ async function openText(fields: DataFields, { place, disk, reference, holdsOut }
   }
   const isSimple = saved === null ? requested === 'characters' || requested === 'bytes' : saved.kind !== 'tokenizer';
   const maxBytes = isSimple ? MAX_IN_MEMORY_BYTES : MAX_TOKENIZED_BYTES;
-  const found = await findText(disk, place, 'data.path', fields.target);
+  const found = await locateText(disk, place, 'data.path', fields.target);
+  const isEvaluated = reference?.isEvaluated === true;
   const passages = passagesOf(found, maxBytes, holdsOut);
-  const own = (name: string) => tokensOf(name, passages, place, disk);
+  // A model is scored on the test windows alone.
+  const alphabet = new TextAlphabet(isEvaluated || passages[0] === passages[1] ? passages.slice(1) : passages);
+  const own = async (name: string): Promise<Tokens> => {
+    if (name === 'bytes') return { kind: 'bytes' };
+    if (name !== 'characters') return { kind: 'tokenizer', json: await readTokenizer(name, place, disk) };
+    const sample = () => (found.head ? passagesOf(found.head, maxBytes, holdsOut) : passages);
+    return { kind: 'characters', characters: alphabet.vocabulary(sample) };
+  };
   const tokens =
     saved === null
       ? await own(requested)
       : await savedTokens(saved, { ...reference!, requested: fields.tokens, place, own });
   const tokenizer = tokenizerOf(tokens);
+  const hint = vocabularyHint(tokens, reference, saved);
+  const unknown = tokens.kind === 'bytes' ? [] : [{ ...alphabet.unknownTo(tokenizer), files: [place], hint }];
+  const losses = isEvaluated
+    ? evaluationLosses(found, unknown, place, holdsOut)
+    : [[...found.losses, ...unknown], found.heldOutLosses].flatMap((some) => requireSmallLosses(place, some));
   const windows = (split: 'train' | 'test', passage: Passage) =>
     windowsOf(passage, { tokenizer, context, split, requested: fields[split], place });
   return withDigest({
@@ -103,25 +115,25 @@ async function openText(fields: DataFields, { place, disk, reference, holdsOut }
     outputShape: [context, tokenizer.vocabulary],
     preparation: { input: { kind: 'text', tokens }, outputs: null },
     notes: found.notes,
+    losses,
     isHeldOut: found.heldOut === null && holdsOut,
     train: windows('train', passages[0]),
     test: windows('test', passages[1]),
   });
 }
 
-async function tokensOf(requested: string, passages: readonly Passage[], place: string, disk: Disk): Promise<Tokens> {
-  if (requested === 'bytes') return { kind: 'bytes' };
-  if (requested !== 'characters') return { kind: 'tokenizer', json: await readTokenizer(requested, place, disk) };
-  const whole = passages.every((passage) => typeof passage === 'string');
-  const characters = charactersOf(piecesOf(passages), whole, MAX_CHARACTERS);
-  return { kind: 'characters', characters };
+/** Returns the losses of the text that a model is scored on. The part that its run held out can always be scored. */
+function evaluationLosses(found: TextFiles, unknown: DataLoss[], place: string, holdsOut: boolean): DataLoss[] {
+  if (found.heldOut !== null) return requireSmallLosses(place, [...found.heldOutLosses, ...unknown]);
+  const losses = [...found.losses, ...unknown];
+  return holdsOut ? losses.filter(({ count }) => count > 0) : requireSmallLosses(place, losses);
 }
 
-function* piecesOf(passages: readonly Passage[]): Generator<string> {
-  for (const passage of passages) {
-    if (typeof passage === 'string') yield passage;
-    else yield* passage.pieces(PIECE_BYTES);
-  }
+function vocabularyHint({ kind }: Tokens, reference: Reference | null, saved: Tokens | null): string {
+  if (saved === null) return 'set data.tokens to "bytes", or to a tokenizer.json that covers the text';
+  const remove = 'remove these characters from the text';
+  if (reference?.isEvaluated) return `${remove}, or use murmur predict, which skips them`;
+  return kind === 'characters' && !reference?.hasNewHead ? `set newHead=true to add them, or ${remove}` : remove;
 }
 
 /**

@@ -8,6 +8,7 @@ export function jsonTokenizer(json: string): Tokenizer {
   const tokenizer = read(json);
   let last = 0;
   for (const token of tokenizer.get_vocab(true).values()) last = Math.max(last, token);
+  let alphabet: ReadonlySet<string> | undefined;
   return {
     vocabulary: last + 1,
     encode: (text) => (text === '' ? [] : encode(tokenizer, text)),
@@ -16,11 +17,27 @@ export function jsonTokenizer(json: string): Tokenizer {
       const known = Array.from(tokens).filter((token) => tokenizer.id_to_token(token) !== undefined);
       return known.length === 0 ? '' : tokenizer.decode(known, { clean_up_tokenization_spaces: false });
     },
-    // Every character counts as encodable: nearly all tokenizers fall back to bytes, and the rest have an unknown token
-    // that is visible in the output.
-    knows: () => true,
+    knows(character) {
+      alphabet ??= alphabetOf(tokenizer);
+      return isEncodable(tokenizer, alphabet, character);
+    },
     joinsCharacters: true,
   };
+}
+
+/** Returns the characters that occur in any token. */
+function alphabetOf(tokenizer: HubTokenizer): Set<string> {
+  const alphabet = new Set<string>();
+  for (const token of tokenizer.get_vocab(true).keys()) for (const character of token) alphabet.add(character);
+  return alphabet;
+}
+
+/** A character is lost if no token contains it, and if it becomes the unknown token or is a letter that is dropped. */
+function isEncodable(tokenizer: HubTokenizer, alphabet: ReadonlySet<string>, character: string): boolean {
+  const normalized = tokenizer.normalizer?.normalize(character) ?? character;
+  if ([...normalized.trim()].every((each) => alphabet.has(each))) return true;
+  const { ids } = tokenizer.encode(character, { add_special_tokens: false });
+  return ids.length === 0 ? !/\p{L}/u.test(character) : ids.every((id: number) => id !== tokenizer.model?.unk_token_id);
 }
 
 /** Throws CONFIG_INVALID, as Python does, if the text needs an unknown token and the vocabulary has none. */

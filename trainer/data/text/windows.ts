@@ -1,14 +1,15 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import { type SampleCounts, usedSamples } from '../data-source.ts';
 import type { Split } from '../dataset.ts';
+import { evenSample } from '../sampling/even-sample.ts';
 import type { LongPassage, Passage } from './passage.ts';
 import type { Tokenizer } from './tokenizer.ts';
 
 /**
- * The default limit on training samples, which keeps the shuffled index small. In a longer text, each sample starts at
- * a random offset within its own stretch of the text.
+ * The default limit on the training samples of a long text, which keeps the shuffled index below 512 MiB. Beyond it,
+ * each sample starts at a random offset within its own stretch of the text.
  */
-const MAX_TRAIN_WINDOWS = 2 ** 20;
+const MAX_TRAIN_WINDOWS = 2 ** 26;
 /**
  * The default limit on test windows. With this many, the standard error of the loss is below its last printed digit.
  */
@@ -17,6 +18,8 @@ const MAX_TEST_WINDOWS = 4096;
 const MEASURED_BYTES = 2 ** 10;
 /** Extra bytes to read per window, to make up for partial words at its ends. */
 const SPARE_BYTES = 64;
+/** The last tokens of a read may belong to a partial word, so a training window ends this many before. */
+const SPARE_TOKENS = 8;
 /** The maximum number of bytes that are read to fill one window. */
 const MAX_READ_BYTES = 2 ** 20;
 
@@ -36,7 +39,7 @@ export interface WindowOptions {
 /**
  * Cuts a text into consecutive windows of `context` tokens, whose targets are the same tokens shifted by one. In
  * training, each window is moved by a random offset below its length, so that every position can start a window. If
- * fewer test windows are used than fit, they are spread over the whole text.
+ * fewer windows are used than fit, they are spread over the whole text.
  */
 export function windowsOf(passage: Passage, options: WindowOptions): Split {
   return typeof passage === 'string' ? shortSplit(passage, options) : longSplit(passage, options);
@@ -48,8 +51,9 @@ function shortSplit(text: string, { tokenizer, context, split, requested, place 
   if (last < 0) throw tooShort(tokens.length, context, place);
   const present = Math.floor(last / context) + 1;
   const count = countOf(split, requested, present, place);
+  const taken = split === 'train' && count < present ? evenSample(present, count) : null;
   return splitOf(count, context, (index, draw) => {
-    const start = context * (split === 'test' ? Math.floor((index * present) / count) : index);
+    const start = context * (taken?.[index] ?? Math.floor((index * present) / count));
     const moved = draw === undefined ? 0 : (draw >>> 0) % Math.min(context, last - start + 1);
     return { tokens, start: start + moved };
   });
@@ -60,10 +64,12 @@ function longSplit(text: LongPassage, options: WindowOptions): Split {
   const bytesPerToken = measure(text, tokenizer);
   const present = Math.floor(text.size / bytesPerToken / context);
   const count = countOf(split, requested, present, place);
-  const counted = split === 'train' && requested !== null ? present : count;
+  // With `data.train`, a window stays in its place, so that the limit also bounds how much text is seen.
+  const taken = split === 'train' && requested !== null ? evenSample(present, count) : null;
+  const stretches = taken === null ? count : present;
   return splitOf(count, context, (index, draw = 0) => {
-    const from = Math.floor(((index + (draw >>> 0) / 2 ** 32) * text.size) / counted);
-    return { tokens: tokensAt(text, from, bytesPerToken, options), start: 0 };
+    const from = Math.floor((((taken?.[index] ?? index) + (draw >>> 0) / 2 ** 32) * text.size) / stretches);
+    return windowAt(text, from, bytesPerToken, options);
   });
 }
 
@@ -95,23 +101,32 @@ function splitOf(count: number, context: number, find: (index: number, draw?: nu
 function measure(text: LongPassage, tokenizer: Tokenizer): number {
   let tokens = 0;
   let pieces = 0;
-  for (const piece of text.pieces(MEASURED_BYTES)) {
+  for (const piece of text.samples(MEASURED_BYTES)) {
     tokens += tokenizer.encode(piece).length;
     pieces++;
   }
   return (pieces * MEASURED_BYTES) / Math.max(1, tokens);
 }
 
-/** Returns the tokens of a window that starts at byte `start`, or earlier if the text would end within the window. */
-function tokensAt(text: LongPassage, start: number, bytesPerToken: number, options: WindowOptions): ArrayLike<number> {
-  const { tokenizer, place } = options;
+/**
+ * Returns the window that starts at byte `start`, or earlier if the text would end within the window. A test window
+ * moves on to the next word. A training window does not, because it would miss the ends of paragraphs without spaces.
+ */
+function windowAt(text: LongPassage, start: number, bytesPerToken: number, options: WindowOptions): Found {
+  const { tokenizer, place, split } = options;
   const count = options.context + 1;
+  const isByWord = tokenizer.joinsCharacters && split === 'test';
+  const hasMargins = tokenizer.joinsCharacters && split === 'train';
   let from = start;
   for (let bytes = Math.ceil(1.25 * count * bytesPerToken) + SPARE_BYTES; bytes <= MAX_READ_BYTES; bytes *= 2) {
     const to = Math.min(from + bytes, text.size);
-    const read = text.read(from, to);
-    const tokens = tokenizer.encode(tokenizer.joinsCharacters ? wholeWords(read) : read);
-    if (tokens.length >= count) return tokens;
+    const first = hasMargins ? Math.max(0, from - SPARE_BYTES) : from;
+    const read = text.read(first, to);
+    const tokens = tokenizer.encode(isByWord ? wholeWords(read) : read);
+    const skipped = hasMargins ? tokenizer.encode(text.read(first, from)).length : 0;
+    const spare = hasMargins && to < text.size ? SPARE_TOKENS : 0;
+    const isLast = split === 'train' && from < start;
+    if (tokens.length >= skipped + count + spare) return { tokens, start: isLast ? tokens.length - count : skipped };
     if (to === text.size) from = Math.max(0, text.size - 2 * bytes);
   }
   const problem = `the next megabyte of text has fewer than ${count} tokens`;

@@ -1,51 +1,19 @@
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { open, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
 import { datasetPath } from '../../../../benchmarks/local-datasets.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { nodeDisk } from '../../../../src/system/disk.ts';
 import { VirtualClock } from '../../../../src/system/virtual-clock.ts';
-import type { DataOptions } from '../../../../trainer/data/data-source.ts';
 import type { Dataset, Split } from '../../../../trainer/data/dataset.ts';
 import { fetchDataset, loadDataset } from '../../../../trainer/data/load.ts';
-import { tokenizerOf } from '../../../../trainer/data/text/tokens.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { smallTokenizer } from '../../../support/small-tokenizer.ts';
+import { decoderOf, load, write } from './text-folders.ts';
 
-let folder: string;
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'murmur-text-'));
-});
-afterAll(() => rm(folder, { recursive: true }));
-
-async function write(files: Readonly<Record<string, string | Uint8Array>>): Promise<string> {
-  const place = await mkdtemp(join(folder, 'case-'));
-  for (const [name, content] of Object.entries(files)) {
-    await mkdir(dirname(join(place, name)), { recursive: true });
-    await writeFile(join(place, name), content);
-  }
-  return place;
-}
-
-type Options = DataOptions & { train?: number; test?: number };
-const load = (path: string, { train, test, ...options }: Options = {}) =>
-  loadDataset({ kind: 'text', path, train: train ?? null, test: test ?? null, ...options }, 1, {
-    disk: nodeDisk,
-    cacheFolder: '',
-  });
-
-/** Decodes the inputs and the targets of a sample. */
-function textsOf({ preparation, sampleShape }: Dataset, split: Split, index: number, draw?: number): [string, string] {
-  if (preparation?.input.kind !== 'text') return expect.fail('is no text');
-  const { decode } = tokenizerOf(preparation.input.tokens);
-  const inputs = new Float32Array(sampleShape[0]!);
-  const targets = new Float32Array(sampleShape[0]!);
-  split.read(index, inputs, 0, draw);
-  split.readTargets!(index, targets, 0, draw);
-  return [decode(inputs), decode(targets)];
-}
+const textsOf = (dataset: Dataset, split: Split, index: number, draw?: number) =>
+  decoderOf(dataset)(split, index, draw);
 
 /** Every line differs, so a window's content identifies its position. */
 const VERSES = Array.from({ length: 400 }, (_, line) => `${line} times ${line} are ${line * line}.\n`).join('');
@@ -89,8 +57,9 @@ describe('a text', () => {
     const { train, ...dataset } = await load(place, { context: 10 });
     const random = seededRandom(1);
     const seen = new Set<string>();
+    const decode = decoderOf({ train, ...dataset });
     for (let draw = 0; draw < 1000; draw++) {
-      const [input, target] = textsOf({ train, ...dataset }, train, draw % train.count, random.below(2 ** 32 - 1));
+      const [input, target] = decode(train, draw % train.count, random.below(2 ** 32 - 1));
       expect(VERSES.slice(0, 95)).toContain(input + target.at(-1));
       seen.add(input);
     }
@@ -169,12 +138,16 @@ describe('a folder', () => {
     expect(await contentOf(files)).toEqual({ train: 'abcdefghijklmnopqrstuv', test: 'xy' });
   });
 
-  test('reports the skipped files', async () => {
-    const place = await write({ 'train.txt': VERSES, 'val.txt': VERSES, 'test.txt': 'a', 'a.md': 'b', 'a.png': '\0' });
-    expect((await load(place)).notes).toEqual([
+  test('reports the files that are no part of the data', async () => {
+    const splits = { 'train.txt': VERSES, 'val.txt': VERSES, 'test.txt': VERSES, 'input.txt': VERSES.repeat(3) };
+    const place = await write({ ...splits, 'README.md': VERSES, 'LICENSE.txt': VERSES, 'a.png': '\0' });
+    const { notes, losses } = await load(place);
+    expect(losses).toEqual([]);
+    expect(notes).toEqual([
       `skipped binary files (${join(place, 'a.png')})`,
-      `skipped other files, because most of the text is in .txt files (${join(place, 'a.md')})`,
-      `skipped files outside the training and held-out splits (${join(place, 'test.txt')})`,
+      `skipped files that describe the data set (${join(place, 'README.md')}, ${join(place, 'LICENSE.txt')})`,
+      `skipped the splits that are neither trained nor evaluated on (${join(place, 'test.txt')})`,
+      `skipped the text from which the splits were cut (${join(place, 'input.txt')})`,
     ]);
   });
 });
@@ -228,17 +201,14 @@ test.skipIf(!existsSync(published))(
 describe('a text of gigabytes', () => {
   const GIGABYTES = 6;
   const PHRASE = 'All work and no play makes Jack a dull boy.\n';
-  let place: string;
-  beforeAll(async () => {
-    place = join(await write({}), 'large.txt');
+
+  test('is opened and trained on without being read whole, as bytes', async () => {
+    const place = join(await write({}), 'large.txt');
     const file = await open(place, 'w');
     // The gaps are zeros, which take no disk space in a sparse file.
     for (let at = 0; at < GIGABYTES; at++) await file.write(PHRASE.repeat(2000), at * 2 ** 30);
     await file.truncate(GIGABYTES * 2 ** 30);
     await file.close();
-  });
-
-  test.each(['characters', 'bytes'])('is opened and trained on without being read whole, as %s', async (tokens) => {
     let read = 0;
     const disk = {
       ...nodeDisk,
@@ -254,15 +224,18 @@ describe('a text of gigabytes', () => {
         };
       },
     };
-    const data = { kind: 'text', path: place, train: null, test: null, tokens };
+    const data = { kind: 'text', path: place, train: null, test: null, tokens: 'bytes' };
     const dataset = await loadDataset(data, 1, { disk, cacheFolder: '' });
-    expect(dataset.train.count).toBe(2 ** 20);
+    expect(dataset.train.count).toBe(2 ** 26);
     expect(dataset.test.count).toBe(4096);
     expect(textsOf(dataset, dataset.train, 0)).toEqual([
       (PHRASE + PHRASE).slice(0, 64),
       (PHRASE + PHRASE).slice(1, 65),
     ]);
     expect(textsOf(dataset, dataset.train, dataset.train.count - 1, 2 ** 32 - 1)[0]).toHaveLength(64);
+    // The windows are fewer than fit, and still reach the last gigabyte.
+    const late = Math.ceil((5 / 5.4) * dataset.train.count) + 1;
+    expect(PHRASE.repeat(3)).toContain(textsOf(dataset, dataset.train, late)[0]);
     expect(textsOf(dataset, dataset.test, 4095, 2 ** 32 - 1)[0]).toHaveLength(64);
     expect(read).toBeLessThan(2 ** 24);
   });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { charactersOf } from '../../../../trainer/data/text/characters.ts';
+import { charactersOf, countCharacters } from '../../../../trainer/data/text/characters.ts';
 import { tokenizerOf, tokensSchema } from '../../../../trainer/data/text/tokens.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { smallTokenizer } from '../../../support/small-tokenizer.ts';
@@ -8,7 +8,7 @@ const TEXT = 'the cat and the dog, then é 漢 😀!\n\nthe end<|endoftext|>and'
 
 test('every tokenizer round-trips text when it is rebuilt from its stored form', () => {
   const all = [
-    { kind: 'characters', characters: charactersOf([TEXT], true, 100) },
+    { kind: 'characters', characters: charactersOf(countCharacters([TEXT]), true, 100) },
     { kind: 'bytes' },
     { kind: 'tokenizer', json: smallTokenizer() },
   ];
@@ -22,7 +22,7 @@ test('every tokenizer round-trips text when it is rebuilt from its stored form',
 });
 
 test('characters are numbered by their code points', () => {
-  const characters = charactersOf(['b😀', 'aab\n'], true, 100);
+  const characters = charactersOf(countCharacters(['b😀', 'aab\n']), true, 100);
   expect(characters).toBe('\nab😀');
   const { vocabulary, encode, decode } = tokenizerOf({ kind: 'characters', characters });
   expect(vocabulary).toBe(4);
@@ -31,8 +31,8 @@ test('characters are numbered by their code points', () => {
 });
 
 test('rare and unseen characters become the unknown character', () => {
-  expect(charactersOf(['aaabbc'], true, 2)).toBe('a\u{FFFD}');
-  const { encode } = tokenizerOf({ kind: 'characters', characters: charactersOf(['ba'], false, 100) });
+  expect(charactersOf(countCharacters(['aaabbc']), true, 2)).toBe('a\u{FFFD}');
+  const { encode } = tokenizerOf({ kind: 'characters', characters: charactersOf(countCharacters(['ba']), false, 100) });
   expect([...(encode('abc') as Uint16Array)]).toEqual([0, 1, 2]);
 });
 
