@@ -35,6 +35,8 @@ const tensorSchema = z.strictObject({
   tolerance: z.number().min(0).optional(),
   /** For the weight of a linear layer or a convolution, which is compressed by default. */
   outputAxis: z.enum(outputAxes).optional(),
+  /** For a factor of a LoRA layer: the number by which the layer multiplies its output. All peers must have the same. */
+  scale: z.number().optional(),
 });
 export const tensorsSchema = z.array(tensorSchema).max(MAX_TENSORS);
 

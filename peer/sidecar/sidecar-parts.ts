@@ -285,7 +285,7 @@ export function createSidecarParts(
       { network, clock },
       {
         admits: (peer) => node.connector.admitsSoon(peer),
-        describe: () => ({ ...describe(), launch }),
+        describe: () => ({ ...describe(), launch, replica: tensors.replica }),
         contentOf,
         onProgress: (peer, content, ...sizes) =>
           node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),

@@ -17,6 +17,7 @@ import type { SidecarResult } from './finishing/loop-ending.ts';
 import type { LoopProbe } from './guards/loop-probe.ts';
 import { RestartedLoop } from './guards/restarted-loop.ts';
 import { type StartSource, startLoop } from './joining/loop-startup.ts';
+import { isPruned } from './joining/pruned-start.ts';
 import type { BestModel, SharedTensors } from './joining/shared-tensors.ts';
 import type { LoopStatusBoard } from './loop-status.ts';
 import { createSidecarParts, type SidecarComponents, type SidecarInit, type SidecarParts } from './sidecar-parts.ts';
@@ -56,6 +57,8 @@ export class Sidecar {
   /** Null unless peers trust each other. */
   readonly variates: ControlVariates | null;
   readonly evaluation: LoopEvaluation;
+  /** See `LoopStart`. Set by `join`. */
+  earlierSteps = 0;
   readonly #parts: SidecarParts;
   readonly #components: SidecarComponents;
   readonly #init: SidecarInit;
@@ -126,10 +129,25 @@ export class Sidecar {
     const engine = this.#engine;
     const node = this.#node;
     const onStarted = () => this.#supervise(node.unlessDuplicate(engine.rounds.run(this.#parts.flusher)));
+    const { compressor } = this.weights;
+    const hasPrunedStart = () =>
+      compressor !== null && isPruned(this.tensors.regions.start!, config.layout, compressor.plan);
+    if (compressor !== null) this.tensors.replica = { bits: compressor.bitsPerWeight, isPruned: hasPrunedStart() };
     this.#parts.start();
-    const parts = { ...this.#components, engine, node, tensors: this.tensors, status: this.status, onStarted };
+    const parts = {
+      ...this.#components,
+      engine,
+      node,
+      tensors: this.tensors,
+      status: this.status,
+      onStarted,
+      hasPrunedStart,
+    };
     const run = { ...this.#init.run, initialWeights: this.tensors.regions.start?.digest };
-    const source = await this.#guarded(startLoop(parts, { ...this.#init, run, signal: this.#stop.signal }));
+    const { source, earlierSteps } = await this.#guarded(
+      startLoop(parts, { ...this.#init, run, signal: this.#stop.signal }),
+    );
+    this.earlierSteps = earlierSteps;
     node.tasks.every(progressIntervalMs(config.peers), () => {
       node.reporter.emit({ type: 'progress', progress: progressOf(node.metrics, this.#scores) });
     });

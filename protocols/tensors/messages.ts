@@ -14,6 +14,8 @@ export const PROBE_VALUES = 8;
 /** Enough for `MAX_TENSORS` tensors with names of the usual length. */
 export const MAX_DESCRIPTION_BYTES = 2 ** 24;
 export const MAX_REQUEST_BYTES = 128;
+/** The bits per weight of a model that is not compressed. */
+export const DENSE_BITS = 32;
 const DIGEST_BYTES = 32;
 
 /** Each region is a list of tensors, concatenated as 32-bit words. */
@@ -23,7 +25,7 @@ export type RegionName = (typeof regionNames)[number];
 export interface DescribedTensor {
   readonly name: string;
   readonly shape: readonly number[];
-  /** Evenly spaced values of a constant, or the checksum of an integer buffer. Otherwise empty. */
+  /** Evenly spaced values of a constant, the checksum of an integer buffer, or the scale of a LoRA factor. */
   readonly probe: readonly number[];
   /** For a quantized constant, the largest rounding error of its probe. */
   readonly tolerance?: number | undefined;
@@ -49,6 +51,13 @@ export interface Launch {
 }
 
 /** What a peer holds. */
+export interface Replica {
+  /** The mean bits per weight at the end of the run. */
+  readonly bits: number;
+  /** Whether the loop's own initial weights already have the replica's sparsity. */
+  readonly isPruned: boolean;
+}
+
 export interface Description {
   /** The number of peers that it was started for. */
   readonly peers: number;
@@ -57,6 +66,8 @@ export interface Description {
   readonly regions: Readonly<Record<RegionName, RegionDescription>>;
   /** Omitted in checkpoints. */
   readonly launch?: Launch | undefined;
+  /** Present if the peer compresses its replica. Sent only with `launch`. */
+  readonly replica?: Replica | undefined;
 }
 
 export type TensorsRequest =
@@ -91,6 +102,7 @@ const descriptionSchema = z.tuple([
   ...regionFields,
   ...regionFields,
   z.tuple([nameField.nullable(), nameField, countField]).optional(),
+  z.tuple([z.number().min(0).max(DENSE_BITS), z.literal([0, 1])]).optional(),
 ]);
 /** The values and lists of one tensor, for each region that it may appear in. */
 const MAX_DESCRIPTION_TOKENS = 2 * MAX_TENSORS * (4 + MAX_TENSOR_RANK + PROBE_VALUES);
@@ -107,7 +119,7 @@ export function decodeRequest(bytes: Uint8Array): TensorsRequest {
   return { kind: 'fetch', region: fields[1], digest: fields[2], offset: fields[3] };
 }
 
-export function encodeDescription({ peers, shard, precedence, regions, launch }: Description): Uint8Array {
+export function encodeDescription({ peers, shard, precedence, regions, launch, replica }: Description): Uint8Array {
   const packed = regionNames.flatMap((region) => {
     const { tensors, digest } = regions[region];
     return [
@@ -127,6 +139,7 @@ export function encodeDescription({ peers, shard, precedence, regions, launch }:
     precedence,
     ...packed,
     ...(launch ? [[launch.name, launch.script, launch.step]] : []),
+    ...(launch && replica ? [[replica.bits, Number(replica.isPruned)]] : []),
   ]);
 }
 
@@ -138,5 +151,7 @@ export function decodeDescription(bytes: Uint8Array): Description {
   const constants = { tensors: fields[5], digest: fields[6] };
   const buffers = { tensors: fields[7], digest: fields[8] };
   const launch = fields[9] && { name: fields[9][0], script: fields[9][1], step: fields[9][2] };
-  return { peers, shard, precedence, regions: { start, constants, buffers }, ...(launch && { launch }) };
+  const replica = fields[10] && { bits: fields[10][0], isPruned: fields[10][1] === 1 };
+  const optional = { ...(launch && { launch }), ...(replica && { replica }) };
+  return { peers, shard, precedence, regions: { start, constants, buffers }, ...optional };
 }

@@ -94,6 +94,50 @@ def test_peers_with_different_replicas_share_one_sum(is_streamed, tmp_path):
     assert sizes[1] < sizes[2] / 3
 
 
+def pruned_convnet():
+    model = convnet()
+    compressed_alone(model, sparsity=0.8)
+    return model
+
+
+@pytest.mark.parametrize(("dense_step", "is_dense"), [(300, True), (160, True), (100, False)])
+def test_a_checkpoint_of_a_replica_yields_to_a_recent_dense_one(dense_step, is_dense):
+    models = [convnet(), convnet()]
+    # The steps since the last sync have moved the pruned weights away from zero.
+    models[0][6].weight.data[:, ::2] = 1e-4
+    expected = state_of(models[is_dense])
+    own = [{"sparsity": 0.5, "step": 300}, {"step": dense_step}]
+    join_all(models, [None, None], [{**a, **b, "max_steps": STEPS} for a, b in zip(places(2), own, strict=True)])
+    assert_same_bits(state_of(models[1]), expected)
+
+
+@pytest.mark.parametrize("step", [0, 300])
+def test_pruned_weights_do_not_replace_dense_ones(step):
+    models, (first, second) = [pruned_convnet(), convnet()], places(2)
+
+    def join_pruned():
+        with pytest.raises(murmuration.MurmurationError, match="its weights are already pruned"):
+            murmuration.join(models[0], sparsity=0.8, step=step, max_steps=STEPS, **first)
+
+    in_threads(lambda join: join(), [join_pruned, lambda: murmuration.join(models[1], max_steps=STEPS, **second)])
+    assert_same_bits(state_of(models[1]), state_of(convnet()))
+
+
+@pytest.mark.parametrize("case", ["same weights", "same sparsity", "no sparsity", "sparse init", "zero init"])
+def test_sparse_weights_are_accepted_if_they_prune_no_other_peer(case):
+    models = [convnet(), convnet()]
+    for model in models if case == "sparse init" else models[:1]:
+        for weight in (model[3].weight, model[6].weight):
+            weight.data *= torch.rand(weight.shape) < (0 if case == "zero init" else 0.15)
+    if case == "same weights":
+        models[1] = copy.deepcopy(models[0])
+    forms = [{} if case == "no sparsity" else {"sparsity": 0.8}, {"sparsity": 0.8} if case == "same sparsity" else {}]
+    expected = state_of(models[case == "sparse init"])
+    join_all(models, [None, None], [{**a, **b, "max_steps": STEPS} for a, b in zip(places(2), forms, strict=True)])
+    for model in models:
+        assert_same_bits(state_of(model), expected)
+
+
 def test_a_run_that_ends_early_is_compressed_at_once_with_a_warning():
     model = convnet()
     swarm = compressed_alone(model, sparsity=0.5, bits=2, include="0.weight", exclude=["3.*"])
@@ -243,6 +287,8 @@ def test_a_base_in_4_bits_is_compared_with_one_in_bfloat16(four_bit_shard, is_sa
     torch.manual_seed(0)
     bases = [nn.Linear(256, 256, bias=False) for _ in range(2)]
     models = [adapted(bases[0 if is_same else shard], shard == four_bit_shard) for shard in range(2)]
-    summaries = in_threads(murmuration.Swarm.finish, join_all(models, [None, None]))
-    assert [each["complete"] for each in summaries] == [is_same] * 2
-    assert ("FROZEN_TENSORS_DIFFER" in summaries[1]["warnings"]) != is_same
+    if is_same:
+        finish_all(join_all(models, [None, None]))
+    else:
+        with pytest.raises(murmuration.MurmurationError, match=r"0\.weight differs from that of the swarm"):
+            join_all(models, [None, None])

@@ -17,7 +17,7 @@ import type { Failure } from '../../src/support/errors.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 15;
+export const SIDECAR_PROTOCOL_VERSION = 16;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -231,6 +231,8 @@ export interface Responses {
     readonly peers: number;
     readonly step: number;
     readonly addresses: readonly string[];
+    /** See `LoopStart`. */
+    readonly earlierSteps: number;
     readonly hasNewConstants: boolean;
     readonly next: SyncPlan;
     readonly done: boolean;

@@ -210,9 +210,9 @@ export class Session {
     const shard = this.#opened.shard.number;
     this.#phase = 'training';
     this.#log.joined({ name: options.name, state: options.state, shard, peers, source }, () => sidecar.activity);
-    const { step, tensors } = sidecar;
+    const { step, earlierSteps, tensors } = sidecar;
     const { hasNewConstants } = tensors;
-    return { shard, peers, step, addresses: addresses(), hasNewConstants, ...this.#outlook };
+    return { shard, peers, step, earlierSteps, addresses: addresses(), hasNewConstants, ...this.#outlook };
   }
 
   async #finish(timeoutSeconds: number | null): Promise<Responses['finish']> {

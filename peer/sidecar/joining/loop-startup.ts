@@ -18,11 +18,19 @@ import { type AgreementComponents, agreeOnStart } from './start-agreement.ts';
 export type StartSource =
   { readonly kind: 'own' | 'checkpoint' | 'swarm' } | { readonly kind: 'shard'; readonly shard: number };
 
+export interface LoopStart {
+  readonly source: StartSource;
+  /** The steps that earlier processes may have taken on this peer's data: all that belong to no other shard. */
+  readonly earlierSteps: number;
+}
+
 export interface LoopStartupComponents extends AgreementComponents {
   readonly engine: Engine;
   readonly status: LoopStatusBoard;
   /** Starts the background exchange. */
   readonly onStarted: () => void;
+  /** Returns whether the initial weights that this peer now holds have the sparsity of its replica. */
+  readonly hasPrunedStart: () => boolean;
 }
 
 export interface LoopStartupInit {
@@ -34,8 +42,8 @@ export interface LoopStartupInit {
 }
 
 /** Joins the swarm, agrees on the initial weights, catches up, and sets the step count at which the loop begins. */
-export async function startLoop(components: LoopStartupComponents, init: LoopStartupInit): Promise<StartSource> {
-  const { node, engine, status, onStarted } = components;
+export async function startLoop(components: LoopStartupComponents, init: LoopStartupInit): Promise<LoopStart> {
+  const { node, engine, status, onStarted, hasPrunedStart } = components;
   const { members, metrics } = node;
   const { config, launch, state } = init;
   let isLate = false;
@@ -68,7 +76,8 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
       onMet: async () => {
         const listed = await discoverMembers(components, config);
         claimShard(node, components.network.self, config.peers);
-        sourceShard = await agreeOnStart(components, launch, state ?? 'state', listed);
+        const checks = { isLate: () => status.hasMetRunningPeer, hasPrunedStart };
+        sourceShard = await agreeOnStart(components, launch, state ?? 'state', listed, checks);
         isLate ||= status.hasMetRunningPeer;
         if (isLate) node.exchange.catchUp.onJoinedLate();
       },
@@ -79,7 +88,16 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
   );
   const source = sourceOf(components, { isLate, isRestoring, sourceShard, ownStep });
   warnOfReplacedWeights(components, init, source);
-  return source;
+  const loadedSteps = isRestoring || status.schedule !== null ? 0 : launch.step;
+  return { source, earlierSteps: ownStep - loadedSteps + stepsOfPredecessors(node) };
+}
+
+/** A peer that restarts without its state folder has a new name, and the shard of its old one may be unknown. */
+function stepsOfPredecessors({ members, metrics, shard }: SwarmNode): number {
+  let steps = 0;
+  for (const [name, samples] of metrics.swarm.ofOthers())
+    if ((members.get(name)?.status?.shard ?? shard.number) === shard.number) steps += samples;
+  return steps;
 }
 
 function sourceOf(

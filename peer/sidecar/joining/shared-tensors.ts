@@ -7,10 +7,12 @@ import type {
   Precedence,
   RegionDescription,
   RegionName,
+  Replica,
 } from '../../../protocols/tensors/messages.ts';
 import { fetchDescription, fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../../src/sum/tensor-layout.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
 import { type CreateSpool, PIECE_BYTES } from '../../../src/support/spool.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { type Region, RegionWriter } from '../../accumulator/region.ts';
@@ -22,6 +24,8 @@ const WORD_BYTES = 4;
 const PROBE_TOLERANCE = 0.02;
 /** Magnitudes below this may have been flushed to zero or rounded coarsely in float16. */
 const PROBE_FLOOR = 1e-4;
+/** Two frameworks may round the same LoRA scale differently. */
+const SCALE_TOLERANCE = 1e-4;
 
 /** Another holder of the model's tensors: a peer, or this peer's state folder. */
 export interface TensorHolder {
@@ -69,6 +73,8 @@ export class SharedTensors {
   /** The layout of `buffers` changes at the end: first to what this peer offers, and then to what it has copied. */
   readonly layouts: Record<RegionName, TensorLayout<ModelTensor>>;
   precedence: Precedence;
+  /** Set before joining, if this peer compresses its replica. */
+  replica: Replica | undefined;
   /** Whether the constants were replaced, so that the client must download them. */
   hasNewConstants = false;
   /** Set by `offer`. */
@@ -95,10 +101,15 @@ export class SharedTensors {
 
   describe(): Description['regions'] {
     const regionOf = (region: RegionName) => ({
-      tensors: this.layouts[region].tensors.map(({ name, shape, precision, probe, tolerance }) => ({
+      tensors: this.layouts[region].tensors.map(({ name, shape, precision, probe, tolerance, scale }) => ({
         name,
         shape,
-        probe: region === 'constants' || precision === 'integer' ? (this.#probes.get(name) ?? probe) : [],
+        probe:
+          region === 'constants' || precision === 'integer'
+            ? (this.#probes.get(name) ?? probe)
+            : region === 'start' && scale !== undefined
+              ? [scale]
+              : [],
         ...(region === 'constants' && tolerance !== undefined && { tolerance }),
       })),
       digest: this.regions[region]?.digest ?? null,
@@ -108,15 +119,26 @@ export class SharedTensors {
 
   /**
    * Takes the initial weights of `holder`, and those of its constants that differ by more than rounding or pruning.
-   * Returns the names of the tensors that differ but are too large to copy.
+   * Returns the names of the tensors that differ but are too large to copy. Throws CONFIG_INVALID if a LoRA scale or a
+   * quantized base model differs.
+   *
+   * @param owner What messages call the holder.
    */
-  async adoptStart(holder: TensorHolder): Promise<readonly string[]> {
+  async adoptStart(holder: TensorHolder, owner: string): Promise<readonly string[]> {
+    requireSameScales(counterparts(this.layouts.start, holder.regions.start), owner);
     if (holder.regions.start.digest !== this.regions.start!.digest) this.regions.start = await holder.fetch('start');
     const integers = counterparts(this.layouts.buffers, holder.regions.buffers).filter(
       ({ ours, theirs }) => ours.precision === 'integer' && theirs.probe.some((checksum) => checksum !== ours.probe[0]),
     );
     const uncopied = [...(await this.#adoptConstants(holder)), ...integers];
-    return uncopied.map(({ ours }) => ours.name).filter((name) => !this.#smallBuffers.has(name));
+    const differing = uncopied.map(({ ours }) => ours.name).filter((name) => !this.#smallBuffers.has(name));
+    const constants = [...this.layouts.constants.tensors, ...holder.regions.constants.tensors];
+    if (differing.length > 0 && constants.some(({ tolerance }) => tolerance !== undefined)) {
+      const problem = `${differing[0]} differs from that of ${owner}, and a quantized base model cannot be copied`;
+      const hint = 'load the same base model on every peer, and seed any frozen layers that the script adds';
+      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+    }
+    return differing;
   }
 
   /**
@@ -225,6 +247,16 @@ function counterparts(layout: TensorLayout<ModelTensor>, { tensors }: RegionDesc
     const theirs = byName.get(ours.name);
     return theirs !== undefined && shapeText(theirs.shape) === shapeText(ours.shape) ? [{ ours, theirs }] : [];
   });
+}
+
+function requireSameScales(pairs: readonly Counterpart[], owner: string): void {
+  for (const { ours, theirs } of pairs) {
+    const [own, other] = [ours.scale, theirs.probe[0]];
+    if (own === undefined || other === undefined || Math.abs(own - other) <= SCALE_TOLERANCE * Math.abs(own)) continue;
+    const problem = `${ours.name} has a LoRA scale of ${own} here, but of ${other} in ${owner}`;
+    const hint = "use the same scale on every peer, where MLX's scale is PEFT's lora_alpha / r";
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+  }
 }
 
 function shortDigest(value: unknown): string {

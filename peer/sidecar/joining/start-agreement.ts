@@ -1,13 +1,7 @@
 import type { Network } from '../../../protocols/network.ts';
-import {
-  type Description,
-  type Launch,
-  type Precedence,
-  precedences,
-  type RegionName,
-} from '../../../protocols/tensors/messages.ts';
+import type { Description, Launch, RegionName } from '../../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { isFailure } from '../../../src/support/errors.ts';
+import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
 import { type Clock, sleep } from '../../../src/system/clock.ts';
 import { lostSwarmError, lostTrainers } from '../../catch-up/lost-swarm.ts';
@@ -16,6 +10,7 @@ import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { startupTimeoutMs } from '../../membership/bootstrap.ts';
 import { byCapacity, type Member } from '../../membership/member.ts';
 import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
+import { losesOnlyCopy, precedenceAmong } from './start-precedence.ts';
 
 const RETRY_MS = 200;
 const MAX_TRIES = 50;
@@ -28,18 +23,12 @@ export interface AgreementComponents {
   readonly tensors: SharedTensors;
 }
 
-interface Candidate {
-  readonly name: PeerName;
-  readonly shard: number | null;
-  readonly precedence: Precedence;
-  readonly launch?: Launch | undefined;
-}
-
 /**
  * Makes this peer adopt the initial weights of the swarm. They are those of a peer that is already training, or else of
  * one that resumed from its state folder, or else of the loop with the latest checkpoint of its own, or else of the
- * lowest shard, as in DDP. Throws STATE_UNUSABLE if this peer's state folder began from other weights, and
- * JOIN_FAILED if all peers that had the weights are gone.
+ * lowest shard, as in DDP. A compressed replica yields to denser weights. Throws STATE_UNUSABLE if this peer's state
+ * folder began from other weights, JOIN_FAILED if all peers that had the weights are gone, and CONFIG_INVALID if its
+ * model does not fit the swarm's.
  *
  * @param statePlace The path of this peer's state, for use in messages.
  * @param listed See `discoverMembers`.
@@ -50,6 +39,7 @@ export async function agreeOnStart(
   launch: Launch,
   statePlace: string,
   listed: readonly PeerName[],
+  { isLate, hasPrunedStart }: Record<'isLate' | 'hasPrunedStart', () => boolean>,
 ): Promise<number | null> {
   const { node, network, clock, tensors } = components;
   const shard = node.shard.number;
@@ -63,7 +53,8 @@ export async function agreeOnStart(
         .filter(({ name }) => network.connected.has(name))
         .sort(byCapacity);
       const holders = await Promise.all(connected.map(({ name }) => remoteHolder(components, name)));
-      const self = { name: network.self, shard, precedence: tensors.precedence, launch };
+      const self = { name: network.self, shard, precedence: tensors.precedence, launch, replica: tensors.replica };
+      const byPrecedence = precedenceAmong([self, ...holders]);
       const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
       const [lost] = lostTrainers(node.members);
       const hasStart = [self, ...holders].some(
@@ -83,12 +74,18 @@ export async function agreeOnStart(
       }
       warnOfOtherScript(node, launch, leader.launch);
       if (leader.regions.start.digest !== tensors.regions.start!.digest) source = leader.shard;
-      tensors.differing = await tensors.adoptStart(holders.find((holder) => holdsSame(holder, leader))!);
+      tensors.differing = await tensors.adoptStart(holders.find((holder) => holdsSame(holder, leader))!, 'the swarm');
+      // A model that is sparse by design is sparse on the other peers too.
+      if (!isLate() && losesOnlyCopy(self, leader, holders) && !hasPrunedStart()) throw prunedStartError();
       warnOfConstants(node, tensors.differing);
       break;
     } catch (error) {
       // The leader may have left or changed its weights, so ask again.
-      if (!isFailure(error) || ['STATE_UNUSABLE', 'JOIN_FAILED'].includes(error.code) || tries >= MAX_TRIES)
+      if (
+        !isFailure(error) ||
+        ['STATE_UNUSABLE', 'JOIN_FAILED', 'CONFIG_INVALID'].includes(error.code) ||
+        tries >= MAX_TRIES
+      )
         throw error;
       await sleep(clock, RETRY_MS);
     }
@@ -139,13 +136,8 @@ export function warnOfConstants({ reporter }: SwarmNode, differing: readonly str
   );
 }
 
-/** Orders peers by whose initial weights take precedence. */
-function byPrecedence(a: Candidate, b: Candidate): number {
-  const shardOf = ({ shard }: Candidate) => shard ?? Number.MAX_SAFE_INTEGER;
-  const precedenceOf = ({ precedence }: Candidate) => precedences.indexOf(precedence);
-  const stepOf = ({ precedence, launch }: Candidate) =>
-    precedence === 'restored' || precedence === 'settled' ? Number.MAX_SAFE_INTEGER : (launch?.step ?? 0);
-  return (
-    stepOf(b) - stepOf(a) || precedenceOf(b) - precedenceOf(a) || shardOf(a) - shardOf(b) || (a.name < b.name ? -1 : 1)
-  );
+function prunedStartError(): MurmurError {
+  const problem = 'its weights are already pruned, and would replace the denser weights of a less compressed peer';
+  const hint = 'resume from the state folder or a dense checkpoint, or load the same weights on all peers';
+  return new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
 }

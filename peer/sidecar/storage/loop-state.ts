@@ -80,7 +80,7 @@ export class LoopState implements CheckpointStore {
     const { tensors } = this.#components;
     const { regions } = this.requireSameModel(run);
     const fetch = (region: RegionName) => this.#loadRegion(region, regions[region].digest!);
-    const differing = await tensors.adoptStart({ regions, fetch });
+    const differing = await tensors.adoptStart({ regions, fetch }, 'the state folder');
     tensors.precedence = 'restored';
     return differing;
   }

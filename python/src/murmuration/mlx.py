@@ -21,8 +21,9 @@ from mlx.utils import tree_flatten, tree_map, tree_map_with_path
 
 from ._arrays import model_file
 from ._arrays.backend import Naming, Role, Shape
-from ._arrays.layout import Layout
+from ._arrays.layout import Layout, laid_out
 from ._arrays.mlx_backend import MlxBackend
+from ._arrays.mlx_quantized import describe_quantized, is_quantized, shape_of
 from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions
 
@@ -82,7 +83,7 @@ class Swarm(ArraySwarm):
     def __init__(
         self, module: _Module, scheduler: Callable[[Any], Any] | None, layout: Layout | None, options: Mapping[str, Any]
     ) -> None:
-        super().__init__(MlxBackend(), module, layout, options, held=[module.model])
+        super().__init__(MlxBackend(), module, layout, options, held=[module.model], quantized=module.quantized(layout))
         self._schedules: list[tuple[optimizers.Optimizer, Callable[[Any], Any]]] = []
         for each in module.optimizers if scheduler is not None or self._schedule.max_steps is not None else ():
             # The optimizer would evaluate its schedule at this peer's own step.
@@ -125,8 +126,7 @@ class _Module:
         mx.eval(trainable)
         found: dict[str, tuple[Any, Role]] = {}
         for key, array in _floats(self.model.parameters()).items():
-            is_buffer = key.endswith(("running_mean", "running_var"))
-            found[key] = array, "trainable" if key in trainable else "buffer" if is_buffer else "frozen"
+            found[key] = array, "trainable" if key in trainable else self._untrained_role(key)
         averages = {} if self._ema is None else _floats(self._ema.parameters())
         return found | {_EMA + key: (array, "average") for key, array in averages.items()}
 
@@ -134,8 +134,10 @@ class _Module:
         path, _, leaf = key.rpartition(".")
         layer, last, axes = self._layers.get(path), len(shape) - 1, tuple(range(len(shape)))
         name = self._prefix + key
+        scale = getattr(layer, "scale", None) if leaf == "lora_b" else None
+        scale = float(scale) if isinstance(scale, (int, float)) else None
         if _is_lora(layer) and leaf in _PEFT_FACTORS:
-            return Naming(name.removesuffix(leaf) + _PEFT_FACTORS[leaf], (1, 0), 1)
+            return Naming(name.removesuffix(leaf) + _PEFT_FACTORS[leaf], (1, 0), 1, scale)
         parent, _, attribute = path.rpartition(".")
         if attribute == "linear" and _is_lora(self._layers.get(parent)):
             name = name.removesuffix(f"linear.{leaf}") + f"base_layer.{leaf}"
@@ -143,7 +145,15 @@ class _Module:
             return Naming(name, (last, *axes[:last]))
         if leaf == "weight" and isinstance(layer, (nn.Linear, *_CONVOLUTIONS)):
             return Naming(name, (0, last, *axes[1:last]), 0)
-        return Naming(name, axes)
+        return Naming(name, axes, scale=scale)
+
+    def quantized(self, layout: Layout | None) -> list[dict[str, Any]]:
+        described = []
+        for path, layer in self._layers.items():
+            if is_quantized(layer):
+                key, shape = f"{path}.weight".removeprefix("."), shape_of(layer)
+                described += describe_quantized(layer, laid_out(self.naming(key, shape), shape, layout))
+        return described
 
     def store(self, arrays: Mapping[str, Any]) -> None:
         for module, is_average in ((self.model, False), (self._ema, True)):
@@ -172,6 +182,12 @@ class _Module:
 
     def seed(self, seed: int) -> None:
         mx.random.seed(seed)
+
+    def _untrained_role(self, key: str) -> Role:
+        path, _, leaf = key.rpartition(".")
+        if leaf in ("scales", "biases") and is_quantized(self._layers.get(path)):
+            return "packed"
+        return "buffer" if key.endswith(("running_mean", "running_var")) else "frozen"
 
 
 def _floats(tree: Any) -> dict[str, Any]:

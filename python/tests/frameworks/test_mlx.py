@@ -98,6 +98,66 @@ def test_a_lora_adapter_trains_together_with_that_of_peft(tmp_path):
     assert loss_in_mlx(tokens) < initial - 0.3
 
 
+def adapted(seed=0, scale=2.0, tuning=1.0, **quantization):
+    from mlx_lm.tuner.lora import LoRALinear
+
+    mx.random.seed(seed)
+    model = nn.Module()
+    model.layer = nn.Linear(128, 32, bias=False)
+    model.layer.weight *= tuning
+    weight = np.array(model.layer.weight)
+    if quantization:
+        nn.quantize(model, **quantization)
+    model.freeze()
+    model.layer = LoRALinear.from_base(model.layer, r=4, scale=scale)
+    return model, weight
+
+
+def adapted_by_peft(weight, alpha):
+    import peft
+
+    model = torch.nn.ModuleDict({"layer": torch.nn.Linear(128, 32, bias=False)})
+    model.layer.weight.data = torch.tensor(weight)
+    return peft.get_peft_model(model, peft.LoraConfig(r=4, lora_alpha=alpha, target_modules=["layer"]))
+
+
+@pytest.mark.parametrize(
+    ("settings", "refusal"),
+    [
+        ({"bits": 4}, None),
+        ({"mode": "mxfp4"}, None),
+        ({"scale": 20.0}, "LoRA scale of 20 here, but of 2 in the swarm"),
+        ({"bits": 4, "seed": 1}, r"layer\.base_layer\.weight differs from that of the swarm"),
+    ],
+)
+def test_the_scale_and_a_quantized_base_are_compared_with_those_of_peft(settings, refusal):
+    theirs, (ours, _) = adapted_by_peft(adapted()[1], alpha=8), adapted(**settings)
+    with pytest.raises(murmuration.MurmurationError, match=refusal) if refusal else contextlib.nullcontext():
+        beside(
+            lambda place: murmuration.join(theirs, **place).finish(),
+            lambda place: murmuration.mlx.join(ours, optimizers.SGD(0.1), **place).finish(),
+        )
+
+
+def join_quantized(send, place, settings):
+    model, _ = adapted(**settings)
+    before = np.array(model.layer.linear.scales)
+    try:
+        with murmuration.mlx.join(model, optimizers.SGD(0.1), **place):
+            pass
+    except murmuration.MurmurationError as error:
+        return send(str(error))
+    send("kept" if np.array_equal(model.layer.linear.scales, before) else "replaced")
+
+
+@pytest.mark.parametrize(("second", "outcome"), [({"bits": 8}, "kept"), ({"bits": 4, "tuning": 1.05}, "same base")])
+def test_quantized_peers_keep_their_own_scales_and_refuse_another_base(second, outcome):
+    with contextlib.ExitStack() as stack:
+        both = zip(places(2), [{"bits": 4}, second], strict=True)
+        peers = [stack.enter_context(in_process(join_quantized, *each)) for each in both]
+        assert outcome in peers[1][1]()
+
+
 def test_a_layer_that_is_unfrozen_after_the_join_is_refused():
     model = nn.Sequential(nn.Linear(2, 2).freeze(), nn.Linear(2, 2))
     swarm = murmuration.mlx.join(model, optimizers.SGD(0.1))

@@ -51,6 +51,12 @@ test.each([
   });
 });
 
+test('a description tells how the replica is compressed', () => {
+  const launch = { name: null, script: 'train.py', step: 3 };
+  const compressed = { ...description, launch, replica: { bits: 2.5, isPruned: true } };
+  expect(decodeDescription(encodeDescription(compressed))).toEqual(compressed);
+});
+
 test('a description holds the largest allowed number of tensors', () => {
   const tensors = Array.from({ length: MAX_TENSORS }, (_, i) => ({
     name: `layers.${i}.weight`,

@@ -16,7 +16,8 @@ Shape = tuple[int, ...]
 Pending = Callable[[], Floats]
 """Waits for values that are on their way to the host. Any thread may call it."""
 
-Role = Literal["trainable", "frozen", "buffer", "average", "local"]
+Role = Literal["trainable", "frozen", "buffer", "average", "local", "packed"]
+"""A `packed` array is part of a quantized weight. It is saved, but means nothing to a peer with other codes."""
 
 
 def block_at(start: Shape, shape: Shape) -> tuple[slice, ...]:
@@ -60,6 +61,8 @@ class Naming:
     """The array's axes, in the order of the shared tensor."""
     output_axis: int | None = None
     """For the weights of a linear layer or a convolution, the array's axis of the outputs."""
+    scale: float | None = None
+    """For a factor of a LoRA layer, the number by which the layer multiplies its output."""
 
 
 class Model(Protocol):

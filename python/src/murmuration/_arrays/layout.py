@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from .._core.errors import MurmurationError
 from .backend import Naming, Shape
@@ -22,4 +23,4 @@ def laid_out(naming: Naming, shape: Shape, layout: Layout | None) -> Naming:
         raise MurmurationError(
             "CONFIG_INVALID", f"layout: {problem}; return a name, or a name and an order of the axes"
         )
-    return Naming(name, tuple(naming.axes[index] for index in order), naming.output_axis)
+    return replace(naming, name=name, axes=tuple(naming.axes[index] for index in order))

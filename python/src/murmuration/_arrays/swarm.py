@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 from .._core.arguments import options_of, require_known
@@ -44,6 +44,7 @@ class ArraySwarm(Membership):
         layout: Layout | None,
         given: Mapping[str, Any],
         held: Iterable[object] = (),
+        quantized: Sequence[dict[str, Any]] = (),
     ) -> None:
         """An earlier peer of this process leaves if it has any of the objects in `held`."""
         require_known(given)
@@ -52,7 +53,7 @@ class ArraySwarm(Membership):
         options = {**options_of(**given), "untrusted": untrusted is not None}
         seed = options.pop("seed", None)
         self._backend, self._model, self._layout = backend, model, layout
-        self._weights = ArrayWeights(backend, model, layout, has_buffers)
+        self._weights = ArrayWeights(backend, model, layout, has_buffers, quantized)
         probe = None if untrusted is None else LossProbe(untrusted, self._evaluating)
         super().__init__(self._weights, SingleProcess(), probe, options)
         self._join(held, options, has_buffers)

@@ -38,6 +38,7 @@ class SharedTensor:
         self.shape: Shape = tuple(array.shape[axis] for axis in naming.axes)
         self.size = math.prod(self.shape)
         self.output_axis = _output_axis(naming)
+        self._scale = naming.scale
         self._backend = backend
         self._axes = naming.axes
         self._inverse = tuple(np.argsort(naming.axes).tolist())
@@ -71,6 +72,7 @@ class SharedTensor:
             "precision": dtype if dtype in ("bfloat16", "float16") else "float32",
             "probe": [float(each) for each in probe],
             **({} if self.output_axis is None else {"outputAxis": self.output_axis}),
+            **({} if self._scale is None else {"scale": self._scale}),
         }
 
     def checksum(self) -> int:

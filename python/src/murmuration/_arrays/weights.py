@@ -31,7 +31,16 @@ class ArrayWeights:
     is_accelerated = False
     prefetch = None
 
-    def __init__(self, backend: Backend, model: Model, layout: Layout | None, has_buffers: bool) -> None:
+    def __init__(
+        self,
+        backend: Backend,
+        model: Model,
+        layout: Layout | None,
+        has_buffers: bool,
+        quantized: Sequence[dict[str, Any]] = (),
+    ) -> None:
+        """`quantized` describes the weights that peers compare when they join, but never copy."""
+        self._quantized = quantized
         self.framework = backend.name
         self.stages = [Stage()]
         self._backend = backend
@@ -70,7 +79,9 @@ class ArrayWeights:
             each.is_modified = False
 
     def describe(self, is_end: bool) -> list[dict[str, Any]]:
-        return [each.describe() for each in (self._untrained if is_end else self._by_key.values())]
+        if is_end:
+            return [each.describe() for each in self._untrained]
+        return [*(each.describe() for each in self._by_key.values()), *self._quantized]
 
     def changed(self) -> list[str]:
         return [each.name for each in self._untrained if each.checksum() != self._checksums.get(each.name)]
@@ -166,7 +177,7 @@ class ArrayWeights:
             self._model.store({tensor.key: tensor.array})
 
     def _arrays(self, has_extras: bool) -> dict[str, tuple[Any, Role]]:
-        arrays = self._model.arrays()
+        arrays = {key: each for key, each in self._model.arrays().items() if each[1] != "packed"}
         if not self._has_buffers:
             arrays |= {key: (array, "local") for key, (array, role) in arrays.items() if role == "buffer"}
         return {key: each for key, each in arrays.items() if has_extras or each[1] not in EXTRA_ROLES}

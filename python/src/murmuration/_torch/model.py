@@ -34,6 +34,9 @@ def tensors_of(model: nn.Module) -> list[ModelTensor]:
     uses: dict[int, list[ModelTensor]] = {}
     for each in listed:
         uses.setdefault(id(each.tensor), []).append(each)
+    for key, scale in _lora_scales(model):
+        if key in uses:
+            uses[key] = [replace(each, scale=scale) for each in uses[key]]
     found = [_tied(each) for each in uses.values()]
     for each in found:
         if nn.parameter.is_lazy(each.tensor) or (each.tensor.is_meta and each.role == "trainable"):
@@ -116,6 +119,16 @@ def _module_tensors(module: nn.Module, prefix: str) -> Iterator[ModelTensor]:
     for name, child in module._modules.items():
         if child is not None:
             yield from _module_tensors(child, f"{prefix}{name}.")
+
+
+def _lora_scales(model: nn.Module) -> Iterator[tuple[int, float]]:
+    """Yields the identity of the second factor of each of PEFT's LoRA layers, with its scale."""
+    for module in model.modules():
+        scales, factors = vars(module).get("scaling"), module._modules.get("lora_B")
+        if isinstance(scales, dict) and isinstance(factors, nn.ModuleDict):
+            for adapter, factor in factors.items():
+                if isinstance(scales.get(adapter), (int, float)):
+                    yield id(getattr(factor, "weight", None)), float(scales[adapter])
 
 
 def _tied(uses: Sequence[ModelTensor]) -> ModelTensor:

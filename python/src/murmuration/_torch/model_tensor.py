@@ -28,6 +28,8 @@ class ModelTensor:
     output_axis: Literal["first", "last"] | None = None
     # The other names of a tied weight.
     aliases: tuple[str, ...] = ()
+    # For a factor of a LoRA layer, the number by which the layer multiplies its output.
+    scale: float | None = None
 
     @property
     def is_parameter(self) -> bool:
@@ -98,6 +100,7 @@ class ModelTensor:
             "precision": PRECISIONS.get(self.data.dtype, "float32") if self.is_float else "integer",
             "probe": self._probe() if probe is None else probe,
             **({} if self.output_axis is None else {"outputAxis": self.output_axis}),
+            **({} if self.scale is None else {"scale": self.scale}),
         }
 
     @property
