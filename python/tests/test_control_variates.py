@@ -15,7 +15,7 @@ from murmuration._torch.control_variates import ControlVariates
 from murmuration._torch.gradient_hook import GradientHook
 from support import assert_agree, in_process, places, wait_until
 from test_gpu import on_gpu
-from test_other_optimizers import private
+from test_privacy import private
 
 SHAPE = (384, 352)
 

@@ -1,14 +1,12 @@
-"""Low-bit optimizers, and the differentially private ones of Opacus."""
+"""Low-bit optimizers."""
 
 import math
 
 import pytest
 import torch
 from torch import nn
-from torch.utils.data import DataLoader, TensorDataset
 
 import murmuration
-from support import finish_all, in_threads, join_all
 
 
 def low_bit_optimizer(name, parameters):
@@ -45,48 +43,3 @@ def test_a_low_bit_optimizer_loses_its_momentum_after_a_discarded_step(name):
         assert step(1e-3, scale=0) < 0.1 * usual
         assert all(math.isfinite(step(1e-3)) for _ in range(5))
     assert swarm.finish()["warnings"] == ["UPDATE_DISCARDED"]
-
-
-def private(seed=0):
-    """Returns what every copy of one script has after `make_private`."""
-    from opacus import PrivacyEngine
-
-    torch.manual_seed(seed)
-    model = nn.Linear(20, 50)
-    loader = DataLoader(TensorDataset(torch.randn(100, 20)), batch_size=10)
-    return PrivacyEngine().make_private(
-        module=model,
-        optimizer=torch.optim.SGD(model.parameters(), 0.1),
-        data_loader=loader,
-        noise_multiplier=1.0,
-        max_grad_norm=1.0,
-    )[:2]
-
-
-def noise_of_step(model, optimizer):
-    torch.manual_seed(1)
-    model(torch.ones(10, 20)).square().mean().backward()
-    optimizer.step()
-    weight = next(model.parameters())
-    return (weight.grad * optimizer.expected_batch_size - weight.summed_grad).flatten()
-
-
-@pytest.mark.filterwarnings("ignore:(Secure RNG|Full backward hook)")
-def test_peers_with_one_seed_add_independent_noise():
-    models, optimizers = zip(private(), private(), strict=True)
-    swarms = join_all(models, optimizers)
-    noises = torch.stack(list(map(noise_of_step, models, optimizers)))
-    finish_all(swarms)
-    assert noises.std(dim=1).tolist() == pytest.approx([1, 1], abs=0.15)
-    assert torch.corrcoef(noises)[0, 1].abs() < 0.2
-
-
-@pytest.mark.filterwarnings("ignore:(Secure RNG|Full backward hook)")
-def test_a_private_optimizer_that_join_has_not_seen_is_refused_before_its_step_is_published():
-    models, optimizers = zip(private(), private(), strict=True)
-    swarms = join_all(models, [None, None])
-    start = next(models[1].parameters()).detach().clone()
-    with pytest.raises(murmuration.MurmurationError, match="pass the optimizer that it returns to join"):
-        noise_of_step(models[0], optimizers[0])
-    in_threads(murmuration.Swarm.finish, swarms[1:])
-    assert torch.equal(next(models[1].parameters()), start)

@@ -226,6 +226,7 @@ class Membership:
         with self._requesting():
             joined = self._syncs.join(options, broadcast_buffers)
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
+        self._earlier_steps: int = joined["earlierSteps"]
         self.addresses, self.done = joined["addresses"], joined["done"]
         self.is_main = self.shard == 0 and self._site.is_leader
         self._schedule.synced(joined["progress"])

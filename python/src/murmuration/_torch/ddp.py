@@ -16,6 +16,7 @@ from .ddp_checks import refusal, require_separable, wrappers_in, wrappers_of
 from .ddp_job import DdpJob
 from .group import Group, machine_id
 from .join import PathLike, join, optimizers_of
+from .privacy import is_private, shared_records_error
 from .swarm import Swarm
 
 _jobs: weakref.WeakKeyDictionary[DistributedDataParallel, DdpJob] = weakref.WeakKeyDictionary()
@@ -52,6 +53,8 @@ def join_ddp(
         alone = join(_unwrapped(model, wrappers_in(model)), optimizer, peers=1, budget=budget, events=events)
         return _handle_of(lambda: alone, wrappers_in(model)) if wrappers_in(model) else alone
     optimizers = optimizers_of(optimizer)
+    if any(map(is_private, optimizers)):
+        raise shared_records_error("join_ddp", "use murmuration.join, with one process or process group per peer")
     wrappers = wrappers_of(model, optimizers)
     machines = Group().all_gather(machine_id())
     is_local = len(set(machines)) == 1

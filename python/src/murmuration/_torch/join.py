@@ -16,7 +16,7 @@ from .._core.seeds import own_seed
 from .._core.shared_folder import warn_if_shared
 from .averages import MovingAverage
 from .data.sampler import length_of, seed_host_generators
-from .data.split import inner_loader, split_loader
+from .data.split import inner_loader, is_split_by_hand, split_loader
 from .group import Group
 from .model import evaluating, is_optimizer
 from .schedule_check import ScheduleCheck
@@ -176,6 +176,8 @@ def join(
     for each in schedulers:
         follow(swarm._schedule, each)
     if loader is not None:
+        if not is_split_by_hand(loader):
+            swarm._refuse_shared_records("loader", "omit loader")
         batches = length_of(loader)
         split_loader(loader, swarm.shard, swarm.peers, seed or 0)
         swarm._check_data(loader, loader)
@@ -186,6 +188,7 @@ def join(
         seed = own_seed(seed, swarm.shard, group.rank, swarm.steps)
         seed_host_generators(seed)
         torch.manual_seed(seed)
+        swarm._privacy.reseed()
     return swarm
 
 

@@ -164,7 +164,9 @@ def _remove_hook_from_wrapper(optimizer: Any) -> None:
 def _step_with_hook(optimizer: Any, *args: Any, **kwargs: Any) -> Any:
     _dispatch_before(optimizer)
     result = type(optimizer).step(optimizer, *args, **kwargs)
-    _dispatch(optimizer)
+    # Under Opacus's `BatchMemoryManager`, most calls only accumulate gradients.
+    if not getattr(optimizer, "_is_last_step_skipped", False):
+        _dispatch(optimizer)
     return result
 
 

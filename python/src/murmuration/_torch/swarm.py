@@ -22,7 +22,7 @@ from .data.data_sketch import Rows
 from .data.split import split
 from .gradient_hook import GradientHook
 from .group import Group
-from .private_noise import PrivateNoise, shared_noise_error
+from .privacy import Privacy, shared_noise_error, shared_records_error
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
 from .step_counter import StepCounter
@@ -62,7 +62,7 @@ class Swarm(Membership):
             raise MurmurationError("CONFIG_INVALID", f"untrusted: {problem}; use DistributedDataParallel instead")
         require_replicas(model, self._model.tensors.values(), group)
         self._weights = TorchWeights(self._model, group, optimizers, lambda: self._counter.take_kind())
-        self._noise = PrivateNoise(optimizers)
+        self._privacy = Privacy(optimizers)
         self._counter: StepCounter = StepCounter(
             self._model,
             optimizers,
@@ -77,6 +77,8 @@ class Swarm(Membership):
         parameters = [each.tensor for each in self._model.trainable]
         with following([] if average is None else average.pairs()):
             self._join(parameters, options, broadcast_buffers)
+        self._privacy.reseed()
+        self._privacy.account_for(self._earlier_steps)
         self._splitter = Splitter(split, self.shard, self.peers)
         departures.forget(parameters)
         self._counter.start()
@@ -98,6 +100,8 @@ class Swarm(Membership):
             *more: Arrays of the same length. `x, y = swarm.split(x, y)` returns one fixed share of each, in its type.
             seed: The seed of the shuffle, which must be the same on all peers.
         """
+        if self._privacy.covers(data):
+            self._refuse_shared_records("split", "do not split them again")
         share = self._splitter.split(data, more, seed)
         self._check_data(Rows([data, *more]) if isinstance(share, tuple) else data, share)
         return share
@@ -117,6 +121,12 @@ class Swarm(Membership):
         """
         model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
         self._after_saving(path)
+
+    def _refuse_shared_records(self, argument: str, fix: str) -> None:
+        """Call it before dealing training data to the peers."""
+        if self._privacy.is_active and self.peers > 1:
+            with self._requesting():
+                raise shared_records_error(argument, fix)
 
     def _check_data(self, data: Any, share: Any) -> None:
         peer = self._syncs.peer
@@ -148,7 +158,7 @@ class Swarm(Membership):
         self._weights.rows.after_step(optimizer)
         if self._gradients is not None:
             self._gradients.after_step()
-        if self.peers > 1 and self._noise.is_shared(optimizer):
+        if self.peers > 1 and self._privacy.is_unknown(optimizer):
             with self._requesting():
                 raise shared_noise_error()
 

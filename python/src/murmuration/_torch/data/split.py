@@ -70,7 +70,7 @@ def _loader_attribute(data: Any, depth: int = MAX_WRAPPERS) -> str | None:
 
 def split_loader(loader: Any, shard: int, peers: int, seed: int) -> None:
     """Makes a loader yield only this peer's share of each epoch."""
-    if peers == 1 or _is_split_by_hand(loader):
+    if peers == 1 or is_split_by_hand(loader):
         return
     if not is_splittable(loader):
         raise TypeError(f"{type(loader).__name__} has started iterating; create it from swarm.split(dataset) instead")
@@ -154,7 +154,7 @@ def _share_of_stream(stream: Any, shard: int, peers: int, unit: int = 1) -> Stre
     return (_SizedStreamShare if isinstance(stream, Sized) else StreamShare)(stream, shard, peers, unit)
 
 
-def _is_split_by_hand(loader: Any) -> bool:
+def is_split_by_hand(loader: Any) -> bool:
     """Without a process group, a `DistributedSampler` with several replicas can only be dealing to the peers."""
     sampler = loader.sampler
     return isinstance(sampler, DistributedSampler) and sampler.num_replicas > 1 and not Group().is_distributed
