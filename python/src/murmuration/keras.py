@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import os
-import warnings
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -14,11 +13,12 @@ from ._arrays import model_file
 from ._arrays.layout import Layout
 from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions, require_known
+from ._core.errors import unsplit_error
 from ._core.evaluation import with_direction
-from ._core.logging import warn
 from ._core.membership import Summary
 from ._keras import batches
 from ._keras.gradient_hook import GradientHook
+from ._keras.optimizer_schedule import OptimizerSchedule, has_schedule
 from ._keras.pooled_validation import PooledValidation, directions_of, require_same_metric
 from ._keras.running_fit import RunningFit
 from ._keras.variables import Variables, backend_of_keras, require_single_process
@@ -45,9 +45,9 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
     that joins late or restarts takes only the remaining steps.
 
     Args:
-        split: Whether to deal the batches to the peers. By default, that is done for arrays only.
+        split: Whether to deal the batches to the peers. That is the default for arrays. Other data needs a choice.
         scheduler: A schedule, such as `CosineDecay(...)`, that sets the learning rate from the swarm's progress. Give
-            the optimizer itself a constant one.
+            the optimizer itself a constant one. A schedule inside the optimizer follows the swarm without this.
         layout: Renames and transposes the weights to match the peers of another framework.
         **options: The options of `murmuration.join`. With `max_steps`, give `fit` enough epochs for the fastest peer.
     """
@@ -73,6 +73,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         self._first_batch = self._accumulated = self._epoch = self._finished_fits = 0
         self._remaining_batches = math.inf
         self._validation: PooledValidation | None = None
+        self._own_schedule: OptimizerSchedule | None = None
 
     def on_train_begin(self, logs: Any = None) -> None:
         if self.swarm is not None:
@@ -162,8 +163,10 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         is_shared = options.get("max_steps") is not None
         is_planned = per_epoch is not None and not is_shared
         self._remaining_batches = (self.params["epochs"] - epoch) * per_epoch - missed if is_planned else math.inf
-        if (is_shared or missed > 0) and isinstance(self._optimizer.get_config()["learning_rate"], dict):
-            warn("the optimizer's schedule counts only this peer's steps; pass it as the callback's scheduler instead")
+        self._own_schedule = None
+        if has_schedule(self._optimizer) and (is_shared or missed > 0):
+            is_resumed = "step" in self._options or swarm.progress != options["step"]
+            self._own_schedule = OptimizerSchedule(self.model, self._optimizer, swarm, options["step"], is_resumed)
         if swarm.peers > 1 and self._split is not False:
             self._deal(swarm, fit and fit.epoch_iterator)
         return swarm
@@ -174,12 +177,11 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
             deal = batches.rotate if is_stateful else batches.deal
             deal(source, swarm.shard, swarm.peers)
         else:
-            warnings.warn(
-                "SwarmCallback has not split the training data. Pass split=True if all peers read the same batches, "
-                "or split=False if each reads its own data or shuffles it with its own seed.",
-                stacklevel=1,
-            )
+            with swarm._requesting():
+                raise unsplit_error(is_splittable=source is not None)
 
     def _follow(self, swarm: ArraySwarm) -> None:
         if self._scheduler is not None:
             self._optimizer.learning_rate = self._scheduler(swarm.progress)
+        if self._own_schedule is not None:
+            self._own_schedule.update()

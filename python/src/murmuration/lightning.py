@@ -47,7 +47,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
     the remaining steps.
 
     Args:
-        split: Whether to deal the samples to the peers. By default, that is done for all but iterable datasets.
+        split: Whether to deal the samples to the peers. That is the default, but an iterable dataset needs a choice.
         **options: The arguments of `murmuration.join`, except for those that the trainer supplies. With
             `max_steps="auto"`, the peers share the trainer's steps: fast ones take more, and all end together.
     """

@@ -53,7 +53,7 @@ def test_every_fit_counts_its_optimizer_steps(accumulation, per_execution, steps
         assert callback.summary["steps"] == steps
 
 
-def test_other_data_than_arrays_is_split_only_on_request():
+def test_other_data_than_arrays_needs_a_choice_of_split():
     def batches():
         while True:
             yield X[:8], X[:8]
@@ -63,9 +63,71 @@ def test_other_data_than_arrays_is_split_only_on_request():
         build().fit(batches(), steps_per_epoch=5, shuffle=False, verbose=0, callbacks=[callback])
         return callback.summary
 
-    with pytest.warns(UserWarning, match="has not split the training data") as caught:
-        assert_agree(in_threads(fit, places(2), [None, True]))
-    assert sum("has not split" in str(each.message) for each in caught) == 1
+    assert_agree(in_threads(fit, places(2), [False, True]))
+    assert fit({}, None)["complete"]
+    with pytest.raises(murmuration.MurmurationError, match="pass split=True if they do"):
+        in_threads(fit, places(2), [None, None])
+
+
+def rates_of_fit(model, callback, epochs):
+    """Returns the swarm's progress before each batch, and the rate that the compiled step has applied to it."""
+    import keras
+
+    progress, biases = [], []
+
+    def record(batch, logs):
+        progress.append(callback.swarm.progress)
+        biases.append(float(recorder.model.weights[-1].numpy()[0]))
+
+    recorder = keras.callbacks.LambdaCallback(on_train_batch_begin=record)
+    model.fit(np.zeros((16, 1)), np.zeros(16), batch_size=2, epochs=epochs, verbose=0, callbacks=[callback, recorder])
+    return progress[:-1], -np.diff(biases)
+
+
+def with_rising_rate(**settings):
+    """Returns a model whose bias has a gradient of 1. Its rate is 0.001 times the schedule's step, plus 0.1."""
+    import keras
+
+    model = keras.Sequential([keras.Input([1]), keras.layers.Dense(1)])
+    schedule = keras.optimizers.schedules.PolynomialDecay(0.1, 1000, 1.1)
+    model.compile(keras.optimizers.SGD(schedule, **settings), lambda _, outputs: outputs)
+    return model
+
+
+@pytest.mark.parametrize("accumulation", [None, 2])
+def test_the_optimizers_schedule_continues_at_the_swarms_progress(accumulation, tmp_path):
+    unit, model = accumulation or 1, with_rising_rate(gradient_accumulation_steps=accumulation)
+    rates_of_fit(model, murmuration.keras.SwarmCallback(state=tmp_path), 1)
+    model = with_rising_rate(gradient_accumulation_steps=accumulation)
+    _, rates = rates_of_fit(model, murmuration.keras.SwarmCallback(state=tmp_path), 2)
+    assert rates[unit - 1 :: unit] == pytest.approx(0.1 + np.arange(8, 15)[unit - 1 :: unit] / 1000, abs=1e-5)
+    _, rates = rates_of_fit(model, murmuration.keras.SwarmCallback(), 1)
+    assert rates[unit - 1] == pytest.approx(0.1 + (15 + unit) / 1000, abs=1e-5)
+    assert isinstance(model.optimizer.get_config()["learning_rate"], dict)
+
+
+def test_the_optimizers_schedule_continues_on_several_devices(tmp_path):
+    import keras
+
+    with keras.distribution.DataParallel().scope():
+        test_the_optimizers_schedule_continues_at_the_swarms_progress(None, tmp_path)
+
+
+def test_with_max_steps_the_optimizers_schedule_follows_the_swarm():
+    """The other peer takes no step, so this one takes two for each of the swarm."""
+    models = [with_rising_rate(), with_rising_rate()]
+    callbacks = [murmuration.keras.SwarmCallback(max_steps=100, split=False, **each) for each in places(2)]
+
+    def idle():
+        callbacks[1].set_model(models[1])
+        callbacks[1].set_params({"steps": 8, "epochs": 1})
+        callbacks[1].on_epoch_begin(0)
+        callbacks[1].swarm.leave()
+
+    (progress, rates), _ = in_threads(lambda run: run(), [lambda: rates_of_fit(models[0], callbacks[0], 100), idle])
+    assert len(progress) > 150
+    # A sync may move the bias too.
+    assert np.median(np.abs(rates - 0.1 - np.array(progress) / 1000)) < 1e-4
 
 
 def test_adapted_sites_with_data_of_unknown_length_predict_alike_from_their_last_checkpoints(tmp_path):

@@ -8,7 +8,7 @@ import pytest
 import pytorch_lightning
 import torch
 from lightning.pytorch.callbacks import BaseFinetuning, EarlyStopping, EMAWeightAveraging, ModelCheckpoint
-from torch.utils.data import DataLoader
+from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 import murmuration
 from murmuration.lightning import SwarmCallback
@@ -68,6 +68,55 @@ def test_peers_see_different_data_and_their_last_checkpoints_hold_the_final_mode
     before = loss_of(model, -1)
     model.load_state_dict(final)
     assert loss_of(model, -1) < before / 4
+
+
+def fit_or_refusal(send, place, kind, split):
+    from opacus import PrivacyEngine
+
+    class Loop(lightning.LightningModule):
+        def __init__(self):
+            super().__init__()
+            self.net = mlp()
+
+        def training_step(self, batch):
+            return self.net(batch[0]).square().sum()
+
+        def configure_optimizers(self):
+            return optimizer
+
+    class Stream(IterableDataset):
+        def __iter__(self):
+            return iter(data)
+
+    module, data = Loop(), TensorDataset(torch.randn(40, 8))
+    optimizer, batches = sgd(module, 0.01), DataLoader(Stream() if kind == "stream" else data, batch_size=10)
+    if kind == "private":
+        settings = {"noise_multiplier": 1.0, "max_grad_norm": 1.0}
+        _, optimizer, batches = PrivacyEngine().make_private(
+            module=module, optimizer=optimizer, data_loader=batches, **settings
+        )
+    callback = SwarmCallback(split=split, **place)
+    trainer = lightning.Trainer(max_epochs=1, callbacks=[callback], enable_checkpointing=False, **QUIET)
+    try:
+        trainer.fit(module, iter(batches) if kind == "iterator" else batches)
+    except murmuration.MurmurationError as error:
+        return send(str(error))
+    send(f"{callback.summary['steps']} steps")
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize(
+    ("kind", "split", "outcome"),
+    [
+        ("stream", None, "pass split=True if they do"),
+        ("stream", True, "2 steps"),
+        ("iterator", True, "cannot split this kind"),
+        ("private", None, "epsilon would be too low"),
+        ("private", False, "4 steps"),
+    ],
+)
+def test_data_that_is_not_safe_to_split_needs_a_choice(kind, split, outcome):
+    assert all(outcome in each for each in in_two_processes(fit_or_refusal, kind, split))
 
 
 def test_early_stopping_stops_all_peers(tmp_path):

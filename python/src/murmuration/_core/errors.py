@@ -21,3 +21,13 @@ def unfrozen_error(name: str) -> MurmurationError:
 
 def changed_model_error(problem: str, fix: str) -> MurmurationError:
     return MurmurationError("CONFIG_INVALID", f"model: {problem}; {fix} before joining, or finish and join again")
+
+
+def unsplit_error(is_splittable: bool) -> MurmurationError:
+    if is_splittable:
+        problem = "the callback cannot tell whether all peers read the same training data"
+        hint = "pass split=True if they do, or split=False if each reads its own data or shuffles it with its own seed"
+    else:
+        problem = "the callback cannot split this kind of training data"
+        hint = "give each peer its own data, or shuffle it with a seed of its own, and pass split=False"
+    return MurmurationError("CONFIG_INVALID", f"split: {problem}; {hint}")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import math
-import warnings
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -12,11 +11,11 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
-from ..._core.errors import MurmurationError
+from ..._core.errors import MurmurationError, unsplit_error
 from ..._core.evaluation import with_direction
 from ..._core.membership import Summary
 from ..data.sampler import length_of
-from ..data.split import cycle_loader, is_splittable, is_stream, split_stream
+from ..data.split import cycle_loader, is_splittable, is_stream, split_loader, split_stream
 from ..join import join
 from ..swarm import Swarm
 
@@ -61,19 +60,21 @@ class JoiningCallback:
         self.swarm = join(model, optimizers, step=step, max_steps=max_steps, **options)
         # The trainer knows best what a step is. Some of its optimizers update the weights in the backward pass.
         self.swarm._counter.is_manual = True
+        if self._split is not False:
+            self.swarm._refuse_shared_records("split", "pass split=False")
         return self.swarm
 
     def _split_loader(self, loader: Any, swarm: Swarm, seed: int, skipped_batches: int, stream_unit: int = 1) -> None:
-        if self._split is False:
+        # The batches of a private loader must not follow from a seed.
+        if self._split is False or swarm._privacy.is_active:
             return
         is_supported = isinstance(loader, DataLoader) and is_splittable(loader)
         if is_supported and not is_stream(loader) and length_of(loader) > 0:
             cycle_loader(loader, swarm.shard, swarm.peers, seed, skipped_batches)
         elif is_supported and is_stream(loader) and self._split:
             split_stream(loader, swarm.shard, swarm.peers, stream_unit)
+        elif is_supported and self._split:
+            split_loader(loader, swarm.shard, swarm.peers, seed)
         elif swarm.peers > 1:
-            warnings.warn(
-                "SwarmCallback has not split the training data, because it has no sampler that can be replaced. Pass "
-                "split=True if all peers read the same iterable dataset, or split=False if each reads its own data.",
-                stacklevel=1,
-            )
+            with swarm._requesting():
+                raise unsplit_error(is_splittable=is_supported)
