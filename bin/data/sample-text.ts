@@ -46,6 +46,7 @@ function cellsOf(sample: Float32Array, columns: readonly PreparedColumn[]): stri
     at += widthOf(column);
     if (column.missing && sample[at - 1] === 1) return [];
     if (column.kind === 'number') return `${column.name} ${numberText(sample[from]!, column)}`;
+    if (column.kind === 'hashed') return `${column.name} (category)`;
     return `${column.name} ${column.values[sample.subarray(from).indexOf(1)]}`;
   });
 }

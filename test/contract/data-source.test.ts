@@ -106,11 +106,11 @@ describe.each([...dataSources.values(), stripes])('the data source $name', (sour
   });
 
   test('writes one sample at the given offset and nothing else', async () => {
-    const dataset = await open({ train: 5, test: 5 });
+    const dataset = await open({ train: 20, test: 5 });
     const size = sampleSize(dataset);
     for (const split of [dataset.train, dataset.test]) {
       const into = new Float32Array(size + 2).fill(-1000);
-      split.read(4, into, 1);
+      split.read(split.count - 1, into, 1);
       expect([into[0], into[size + 1]]).toEqual([-1000, -1000]);
       for (const value of into.subarray(1, size + 1)) expect(Math.abs(value)).toBeLessThan(100);
     }

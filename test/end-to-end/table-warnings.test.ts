@@ -61,3 +61,9 @@ test('a stored model that records its training range clips new values to it', as
   expect({ ...predictions[2], name: null }).toEqual({ ...predictions[3], name: null });
   expect(warnings).toEqual([expect.stringMatching(/"weight": 2 of 4 values .*clipped to 10/)]);
 });
+
+test('a stored model with a hashed column encodes listed and other categories as before', async () => {
+  const sample = (name: string) => fileURLToPath(new URL(`../released/mur-hashed-table/${name}`, import.meta.url));
+  const { stdout } = await workplace.run('predict', sample('table.mur'), sample('new.csv'), '--json');
+  expect(JSON.parse(stdout)).toMatchObject({ accuracy: 1, warnings: [] });
+});

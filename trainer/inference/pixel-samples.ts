@@ -56,11 +56,7 @@ export async function pixelsInTable(
   const path = files[0]!;
   const { rows, ids } = withRowIds(await openShards(disk, files), () => false);
   const size = input.shape.reduce((product, side) => product * side, 1);
-  const table = await readColumns(path, rows, {
-    target: null,
-    wanted: { train: 0, test: null },
-    next: () => 'test',
-  });
+  const table = await readColumns(path, rows);
   const { names, headed, head } = rows;
   const labelAt = headed ? names.findIndex((name) => LABEL_NAMES.test(name)) : (labelColumnOfImages(head) ?? -1);
   const rowIds = ids();
@@ -71,7 +67,7 @@ export async function pixelsInTable(
     const problem = `the table has ${names.length} columns, but the model expects images of ${input.shape.join(' x ')}`;
     throw unfit(path, 'columns', problem, `provide one column for each of the ${size} pixels, or pass PNG files`);
   }
-  const { length: count } = table.rows.test;
+  const { length: count } = table.rows;
   const values = new Float32Array(count * size);
   for (const [at, column] of pixels.entries()) {
     const numberIn = column.numbers(POINT);

@@ -40,21 +40,17 @@ export async function rowSamples(
   );
   const dataColumn = columnFinder([...input.columns, { name: input.target }]);
   const { rows, ids } = withRowIds(opened, (at) => dataColumn(opened.names[at]!) !== null);
-  const table = await readColumns(file, rows, {
-    target: null,
-    wanted: { train: 0, test: null },
-    next: () => 'test',
-  });
+  const table = await readColumns(file, rows);
   const write = rowWriter(table, input);
   const { valueIn, notes } = tableTargets(table, input.target, preparation);
   const tableColumn = columnFinder(table.columns);
   const used = input.columns.map(({ name }) => tableColumn(name)!);
   const others = rows.names.filter((name, at) => dataColumn(name) === null && !rows.indexColumns?.includes(at));
   const isEmpty = (row: number) => used.every((column) => isMissingNumber(column.cellAt(row)));
-  const filled = table.rows.test.filter((row) => !isEmpty(row));
-  const empty = table.rows.test.length - filled.length;
+  const filled = table.rows.filter((row) => !isEmpty(row));
+  const empty = table.rows.length - filled.length;
   return {
-    count: table.rows.test.length,
+    count: table.rows.length,
     name: (index) => `${index + 1}`,
     ids: ids(),
     warnings: valueWarnings(table, input, filled),
@@ -100,7 +96,7 @@ function tableTargets(table: ReadColumns, name: string, { outputs, scale = [] }:
   const valueIn =
     numbers && majorityFormat(column, table) === null ? () => Number.NaN : targetReader(table, column, target);
   const isAbsent = numbers ? isMissingNumber : isMissing;
-  const unknown = table.rows.test.filter((row) => Number.isNaN(valueIn(row)) && !isAbsent(column.cellAt(row)));
+  const unknown = table.rows.filter((row) => Number.isNaN(valueIn(row)) && !isAbsent(column.cellAt(row)));
   const [first] = unknown;
   if (first === undefined) return { valueIn, notes: [] };
   const problem = numbers ? 'is not a number' : 'is not a class of the model';

@@ -6,7 +6,7 @@ import { isObject, type RecordColumn, type RecordFile, type ValueType } from './
 
 /** The longest JSON value that is parsed: one line of JSON Lines, or a whole file that holds one array. */
 const MAX_JSON_CHARACTERS = 2 ** 26;
-/** The columns are the keys that occur in this many characters at the start of a file. */
+/** The keys in this many characters at the start of a file tell which kind of data it holds. */
 const SCHEMA_CHARACTERS = 2 ** 22;
 const RECORDS_HINT = 'write one JSON object per line, as DataFrame.to_json(path, orient="records", lines=True) does';
 const IMAGE_NAME = /^(image|img|file_?name|image_(path|file))$/i;
@@ -21,30 +21,28 @@ interface JsonRecord {
 
 /** Opens JSON Lines, or a JSON array of objects, gzipped or not. Throws DATA_CORRUPT. */
 export async function openJson(file: LargeFile): Promise<RecordFile> {
+  const read: RecordFile['read'] = async (names, visit) => {
+    for await (const { record, location } of jsonRecords(file)) {
+      const values = names.map((name) => (Object.hasOwn(record, name) ? record[name] : null));
+      if (!visit(values, location)) return;
+    }
+  };
+  const columns = await columnsOf(file, SCHEMA_CHARACTERS);
+  return { path: file.path, columns, notes: [], allColumns: () => columnsOf(file, Number.POSITIVE_INFINITY), read };
+}
+
+/** Returns the keys that occur in this many characters at the start of a file. */
+async function columnsOf(file: LargeFile, characters: number): Promise<RecordColumn[]> {
   const types = new Map<string, ValueType | null>();
   let limit: number | null = null;
   for await (const { record, offset } of jsonRecords(file)) {
-    limit ??= offset + SCHEMA_CHARACTERS;
+    limit ??= offset + characters;
     if (offset > limit) break;
     for (const [name, value] of Object.entries(record)) types.set(name, merged(types.get(name), typeOf(name, value)));
     if (types.size > MAX_COLUMNS) throw tooWide(file.path);
   }
   if (types.size === 0) throw unreadable(file.path, 'content', 'the file has no records', RECORDS_HINT);
-  const columns = [...types].map(
-    ([name, type]): RecordColumn => ({ name, type: type ?? 'other', classNames: null, isIndex: false }),
-  );
-  const notes: string[] = [];
-  const read: RecordFile['read'] = async (names, visit) => {
-    for await (const { record, location } of jsonRecords(file)) {
-      const late = notes.length === 0 ? Object.keys(record).find((name) => !types.has(name)) : undefined;
-      if (late !== undefined) {
-        notes.push(`ignored fields that the first records do not have, such as ${late} in ${location} of ${file.path}`);
-      }
-      const values = names.map((name) => (Object.hasOwn(record, name) ? record[name] : null));
-      if (!visit(values, location)) return;
-    }
-  };
-  return { path: file.path, columns, notes, read };
+  return [...types].map(([name, type]) => ({ name, type: type ?? 'other', classNames: null, isIndex: false }));
 }
 
 function typeOf(name: string, value: unknown): ValueType | null {

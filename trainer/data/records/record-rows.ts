@@ -1,4 +1,5 @@
 import { unreadable } from '../read-file.ts';
+import { droppedColumns } from '../tables/dropped-columns.ts';
 import { MAX_COLUMNS, type TableRows, tooWide } from '../tables/table-rows.ts';
 import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
 
@@ -6,16 +7,19 @@ const HEAD_ROWS = 200;
 
 /** Converts the scalar columns of a Parquet or JSON file to rows of strings, as in a CSV file. Throws DATA_CORRUPT. */
 export async function recordRows(file: RecordFile): Promise<TableRows> {
-  if (file.columns.length > MAX_COLUMNS) throw tooWide(file.path);
+  const all = (await file.allColumns?.()) ?? file.columns;
+  if (all.length > MAX_COLUMNS) throw tooWide(file.path);
   const isScalar = ({ type }: RecordColumn) => type !== 'nested' && type !== 'image';
-  const columns = file.columns.filter(isScalar);
-  if (file.columns.every(({ type }) => type === 'nested')) {
+  const columns = all.slice(0, file.columns.length).filter(isScalar);
+  // The last column is the default target, which a field that only later records have must not become.
+  columns.splice(-1, 0, ...all.slice(file.columns.length).filter(isScalar));
+  if (all.every(({ type }) => type === 'nested')) {
     const hint = 'save one record per row with a value per field, as DataFrame.to_json(path, orient="records") does';
     throw unreadable(file.path, 'columns', 'every column holds lists or nested records', hint);
   }
   const names = columns.map(({ name }) => name);
   const cellsOf = (values: readonly unknown[]) => values.map((value, at) => cellOf(value, columns[at]!));
-  const nested = file.columns.filter((column) => !isScalar(column));
+  const nested = all.filter((column) => !isScalar(column));
   return {
     names,
     headed: true,
@@ -24,14 +28,14 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
     indexColumns: columns.flatMap(({ isIndex }, at) => (isIndex ? [at] : [])),
     classNames: new Map(columns.flatMap(({ name, classNames }) => (classNames === null ? [] : [[name, classNames]]))),
     imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
-    get notes() {
-      return [
-        ...nested.map(({ name }) => `dropped column ${JSON.stringify(name)} because it holds lists or nested records`),
-        ...file.notes,
-      ];
-    },
+    notes: [],
+    losses: droppedColumns(file.path, all.length, nested.map(withReason), 'give each value a column of its own'),
     read: (take) => file.read(names, (values, location) => take(cellsOf(values), location)),
   };
+}
+
+function withReason({ name, type }: RecordColumn): { name: string; detail: string } {
+  return { name, detail: type === 'image' ? 'holds images' : 'holds lists or nested records' };
 }
 
 /**

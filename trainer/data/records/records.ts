@@ -20,8 +20,9 @@ export type RecordVisitor = (values: readonly unknown[], location: string) => bo
 export interface RecordFile {
   readonly path: string;
   readonly columns: readonly RecordColumn[];
-  /** Notes for the user. More may be added while the file is read. */
   readonly notes: readonly string[];
+  /** Defined if `columns` are only those of the first records. Reads the whole file. Throws DATA_CORRUPT. */
+  allColumns?(): Promise<readonly RecordColumn[]>;
   /**
    * Visits the named columns of each row, in order. Binary values are `Uint8Array`s, and missing values are null or
    * undefined.

@@ -1,10 +1,13 @@
 import readWorkbook, { type Sheet } from 'read-excel-file/universal';
 import yauzl from 'yauzl';
 import type { LargeFile } from '../../../src/system/disk.ts';
+import type { DataLoss } from '../data-loss.ts';
+import { namesOtherSplit } from '../discovery/other-splits.ts';
 import { unreadable } from '../read-file.ts';
-import { isBlank } from '../tables/parse-rows.ts';
+import { holdsNoData } from '../tables/parse-rows.ts';
 import { findHeader, headerNotes } from '../tables/table-layout.ts';
 import type { TableRows } from '../tables/table-rows.ts';
+import { examples } from '../tables/wording.ts';
 
 /** The maximum size of a workbook, compressed or not. The library holds all of it in memory. */
 const MAX_WORKBOOK_BYTES = 2 ** 27;
@@ -15,6 +18,7 @@ const MAX_WORKBOOK_BYTES = 2 ** 27;
 const MAX_WORKBOOK_CELLS = 2 ** 23;
 const MAX_WORKBOOK_PARTS = 4096;
 const HEAD_ROWS = 256;
+const TRAIN_SHEET = /^train(ing)?$/i;
 const SAVE_AS_CSV = 'save the sheet as CSV';
 /** The opening tag of a row or a cell. */
 const TAG = /<(?:\w{1,16}:)?(row|c)\s([^<>]*)>/g;
@@ -27,7 +31,7 @@ export async function openWorkbook(file: LargeFile): Promise<TableRows> {
     .filter(({ size }) => size > 0);
   if (sheets.length === 0) throw unreadable(file.path, 'content', 'the workbook is empty', 'check the path');
   const sheet =
-    sheets.find(({ name }) => /^train(ing)?$/i.test(name)) ??
+    sheets.find(({ name }) => TRAIN_SHEET.test(name)) ??
     sheets.reduce((largest, each) => (each.size > largest.size ? each : largest));
   const used = sheet.data[0]!.map((_, at) => at).filter((at) => sheet.data.some((row) => row[at] !== null));
   const cellsOf = (row: readonly unknown[]) => used.map((at) => cellOf(row[at]));
@@ -49,13 +53,44 @@ export async function openWorkbook(file: LargeFile): Promise<TableRows> {
     head: form.rows,
     separator: null,
     notes,
+    losses: form.headed ? rowsInOtherSheets(file.path, sheets, sheet, sheet.data[top + form.skipped - 1]!) : [],
     async read(take, options) {
       for (let row = top + form.skipped; row < end; row++) {
         const cells = cellsOf(sheet.data[row]!);
-        if ((options?.keepBlankRows || !isBlank(cells)) && !take(cells, `row ${row + 1}`)) return;
+        if ((options?.keepBlankRows || !holdsNoData(cells)) && !take(cells, `row ${row + 1}`)) return;
       }
     },
   };
+}
+
+interface NamedSheet {
+  readonly name: string;
+  readonly data: Sheet['data'];
+}
+
+/**
+ * A sheet with the same header holds more rows of the same table, as in a workbook with a sheet per month, unless the
+ * names of the sheets say which is for training.
+ */
+function rowsInOtherSheets(
+  path: string,
+  all: readonly NamedSheet[],
+  used: NamedSheet,
+  header: readonly unknown[],
+): DataLoss[] {
+  if (TRAIN_SHEET.test(used.name)) return [];
+  const namesIn = (row: readonly unknown[]) => JSON.stringify(row.map(cellOf).filter(Boolean).sort());
+  const names = namesIn(header);
+  const rowsOf = ({ data }: NamedSheet) => {
+    const at = data.slice(0, HEAD_ROWS).findIndex((row) => namesIn(row) === names);
+    return at < 0 ? 0 : data.slice(at + 1).filter((row) => row.some((value) => value !== null)).length;
+  };
+  const more = all.filter((sheet) => sheet !== used && !namesOtherSplit(sheet.name) && rowsOf(sheet) > 0);
+  if (more.length === 0) return [];
+  const count = more.reduce((sum, sheet) => sum + rowsOf(sheet), 0);
+  const reason = `in other sheets with the same columns, named ${examples(more.map(({ name }) => name))}`;
+  const hint = 'put all rows for training into one sheet, and name it "train"';
+  return [{ count, total: count + rowsOf(used), unit: 'row', reason, files: [path], hint }];
 }
 
 function valueCount(rows: Sheet['data']): number {

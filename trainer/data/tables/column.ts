@@ -1,6 +1,7 @@
-import { type CellFormat, isMissingNumber, parseCell } from './cells.ts';
+import { categoryHash } from './category-hash.ts';
+import { type CellFormat, isMissing, isMissingNumber, parseCell } from './cells.ts';
 
-/** The maximum number of distinct values stored per column. A column with more is either numeric or free text. */
+/** The maximum number of distinct values stored per column. Of further text values, only hashes are stored. */
 export const MAX_DISTINCT = 4096;
 /** The placeholder for all values beyond `MAX_DISTINCT`. */
 const OTHERS = '\0';
@@ -17,6 +18,7 @@ const MEASUREMENT = /^-?\d+\.\d{4,}$/;
 const MIN_CAPACITY = 32;
 
 const NO_NUMBERS = new Float64Array(0);
+const NO_HASHES = new Uint32Array(0);
 
 /** A cell's text and its location in the file, such as "line 12". */
 export interface Cell {
@@ -66,6 +68,8 @@ export class Column {
   readonly #isCompact: boolean;
   #codes: Uint8Array | Uint16Array = new Uint8Array(64);
   #numbers = NO_NUMBERS;
+  /** For each row whose text is not stored, its hash without and with regard to case. Otherwise zeros. */
+  #hashes = NO_HASHES;
 
   constructor(name: string, context: ColumnContext, { isIndex = false, isCompact = false } = {}) {
     this.name = name;
@@ -78,6 +82,7 @@ export class Column {
     const text = this.format === null ? (this.#known.get(cell) ?? this.#learn(cell, place)) : null;
     if (text !== null) {
       text.cells++;
+      if (text.code === MAX_DISTINCT) this.#storeHashes(this.count, cell.trim());
       if (this.count === this.#codes.length) this.#codes = grown(this.#codes);
       this.#codes[this.count++] = text.code;
     } else this.#appendNumber(cell, this.format!, place);
@@ -128,11 +133,28 @@ export class Column {
     return (row) => numbers[row]!;
   }
 
+  /** Returns a function that gives the `categoryHash` of a row's cell, or null if the cell is missing. */
+  hashes(caseSensitive: boolean): (row: number) => number | null {
+    const hashOf = (text: string) => (isMissing(text) ? null : categoryHash(text, caseSensitive));
+    const known = this.format === null ? this.texts.map(({ text }) => hashOf(text)) : null;
+    return (row) =>
+      this.#hashes[2 * row + Number(caseSensitive)] ||
+      (known === null ? hashOf(this.cellAt(row)) : (known[this.#codes[row]!] as number | null));
+  }
+
+  #storeHashes(row: number, text: string): void {
+    if (this.#hashes.length === 0) this.#hashes = new Uint32Array(MIN_CAPACITY);
+    while (2 * row >= this.#hashes.length) this.#hashes = grown(this.#hashes);
+    this.#hashes[2 * row] = categoryHash(text, false);
+    this.#hashes[2 * row + 1] = categoryHash(text, true);
+  }
+
   #learn(cell: string, place: string): DistinctValue | null {
     const trimmed = cell.trim();
     const known = this.#known.get(trimmed);
     if (known !== undefined) return known;
-    if (this.texts.length > MAX_DISTINCT) return this.texts[MAX_DISTINCT]!;
+    // Placeholders have few spellings, and a hash would not show that the value is missing.
+    if (this.texts.length > MAX_DISTINCT && !isMissing(trimmed)) return this.texts[MAX_DISTINCT]!;
     const isFull = this.texts.length === MAX_DISTINCT;
     if (isFull) this.format = this.#finalReading();
     else if (this.#isCompact && (this.texts.length === MAX_DISTINCT_IF_WIDE || this.#startsWithMeasurements())) {
@@ -145,7 +167,7 @@ export class Column {
     const text = { text: isFull ? OTHERS : trimmed, place, cells: 0, code: this.texts.length };
     if (text.code === 256) this.#codes = Uint16Array.from(this.#codes);
     this.texts.push(text);
-    if (isFull) return text;
+    if (isFull) return this.#learn(cell, place);
     this.#known.set(trimmed, text);
     if (cell !== trimmed) this.#known.set(cell, text);
     return text;
@@ -169,7 +191,11 @@ export class Column {
     this.stray = this.texts.find(({ text }) => !isMissingNumber(text) && Number.isNaN(parseCell(text, format))) ?? null;
     const numbers = this.codes(({ text }) => parseCell(text, format));
     this.#numbers = new Float64Array(Math.max(MIN_CAPACITY, 2 * this.count));
-    for (let row = 0; row < this.count; row++) this.#numbers[row] = numbers(row);
+    for (let row = 0; row < this.count; row++) {
+      this.#numbers[row] = numbers(row);
+      const { text } = this.texts[this.#codes[row]!]!;
+      if (Number.isNaN(this.#numbers[row]) && !isMissing(text)) this.#storeHashes(row, text);
+    }
     this.#codes = new Uint8Array(0);
     this.#known.clear();
   }
@@ -180,12 +206,13 @@ export class Column {
     if (Number.isNaN(value) && this.stray === null && !isMissingNumber(text)) {
       this.stray = { text, place, cells: 1, code: 0 };
     }
+    if (Number.isNaN(value) && !isMissing(text)) this.#storeHashes(this.count, text);
     if (this.count === this.#numbers.length) this.#numbers = grown(this.#numbers);
     this.#numbers[this.count++] = value;
   }
 }
 
-function grown<T extends Uint8Array | Uint16Array | Float64Array>(array: T): T {
+function grown<T extends Uint8Array | Uint16Array | Uint32Array | Float64Array>(array: T): T {
   const larger = new (array.constructor as new (length: number) => T)(2 * array.length);
   larger.set(array);
   return larger;

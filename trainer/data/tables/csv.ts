@@ -1,7 +1,7 @@
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { fileText, NotUnicode } from './file-text.ts';
-import { fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
+import { fitted, holdsNoData, misquoted, parseRows } from './parse-rows.ts';
 import { detectLayout, headerNotes, type TableLayout } from './table-layout.ts';
 import type { RowTaker, TableRows } from './table-rows.ts';
 
@@ -66,7 +66,7 @@ async function readText(
       const place = `line ${line}`;
       line += 1 + (isQuoted ? linesWithin(row, newline) : 0);
       if (skip > 0) skip--;
-      else if (!isBlank(row)) {
+      else if (!holdsNoData(row)) {
         if (!take(fitted(row, names.length) ?? wrongWidth(file.path, place, row, names), place)) return false;
       } else if (keepBlankRows && row.length > 1) {
         const cells = names.map((_, column) => row[column] ?? '');

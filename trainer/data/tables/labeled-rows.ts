@@ -2,20 +2,23 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { type DataFields, type SourceContext, usedSamples } from '../data-source.ts';
 import { missingShardsNote } from '../records/shards.ts';
-import { holdoutSelector, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
+import { SAMPLES_PER_TEST } from '../sampling/holdout.ts';
+import { type ChosenRows, readChosenRows } from './chosen-rows.ts';
 import { openShards } from './open-rows.ts';
 import { labelColumnOfImages } from './pixel-table.ts';
-import { readColumns } from './read-columns.ts';
 import { splitsOf } from './table-files.ts';
 import type { TableRows } from './table-rows.ts';
 import { columnNamed } from './table-samples.ts';
 import { type LabeledRows, targetColumn } from './table-target.ts';
 
+/** The chosen rows of a file, and what the whole file loses. */
+export interface FilePart extends LabeledRows, Pick<ChosenRows, 'labeled' | 'losses' | 'targets'> {}
+
 export interface TrainAndTest {
-  readonly train: LabeledRows;
-  readonly test: LabeledRows;
-  /** See `Dataset`. */
-  readonly isHeldOut: boolean;
+  readonly train: FilePart;
+  readonly test: FilePart;
+  /** See `Dataset`. Null if the test rows are not held out. */
+  readonly firstHeldOut: Uint32Array | null;
   readonly notes: readonly string[];
 }
 
@@ -34,7 +37,7 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   const { index, note } = targetOf(rows, fields);
   const name = rows.names[index]!;
   const notes = [...note];
-  let test: LabeledRows | null = null;
+  let test: FilePart | null = null;
   for (const shards of [splits.test, splits.validation].filter(({ length }) => length > 0)) {
     if (test !== null) {
       notes.push(`ignored ${shards[0]} because there is a test split`);
@@ -49,20 +52,19 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   }
 
   const holdsOut = context.holdsOut && test === null;
-  const isForBoth = !context.holdsOut && test === null;
-  const most = fields.train === null || fields.test === null ? null : Math.max(fields.train, fields.test);
-  const wanted = { train: isForBoth ? most : fields.train, test: holdsOut ? fields.test : 0 };
-  const isHeldOut = holdsOut ? holdoutSelector(context.seed) : () => false;
-  const read = await readColumns(path, rows, { target: index, wanted, next: () => (isHeldOut() ? 'test' : 'train') });
-  const column = read.columns[index]!;
-  const rowsFor = (part: 'train' | 'test') =>
-    isForBoth ? read.rows.train.subarray(0, fields[part] ?? undefined) : read.rows[part];
-  if (read.withoutTarget > 0)
-    notes.push(`skipped ${read.withoutTarget} rows that have no value for the target ${name}`);
+  const chosen = await readChosenRows(path, rows, {
+    target: index,
+    train: fields.train,
+    test: test === null ? fields.test : 0,
+    seed: context.seed,
+    holdsOut,
+    isCompared: isCompared(context),
+  });
   if (holdsOut) notes.push(`held out 1 in ${SAMPLES_PER_TEST} rows as the test set`);
+  const file = { ...chosen, column: chosen.table.columns[index]! };
   const parts = {
-    train: { table: read, column, rows: rowsFor('train'), classOrder: rows.classNames?.get(name) },
-    test: test ?? { table: read, column, rows: rowsFor('test') },
+    train: { ...file, rows: chosen.train, classOrder: rows.classNames?.get(name) },
+    test: test ?? { ...file, rows: chosen.test },
   };
   for (const part of ['train', 'test'] as const) {
     const { length } = parts[part].rows;
@@ -71,9 +73,14 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   }
   return {
     ...parts,
-    isHeldOut: holdsOut,
+    firstHeldOut: holdsOut ? chosen.firstHeldOut : null,
     notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes],
   };
+}
+
+/** Whether a table is opened only to tell if a model was trained on it. Models are scored row by row instead. */
+export function isCompared({ reference }: SourceContext): boolean {
+  return reference?.isEvaluated === true;
 }
 
 /** A file with an image column is read as a table only if `data.target` is set and there are other input columns. */
@@ -101,7 +108,7 @@ async function readTest(
   shards: readonly string[],
   name: string,
   count: number | null,
-): Promise<LabeledRows | null> {
+): Promise<FilePart | null> {
   const path = shards[0]!;
   const rows = await openShards(disk, shards);
   const target = columnNamed(
@@ -110,8 +117,9 @@ async function readTest(
   );
   if (target === null) return null;
   const index = rows.names.indexOf(target.name);
-  const read = await readColumns(path, rows, { target: index, wanted: { train: 0, test: count }, next: () => 'test' });
-  return read.rows.test.length === 0 ? null : { table: read, column: read.columns[index]!, rows: read.rows.test };
+  const choice = { target: index, train: 0, test: count, seed: 0, holdsOut: false };
+  const chosen = await readChosenRows(path, rows, choice);
+  return chosen.labeled === 0 ? null : { ...chosen, column: chosen.table.columns[index]!, rows: chosen.test };
 }
 
 function tooFew(part: 'train' | 'test', file: string, name: string): MurmurError {

@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
+import type { DataLoss } from '../data-loss.ts';
 import { openExisting, unreadable } from '../read-file.ts';
 import { JSON_NAME, openRecords } from '../records/open-records.ts';
 import { recordRows } from '../records/record-rows.ts';
@@ -34,6 +35,8 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
   if (paths.length === 1) return first;
   const expected = dataColumns(first);
   const laterNotes = new Set<string>();
+  const losses = new Map<string, readonly DataLoss[]>();
+  let total = 0;
   return {
     ...first,
     get notes() {
@@ -42,18 +45,29 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
         `${paths.length} shards are read as one table, starting with ${paths[0]}`,
       ];
     },
+    get losses() {
+      const all = [...losses.values()].flat();
+      return all.map((loss) => (loss.unit === 'row' ? { ...loss, total: Math.max(total, loss.total) } : loss));
+    },
     async read(take, options) {
       let wantsMore = true;
+      total = 0;
       for (const path of paths) {
         const shard = path === paths[0] ? first : await openFile(disk, path);
         requireSameColumns(path, dataColumns(shard), paths[0]!, expected);
         const select = selector(shard, first.names);
         const suffix = shard === first ? '' : ` of ${basename(path)}`;
         await shard.read((cells, place) => {
-          wantsMore = take(select(cells), place + suffix);
+          total++;
+          wantsMore = take(select(cells), place + suffix, path);
           return wantsMore;
         }, options);
         for (const note of shard.notes) laterNotes.add(note);
+        // All shards have the same columns.
+        losses.set(
+          path,
+          (shard.losses ?? []).filter(({ unit }) => shard === first || unit !== 'column'),
+        );
         if (!wantsMore) return;
       }
     },

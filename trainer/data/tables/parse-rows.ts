@@ -1,7 +1,7 @@
 import Papa from 'papaparse';
 import type { MurmurError } from '../../../src/support/errors.ts';
 import { unreadable } from '../read-file.ts';
-import { isMissingNumber } from './cells.ts';
+import { isMissing, isMissingNumber } from './cells.ts';
 
 /** The cell and line delimiters of a text table. */
 export interface Delimiters {
@@ -39,6 +39,11 @@ export function misquoted(file: string, line: number): MurmurError {
 /** Whether every cell of a row is empty or a placeholder, such as a dash. */
 export function isBlank(row: readonly string[]): boolean {
   return row.every((cell) => isMissingNumber(cell.trim()));
+}
+
+/** Whether a row is blank and has no word such as "none" or "unknown", which can be a category or a class. */
+export function holdsNoData(row: readonly string[]): boolean {
+  return isBlank(row) && row.every((cell) => isMissing(cell.trim()) || !/[a-z]/i.test(cell));
 }
 
 /**

@@ -1,5 +1,4 @@
 import { unreadable } from '../read-file.ts';
-import { isMissing } from './cells.ts';
 import { Column, type ColumnContext } from './column.ts';
 import { type FileColumns, storageFormat, unambiguousFormat } from './infer-format.ts';
 import { MAX_TEXT_LENGTH } from './table-preparation.ts';
@@ -37,29 +36,20 @@ class RowPlaces {
 /** Tables with more columns store numbers compactly. */
 const WIDE_COLUMNS = 256;
 
-export type Part = 'train' | 'test';
-
-/** Which rows to read, and which split each belongs to. */
-export interface RowPlan {
-  /** The index of the target column. Rows without a target are skipped. If null, all rows are read. */
-  readonly target: number | null;
-  /** The number of rows to read for each split. Null means all rows. */
-  readonly wanted: Readonly<Record<Part, number | null>>;
-  /** Returns the split of the next row that has a target. */
-  next(): Part;
-}
-
 export interface ReadColumns extends FileColumns {
-  readonly rows: Readonly<Record<Part, Uint32Array>>;
-  /** The number of rows that were skipped because they have no target. */
-  readonly withoutTarget: number;
+  /** The numbers of all rows. */
+  readonly rows: Uint32Array;
 }
 
-/** Reads the requested rows into columns, and stops as soon as it has enough rows. Throws DATA_CORRUPT. */
+/**
+ * Reads all rows into columns. Throws DATA_CORRUPT.
+ *
+ * @param target the position of a column that may hold classes
+ */
 export async function readColumns(
   file: string,
   { names, separator, indexColumns, read }: TableRows,
-  { target, wanted, next }: RowPlan,
+  target?: number,
 ): Promise<ReadColumns> {
   requireStorable(file, names);
   const columns: Column[] = [];
@@ -75,23 +65,14 @@ export async function readColumns(
     const isCompact = names.length > WIDE_COLUMNS && at !== target;
     columns.push(new Column(name, context, { isIndex: indexes.has(at), isCompact }));
   }
-  const rows: Record<Part, number[]> = { train: [], test: [] };
-  const isFull = (part: Part) => wanted[part] !== null && rows[part].length >= wanted[part];
-  let withoutTarget = 0;
   let count = 0;
   await read((cells, place) => {
-    if (target !== null && isMissing(cells[target]!.trim())) {
-      withoutTarget++;
-      return true;
-    }
-    const part = next();
-    if (isFull(part)) return !isFull('train') || !isFull('test');
-    rows[part].push(count++);
+    count++;
     places.push(place);
     for (let at = 0; at < columns.length; at++) columns[at]!.append(cells[at]!, place);
-    return !isFull('train') || !isFull('test');
+    return true;
   });
-  return { ...table, rows: { train: Uint32Array.from(rows.train), test: Uint32Array.from(rows.test) }, withoutTarget };
+  return { ...table, rows: new Uint32Array(count).map((_, row) => row) };
 }
 
 function requireStorable(file: string, names: readonly string[]): void {

@@ -5,20 +5,27 @@ import { MAX_CATEGORIES } from './table-preparation.ts';
 /** The column names that pandas, Dask, R and readr give to an unnamed row index. */
 const INDEX_NAME =
   /^(unnamed: ?0(\.\d+)*(_level_\d+|_[xy])?|__index_level_\d+__|__null_dask_index__|\.\.\.1|row[._]?names?)$/i;
-const ID_NAMES = [
+/** Names for the number or ID of a row. It repeats in tables that were concatenated. */
+const ROW_NUMBER_NAMES = [
+  /^(index(_[xy]|\.\d+)?|idx|level_\d+|unnamed: ?\d+|\.\.\.\d+|id|uuid|guid|rowid|row|obs|no\.?|#)$/i,
+  /^(row|record|s|sr|sl)[ ._-]*(id|no|nr|num|number|index|idx|#)\.?$/i,
+];
+/** Names for the key of something that many rows can refer to, such as a shop. */
+const KEY_NAMES = [
   /(^|[^a-z])(id|uuid|guid|rowid)$/i,
   /[a-z]I[dD]$/,
   /^id[^a-z]/i,
-  /^(index(_[xy]|\.\d+)?|idx|level_\d+|unnamed: ?\d+|\.\.\.\d+|row|obs|no\.?|#)$/i,
-  /^(row|record|serial|case|sample|customer|account|order|invoice|patient|subject|s|sr|sl)[ ._-]*(id|no|nr|num|number|index|idx|#)\.?$/i,
+  /^(serial|case|sample|customer|account|order|invoice|patient|subject)[ ._-]*(id|no|nr|num|number|index|idx|#)\.?$/i,
 ];
+/** Rows of one person are alike in both splits, so a model that recognized the person would score too high. */
+const SUBJECT_NAME = /patient|subject|participant/i;
 /** Measurements can have these names too ("heat index"), so such a column is an ID only if no value repeats. */
 const AMBIGUOUS_NAME = /(^|[^a-z])(idx|index|nr|key)$/i;
 /** The names that R gives to an unnamed index when it reads a CSV file. Measurements can have these names too. */
 const R_INDEX_NAME = /^X(\.\d+)?$/;
 /** In a column with a time-related name, consecutive values are data and not row numbers. */
 const TIME_NAME = /(^|[^a-z])(year|yr|month|week|day|date|hour|minute|second|time|age)s?($|[^a-z])/i;
-/** An ID column with at most this many distinct values identifies groups, such as stores, and is kept. */
+/** An ID column with at most this many distinct values identifies groups, such as stores, and can be the target. */
 const MAX_GROUPS = 20;
 /** An ID column also identifies groups if each value appears at least this many times on average. */
 const MIN_ROWS_PER_GROUP = 10;
@@ -32,7 +39,19 @@ const POINT = { kind: 'number', decimal: '.' } as const;
 
 /** Whether a column name suggests a row index or an ID. */
 export function isIdName(name: string): boolean {
-  return INDEX_NAME.test(name) || ID_NAMES.some((pattern) => pattern.test(name));
+  return INDEX_NAME.test(name) || [...ROW_NUMBER_NAMES, ...KEY_NAMES].some((pattern) => pattern.test(name));
+}
+
+/** Whether a column is named like the key of something other than a row, and could be one. Repeated keys are categories. */
+export function isKey(column: Column): boolean {
+  const matches = (pattern: RegExp) => pattern.test(column.name);
+  if (column.isIndex || !KEY_NAMES.some(matches) || ROW_NUMBER_NAMES.some(matches)) return false;
+  return !hasFractions(column) || sortedIntegers(column) !== null;
+}
+
+/** Whether a key identifies the people who were measured. A model has to work for others. */
+export function isSubjectKey({ name }: Column): boolean {
+  return SUBJECT_NAME.test(name);
 }
 
 /**

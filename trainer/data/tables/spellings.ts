@@ -1,5 +1,10 @@
-import type { DistinctValue } from './column.ts';
 import { examples, quoted } from './wording.ts';
+
+/** A text, and the number of cells that have it. */
+interface Spelling {
+  readonly text: string;
+  readonly cells: number;
+}
 
 /** A column is treated as a case-sensitive alphabet if this many single letters occur in both upper and lower case. */
 const MIN_LETTER_PAIRS = 5;
@@ -28,7 +33,7 @@ export interface Categories {
 }
 
 /** Merges texts that differ only in whitespace, Unicode form or, unless `caseSensitive` is set, case. */
-export function mergeSpellings(texts: readonly DistinctValue[], caseSensitive: boolean): Categories {
+export function mergeSpellings(texts: readonly Spelling[], caseSensitive: boolean): Categories {
   const counts = new Map<string, number>();
   for (const { text, cells } of texts) counts.set(text, (counts.get(text) ?? 0) + cells);
   const keyOf = caseSensitive || isAlphabet(counts) ? normalized : folded;

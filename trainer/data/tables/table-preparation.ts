@@ -1,7 +1,9 @@
 import * as z from 'zod';
 
-/** The maximum number of categories that a column can be one-hot encoded into. */
+/** The most categories of a column that a model file stores by name. A column with more is hashed. */
 export const MAX_CATEGORIES = 256;
+/** The most inputs of a table's hashed columns. The default model then has a million parameters. */
+export const MAX_HASHED_INPUTS = 16_384;
 /** The maximum number of input columns that a model file stores. */
 const MAX_COLUMNS = 65_536;
 /** The longest column name or category that a model file stores. */
@@ -33,6 +35,15 @@ const columnSchema = z.discriminatedUnion('kind', [
     values: z.array(name).min(1).max(MAX_CATEGORIES),
     missing: z.boolean(),
   }),
+  /** Many or long categories: one input for each of `hashes`, and `buckets` that the others share. See `HASHED_ENCODING`. */
+  z.strictObject({
+    kind: z.literal('hashed'),
+    name,
+    hashes: z.array(z.uint32()).max(MAX_HASHED_INPUTS),
+    buckets: z.int().min(0).max(MAX_HASHED_INPUTS),
+    caseSensitive: z.boolean(),
+    missing: z.boolean(),
+  }),
 ]);
 
 /** How the rows of a table are converted to model inputs. */
@@ -47,8 +58,11 @@ export type TablePreparation = z.infer<typeof tablePreparationSchema>;
 export type PreparedColumn = TablePreparation['columns'][number];
 export type NumberColumn = Extract<PreparedColumn, { kind: 'number' }>;
 export type CategoryColumn = Extract<PreparedColumn, { kind: 'category' }>;
+export type HashedColumn = Extract<PreparedColumn, { kind: 'hashed' }>;
 
 /** Returns the number of model inputs for a column. */
 export function widthOf(column: PreparedColumn): number {
-  return (column.kind === 'number' ? 1 : column.values.length) + (column.missing ? 1 : 0);
+  const indicator = column.missing ? 1 : 0;
+  if (column.kind === 'hashed') return column.hashes.length + column.buckets + indicator;
+  return (column.kind === 'number' ? 1 : column.values.length) + indicator;
 }

@@ -1,3 +1,4 @@
+import type { DataLoss } from '../data-loss.ts';
 import { unreadable } from '../read-file.ts';
 
 /** The most columns that a table may have. */
@@ -8,8 +9,8 @@ export function tooWide(file: string): Error {
   return unreadable(file, 'columns', `the table has more than ${MAX_COLUMNS} columns`, hint);
 }
 
-/** Receives a row and its location for error messages. Returns false to stop reading. */
-export type RowTaker = (cells: readonly string[], place: string) => boolean;
+/** Receives a row and its location for error messages, and its file if the table has several. Returns false to stop reading. */
+export type RowTaker = (cells: readonly string[], place: string, shard?: string) => boolean;
 
 /** The rows of a table as strings, independent of the file format. */
 export interface TableRows {
@@ -28,6 +29,8 @@ export interface TableRows {
   readonly imageColumns?: readonly string[];
   /** Notes on what the reader guessed or skipped, for the user to check. */
   readonly notes: readonly string[];
+  /** The rows, columns and sheets that the reader leaves out. Some are known only once all rows have been read. */
+  readonly losses?: readonly DataLoss[];
   /** Passes each row to `take` in order, until `take` returns false. Throws DATA_CORRUPT. */
   read(take: RowTaker, options?: ReadOptions): Promise<void>;
 }

@@ -1,4 +1,5 @@
 import { unreadable } from '../read-file.ts';
+import { addToBuckets } from './category-hash.ts';
 import { isMissing } from './cells.ts';
 import type { Column } from './column.ts';
 import { columnFinder } from './column-types.ts';
@@ -7,6 +8,7 @@ import { folded, normalized } from './spellings.ts';
 import { clipLimit, clipped } from './spread.ts';
 import {
   type CategoryColumn,
+  type HashedColumn,
   type NumberColumn,
   type PreparedColumn,
   type TablePreparation,
@@ -54,6 +56,7 @@ function columnWriter(table: FileColumns, column: Column | null, prepared: Prepa
     const problem = `the column ${prepared.name} is missing (found ${shown})`;
     throw unreadable(table.file, 'columns', problem, 'include every column that the model was trained on');
   }
+  if (prepared.kind === 'hashed') return hashedWriter(column, prepared);
   return prepared.kind === 'number' ? numberWriter(table, column, prepared) : categoryWriter(column, prepared);
 }
 
@@ -66,6 +69,18 @@ function numberWriter(table: FileColumns, column: Column, prepared: NumberColumn
     const value = numberIn(row);
     if (!Number.isNaN(value)) into[offset] = clipped((value - mean) / deviation, limit);
     else if (missing) into[offset + 1] = 1;
+  };
+}
+
+function hashedWriter(column: Column, { hashes, buckets, caseSensitive, missing }: HashedColumn): RowWriter {
+  const hashIn = column.hashes(caseSensitive);
+  const places = new Map(hashes.map((hash, at) => [hash, at]));
+  return (row, into, offset) => {
+    const hash = hashIn(row);
+    if (hash === null) {
+      if (missing) into[offset + hashes.length + buckets] = 1;
+    } else if (places.has(hash)) into[offset + places.get(hash)!] = 1;
+    else if (buckets > 0) addToBuckets(hash, buckets, into, offset + hashes.length);
   };
 }
 

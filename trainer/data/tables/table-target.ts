@@ -5,6 +5,7 @@ import { type CellFormat, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, columnFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
 import { type FileColumns, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
+import type { TargetDistance } from './integer-codes.ts';
 import { hasLeadingZeros, textsIn } from './prepare-columns.ts';
 import { countsRows, isNamedIndex } from './row-index.ts';
 import { mergeSpellings } from './spellings.ts';
@@ -104,7 +105,7 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
     const guess = isGuessed ? ' (it is the default target because it is the last column)' : '';
     return invalid(`the column ${quoted(column.name)} ${problem}${guess}`, hint);
   };
-  const constantHint = 'choose another column with data.target, or read more rows if the table is sorted by this one';
+  const constantHint = 'choose another column with data.target, or raise data.train if it is set';
   const otherColumnHint = 'set data.target to a column of classes or numbers';
   if (type === 'drop') throw refuse('is set to "drop" in data.columns', 'remove that entry, or choose another target');
   if (isGuessed && type === undefined && column.count >= MIN_COUNTED_ROWS && countsRows(column)) {
@@ -211,16 +212,28 @@ export function targetReader(table: FileColumns, column: Column, { classes, scal
     const valueIn = format === null ? () => Number.NaN : column.numbers(format);
     return (row) => (valueIn(row) - scale!.mean) / scale!.deviation;
   }
+  const classOf = classFinder(table, column, classes);
+  return column.format === null ? column.codes(({ text }) => classOf(text)) : (row) => classOf(column.cellAt(row));
+}
+
+/** Returns a function that gives the index of the class that a cell names, or NaN. */
+export function classFinder(table: FileColumns, column: Column, classes: readonly string[]): (text: string) => number {
   const placeOf = textFinder(classes);
   // Classes that are whole numbers may be written in other ways, such as 1,0 or 1e0.
   const areNumbers = classes.every((name) => /^(0|-?[1-9]\d*)$/.test(name));
   const format = areNumbers ? majorityFormat(column, table) : null;
-  const classOf = (text: string) => {
+  return (text) => {
     const number = format === null ? Number.NaN : parseCell(text, format);
     const place = placeOf(Number.isNaN(number) ? text : String(number));
     return place < 0 ? Number.NaN : place;
   };
-  return column.format === null ? column.codes(({ text }) => classOf(text)) : (row) => classOf(column.cellAt(row));
+}
+
+/** Classes differ by 1 or 0. Numbers differ by their distance, which outliers sway less than its square. */
+export function targetDistance({ table, column }: LabeledRows, target: Target): TargetDistance {
+  const valueIn = targetReader(table, column, target);
+  const most = target.classes === null ? Number.POSITIVE_INFINITY : 1;
+  return (row, other) => Math.min(most, Math.abs(valueIn(row) - valueIn(other)));
 }
 
 function invalid(problem: string, hint: string): MurmurError {

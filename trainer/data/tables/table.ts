@@ -7,16 +7,18 @@ import { unreadable } from '../read-file.ts';
 import { describeReference, type Reference } from '../reference.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
+import { droppedColumns } from './dropped-columns.ts';
 import { majorityFormat, unitOf } from './infer-format.ts';
-import { readTrainAndTest, type TrainAndTest } from './labeled-rows.ts';
+import { type FilePart, isCompared, readTrainAndTest } from './labeled-rows.ts';
 import { imageSide, pixelsOf } from './pixel-table.ts';
-import { inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
-import { isNamedIndex } from './row-index.ts';
+import { hasCategories, inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
+import { isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
+import { lossesOf, requireAllClasses } from './row-losses.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { tableFiles } from './table-files.ts';
-import type { NumberColumn, TablePreparation } from './table-preparation.ts';
+import type { NumberColumn, PreparedColumn, TablePreparation } from './table-preparation.ts';
 import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';
-import { type LabeledRows, type Target, targetAsIn, targetOf, targetReader } from './table-target.ts';
+import { type LabeledRows, type Target, targetAsIn, targetDistance, targetOf, targetReader } from './table-target.ts';
 import { targetWarnings, valueWarnings } from './value-warnings.ts';
 import { examples, quoted, statistics } from './wording.ts';
 
@@ -35,24 +37,37 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   const sharedInput = reference?.preparation.input;
   const known = reference?.hasNewHead ? null : reference;
   const name = fields.target ?? (sharedInput?.kind === 'table' ? sharedInput.target : undefined);
-  const { train, test, notes, isHeldOut } = await readTrainAndTest({ ...fields, target: name }, context);
+  const { train, test, notes, firstHeldOut } = await readTrainAndTest({ ...fields, target: name }, context);
   // A table that is preprocessed like another one may omit the columns that are dropped there.
   const names = train.table.columns.map((column) => column.name);
   const types = resolveColumnTypes(names, sharedInput?.kind === 'table' && known !== null ? {} : fields.columns);
   const options = { task: fields.task, type: types.get(names.indexOf(train.column.name)), isNamed: name !== undefined };
   const target = known === null ? targetOf([train, test], train.rows, options) : targetAsIn(known, [train, test]);
+  if (!isCompared(context)) requireAllClasses(train, target);
+  const losses = isCompared(context) ? [] : distinctFiles(train, test).flatMap((file) => lossesOf(file, target));
+  const isHeldOut = firstHeldOut !== null;
+  const first = firstHeldOut && { ...test, rows: firstHeldOut };
   const merged = target.merged ? [`column ${quoted(train.column.name)}: ${target.merged}`] : [];
   const dropped = new Set(names.filter((_, at) => types.get(at) === 'drop'));
   const side =
     target.classes === null || sharedInput?.kind === 'table' ? null : imageSide(pixelColumns(train, dropped));
-  if (side !== null)
-    return { ...imageDataset({ train, test, notes: [...notes, ...merged] }, target, side, dropped), isHeldOut };
+  if (side !== null) {
+    const images = (tested: LabeledRows) => imageDataset(train, tested, target, side, dropped);
+    const note = `reading each row as an image of ${side} x ${side} pixels`;
+    return {
+      ...images(test),
+      notes: [...notes, ...merged, note],
+      losses,
+      isHeldOut,
+      ...(first && { firstHeldOut: images(first).test }),
+    };
+  }
   if (sharedInput?.kind === 'pictures') throw notImages(train, reference!);
 
   const prepared =
     sharedInput?.kind === 'table'
       ? sharedColumns(train, sharedInput, reference!)
-      : prepareColumns(train.table, train.column, train.rows, types);
+      : prepareColumns({ ...train, isSample: !context.holdsOut, distance: targetDistance(train, target) }, types);
   const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
   const numeric = target.scale === null ? null : (known?.numericTarget ?? numericTarget(train, target.scale));
   const limit = clipLimit(numeric?.maxDeviations);
@@ -75,8 +90,10 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
       scale: target.scale === null ? [] : [target.scale],
     },
     notes: [...notes, ...merged, ...prepared.notes],
+    losses: [...losses, ...prepared.losses],
     warnings,
     isHeldOut,
+    ...(first && { firstHeldOut: rowSplit(first, writeTest, target, limit) }),
     ...(numeric !== null && { numericTarget: numeric }),
     columns: prepared.summaries.toSpliced(train.table.columns.indexOf(train.column), 0, summary),
     train: rowSplit(train, writeTrain, target, limit),
@@ -85,13 +102,11 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
 }
 
 /** Returns the columns of a table that follows a reference. Throws CONFIG_INVALID if its target is an input there. */
-function sharedColumns(
-  { table, column: target }: LabeledRows,
-  { columns }: TablePreparation,
-  reference: Reference,
-): PreparedColumns {
+function sharedColumns(train: LabeledRows, { columns }: TablePreparation, reference: Reference): PreparedColumns {
+  const { table, column: target } = train;
   const find = columnFinder(table.columns);
-  const inputs = new Map(columns.map((prepared) => [find(prepared.name), prepared]));
+  const inputs = new Map<Column | null, PreparedColumn[]>();
+  for (const each of columns) inputs.set(find(each.name), [...(inputs.get(find(each.name)) ?? []), each]);
   if (inputs.has(target)) {
     const problem = `${quoted(target.name)} is an input of ${describeReference(reference)}`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'choose another column' });
@@ -104,12 +119,28 @@ function sharedColumns(
       prepared ? inputSummary(prepared) : { name: column.name, type: 'unparsed', role: 'dropped', inputs: 0, detail },
     ];
   });
-  const ignored = reference.field === 'start' ? summaries.filter(({ role }) => role === 'dropped') : [];
-  return {
-    columns,
-    summaries,
-    notes: ignored.map(({ name, detail }) => `dropped column ${quoted(name)} because it ${detail}`),
-  };
+  const shared = reference.dataset?.columns ?? [];
+  requireNoLostCategories(train, shared);
+  // The shared file records the columns that it drops itself.
+  const isShared = columnFinder(shared);
+  const ignored = summaries.filter(
+    ({ name, role }) => role === 'dropped' && isShared(name) === null && !isNamedIndex(find(name)!),
+  );
+  const hint = reference.field === 'start' ? 'remove start to use it' : 'add it to the file in data.testPath';
+  return { columns, summaries, notes: [], losses: droppedColumns(table.file, table.columns.length, ignored, hint) };
+}
+
+/** In a small shared file, many categories look like IDs. Throws CONFIG_INVALID if a site's rows show otherwise. */
+function requireNoLostCategories(site: LabeledRows, shared: readonly ColumnSummary[]): void {
+  const find = columnFinder(site.table.columns);
+  for (const { name, type } of shared) {
+    const column = type === 'text' || type === 'index' ? find(name) : null;
+    if (column === null || (type === 'index' && (!isKey(column) || isSubjectKey(column)))) continue;
+    if (!hasCategories(column, site.rows)) continue;
+    const problem = `${quoted(name)} has categories in ${site.table.file}, but too few of them repeat in the shared file in data.testPath`;
+    const hint = 'set the column to "category" to use it, or else to "drop"';
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.columns', problem, hint });
+  }
 }
 
 /** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
@@ -131,13 +162,16 @@ function targetSummary(name: string, { classes }: Target, numeric: NumberColumn 
 }
 
 /** Returns the rows to check, with one entry per file. Held-out rows are checked as part of the training file. */
-function distinctFiles(train: LabeledRows, test: LabeledRows): LabeledRows[] {
+function distinctFiles(train: FilePart, test: FilePart): FilePart[] {
   if (train.table !== test.table) return [train, test];
-  return [{ ...train, rows: new Uint32Array(train.column.count).map((_, row) => row) }];
+  const isUsed = new Uint8Array(train.column.count);
+  for (const { rows } of [train, test]) for (const row of rows) isUsed[row] = 1;
+  return [{ ...train, rows: Uint32Array.from(isUsed.keys()).filter((row) => isUsed[row] === 1) }];
 }
 
 function imageDataset(
-  { train, test, notes }: Omit<TrainAndTest, 'isHeldOut'>,
+  train: LabeledRows,
+  test: LabeledRows,
   target: Target,
   side: number,
   dropped: ReadonlySet<string>,
@@ -150,11 +184,7 @@ function imageDataset(
       labels: Int32Array.from(part.rows, labelIn),
     };
   };
-  const note = `reading each row as an image of ${side} x ${side} pixels`;
-  return {
-    ...pixelDataset(table.name, [side, side], target.classes!, partOf(train), partOf(test)),
-    notes: [...notes, note],
-  };
+  return pixelDataset(table.name, [side, side], target.classes!, partOf(train), partOf(test));
 }
 
 function notImages({ table: { file } }: LabeledRows, reference: Reference): MurmurError {

@@ -11,7 +11,7 @@ import {
   presentValues,
   rangeLimit,
 } from './spread.ts';
-import type { CategoryColumn, NumberColumn, PreparedColumn } from './table-preparation.ts';
+import type { CategoryColumn, HashedColumn, NumberColumn, PreparedColumn } from './table-preparation.ts';
 import { categoryReader } from './table-samples.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
 
@@ -42,11 +42,7 @@ export function valueWarnings(
   const find = columnFinder(table.columns);
   const warnings = columns.flatMap((prepared) => {
     const column = find(prepared.name)!;
-    const problems =
-      prepared.kind === 'category'
-        ? categoryProblems(column, prepared, rows)
-        : numberProblems(column, majorityFormat(column, table), prepared, rows);
-    return problems.map((problem) => columnWarning(table, column, problem));
+    return problemsOf(table, column, prepared, rows).map((problem) => columnWarning(table, column, problem));
   });
   return truncated(warnings, MAX_WARNINGS, `warnings about values in ${table.file}`);
 }
@@ -60,6 +56,11 @@ export function targetWarnings(
 ): string[] {
   const problems = numberProblems(column, majorityFormat(column, table), prepared, rows, 'their rows are skipped');
   return problems.map((problem) => columnWarning(table, column, problem));
+}
+
+function problemsOf(table: FileColumns, column: Column, prepared: PreparedColumn, rows: Uint32Array): string[] {
+  if (prepared.kind === 'number') return numberProblems(column, majorityFormat(column, table), prepared, rows);
+  return prepared.kind === 'hashed' ? hashedProblems(column, prepared, rows) : categoryProblems(column, prepared, rows);
 }
 
 function columnWarning({ file }: FileColumns, { name }: Column, problem: string): string {
@@ -93,9 +94,22 @@ function categoryProblems(column: Column, prepared: CategoryColumn, rows: Uint32
     const found = `${share(unseenCount, rows)} not among the known categories (${examples([...unseen])})`;
     problems.push(`${found}; the model ignores any value other than ${examples(prepared.values)}`);
   }
-  if (missingCount > 0)
-    problems.push(`${share(missingCount, rows)} missing, but the reference data has no missing values`);
-  return problems;
+  return [...problems, ...unexpectedGaps(missingCount, rows)];
+}
+
+function hashedProblems(column: Column, prepared: HashedColumn, rows: Uint32Array): string[] {
+  const hashIn = column.hashes(prepared.caseSensitive);
+  const known = new Set(prepared.hashes);
+  const filled = rows.filter((row) => hashIn(row) !== null);
+  const gaps = unexpectedGaps(prepared.missing ? 0 : rows.length - filled.length, rows);
+  const unseen = prepared.buckets > 0 ? [] : filled.filter((row) => !known.has(hashIn(row)!));
+  if (unseen.length === 0) return gaps;
+  const found = `${share(unseen.length, rows)} not among the ${known.size} known categories`;
+  return [`${found}, such as the one at ${column.placeOf(unseen[0]!)}; the model ignores such values`, ...gaps];
+}
+
+function unexpectedGaps(count: number, rows: Uint32Array): string[] {
+  return count > 0 ? [`${share(count, rows)} missing, but the reference data has no missing values`] : [];
 }
 
 function numberProblems(

@@ -1,5 +1,6 @@
 import { describeInput } from '../../data/images/normalization.ts';
 import type { Preparation } from '../../data/preparation.ts';
+import { HASHED_ENCODING } from '../../data/tables/category-hash.ts';
 import { usageOf } from '../../inference/usage-of.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { TaskName } from '../../tasks/task.ts';
@@ -48,7 +49,8 @@ function inputText({ model }: Pick<Container, 'model'>, input: Preparation['inpu
       return (
         'columns in the order given in "preparation": numeric columns as (value - mean) / deviation, ' +
         'categorical columns one-hot encoded; if a column has maxDeviations, ' +
-        'the result is clipped to plus or minus max(10, ceil(1.5 * maxDeviations))'
+        'the result is clipped to plus or minus max(10, ceil(1.5 * maxDeviations))' +
+        (input.columns.some(({ kind }) => kind === 'hashed') ? `; ${HASHED_ENCODING}` : '')
       );
     case 'numbers':
       return '(value - mean) / deviation, using the values in "preparation"';

@@ -211,7 +211,6 @@ describe('data.columns', () => {
 
   test.each([
     [{ columns: { c: 'drop' } }, 'there is no column "c"; use one of a, b, outcome'],
-    [{ columns: { a: 'category' } }, '"a" cannot be a category because it has more than 256'],
     [{ columns: { outcome: 'drop' }, target: 'outcome' }, 'is set to "drop" in data.columns'],
   ] as const)('refuses %j', async (fields, message) => {
     expect((await failureOf(openTable(csv(base, 400), fields), 'CONFIG_INVALID')).message).toContain(message);

@@ -102,10 +102,11 @@ describe('a table', () => {
     expect(dataset.notes).toContainEqual(expect.stringContaining('no header'));
   });
 
-  it('is read only up to the requested number of rows', async () => {
-    const dataset = await openTable(`${written()}1,2\n`, { train: 4, test: 1 });
+  it('is checked to its end, whatever the requested number of rows', async () => {
+    const limits = { train: 4, test: 1 };
+    const dataset = await openTable(written(), limits);
     expect([dataset.train.count, dataset.test.count]).toEqual([4, 1]);
-    expect((await failureOf(openTable(`${written()}1,2\n`), 'DATA_CORRUPT')).failure).toMatchObject({
+    expect((await failureOf(openTable(`${written()}1,2\n`, limits), 'DATA_CORRUPT')).failure).toMatchObject({
       field: 'line 12',
     });
   });
@@ -149,16 +150,10 @@ describe('the target column', () => {
     const { failure } = await failureOf(openTable(text), 'CONFIG_INVALID');
     expect(failure).toMatchObject({ field: 'data.target', problem: expect.stringContaining('10 distinct values') });
   });
-
-  it('causes rows without a value to be skipped', async () => {
-    const dataset = await openTable(`${written()}100.5,red,1500,\n100.5,red,1500,?\n`);
-    expect(dataset.digest).toBe(clean.digest);
-    expect(dataset.notes).toContainEqual(expect.stringContaining('2 rows'));
-  });
 });
 
 describe('columns', () => {
-  it('that carry no information are dropped with a note', async () => {
+  it('that carry no information are dropped with a note, and free text with a record', async () => {
     const names = 'id,customer,note,source,empty,a,y\n';
     const text = names.concat(
       ...Array.from(
@@ -170,12 +165,14 @@ describe('columns', () => {
     expect(dataset.sampleShape).toEqual([1]);
     const told = [
       '"id" because it is an ID that is unique',
-      '"customer" because it has',
-      '"note" because it has',
       '"source" because it is the same',
       '"empty" because it is empty',
     ];
     for (const each of told) expect(dataset.notes).toContainEqual(expect.stringContaining(`dropped column ${each}`));
+    expect(dataset.losses!.map(({ reason }) => reason)).toEqual([
+      expect.stringContaining('"customer", which has 32 distinct'),
+      expect.stringContaining('"note", which has 32 distinct'),
+    ]);
   });
 
   it('with missing values get the mean and an indicator input', async () => {

@@ -46,14 +46,10 @@ function openPrivate(own: string): Promise<Dataset> {
 
 async function infer(input: TablePreparation, text: string) {
   const rows = await openFile(memoryDisk({ 'new.csv': text }), '/data/new.csv');
-  const table = await readColumns('new.csv', rows, {
-    target: null,
-    wanted: { train: 0, test: null },
-    next: () => 'test',
-  });
+  const table = await readColumns('new.csv', rows);
   const first = new Float32Array(inputsOf(input));
   rowWriter(table, input)(0, first, 0);
-  return { first, warnings: valueWarnings(table, input, table.rows.test) };
+  return { first, warnings: valueWarnings(table, input, table.rows) };
 }
 
 const input = (await openTable(common)).preparation!.input as TablePreparation;
