@@ -68,7 +68,7 @@ export async function openImageTable(disk: Disk, path: string): Promise<RecordFi
       ),
     );
   };
-  return { path, columns, notes: [], read };
+  return { path, columns, read };
 }
 
 /** Returns the first column that holds images or image file names. */

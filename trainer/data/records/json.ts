@@ -28,7 +28,7 @@ export async function openJson(file: LargeFile): Promise<RecordFile> {
     }
   };
   const columns = await columnsOf(file, SCHEMA_CHARACTERS);
-  return { path: file.path, columns, notes: [], allColumns: () => columnsOf(file, Number.POSITIVE_INFINITY), read };
+  return { path: file.path, columns, allColumns: () => columnsOf(file, Number.POSITIVE_INFINITY), read };
 }
 
 /** Returns the keys that occur in this many characters at the start of a file. */

@@ -52,7 +52,7 @@ export function openParquet(file: LargeFile): Promise<RecordFile> {
         }
       }
     };
-    return { path: file.path, columns: columnsOf(metadata), notes: [], read };
+    return { path: file.path, columns: columnsOf(metadata), read };
   });
 }
 

@@ -20,7 +20,6 @@ export type RecordVisitor = (values: readonly unknown[], location: string) => bo
 export interface RecordFile {
   readonly path: string;
   readonly columns: readonly RecordColumn[];
-  readonly notes: readonly string[];
   /** Defined if `columns` are only those of the first records. Reads the whole file. Throws DATA_CORRUPT. */
   allColumns?(): Promise<readonly RecordColumn[]>;
   /**
