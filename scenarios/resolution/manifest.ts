@@ -132,7 +132,8 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
   let targetWarning: string | null = null;
   let isSeeded = false;
   for (const path of (await privateDataPaths({ data, peers })) ?? [data.path]) {
-    const dataset = await openAt({ ...fields, path, paths: undefined }, seed);
+    // A new run's model must have inputs for all columns.
+    const dataset = await openAt({ ...fields, path, paths: undefined, modelInputs: undefined }, seed);
     const trainedTask = taskForData({ task }, dataset);
     requireMatchingShapes(model.topology, dataset, modelAtFault);
     requireReachableSizes(manifest, usageOfData(dataset));

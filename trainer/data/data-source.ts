@@ -67,6 +67,8 @@ export const privateDataOptions = ['shards', 'testPath', 'classes'] as const sat
 export interface DataFields extends SampleCounts, DataOptions {
   /** The task, if the user set one. It decides whether integer targets are classes or regression targets. */
   readonly task?: string | undefined;
+  /** The number of inputs of a manifest's model, which tells whether it was planned for `KnownRows.isNarrow`. */
+  readonly modelInputs?: number | undefined;
 }
 
 /** The manifest fields that select the samples, plus the kind and location of the data. */

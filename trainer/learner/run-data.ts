@@ -3,6 +3,7 @@ import { dataFieldsOf } from '../data/task-for-data.ts';
 import type { Container } from '../formats/mur/container.ts';
 import { referenceOf } from '../inference/usage-of.ts';
 import type { Manifest } from '../manifest.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
 
 /**
  * Says which data a run reads, and how.
@@ -10,11 +11,12 @@ import type { Manifest } from '../manifest.ts';
  * @param start The contents of the run's start file.
  */
 export function runDataOf(
-  manifest: Pick<Manifest, 'data' | 'task' | 'start'>,
+  manifest: Pick<Manifest, 'data' | 'task' | 'start' | 'model'>,
   start: Pick<Container, 'model' | 'usage'> | null,
 ): DataSpec {
   const keeps = start !== null && manifest.start?.keepsPreprocessing;
-  return { ...dataFieldsOf(manifest), ...(keeps && { reference: referenceOf(start) }) };
+  const modelInputs = modelSpecOf(manifest.model.topology).inputShape.reduce((product, side) => product * side, 1);
+  return { ...dataFieldsOf(manifest), modelInputs, ...(keeps && { reference: referenceOf(start) }) };
 }
 
 /** Returns the entries of `data.paths` that a peer trains on. With more of them than peers, each pools several. */

@@ -54,21 +54,39 @@ export interface KnownRows {
   /** Whether the rows are those of a shared file, while the model is trained on private ones. */
   readonly isSample: boolean;
   readonly distance: TargetDistance;
+  /**
+   * Whether to use only what the models of stored manifests and checkpoints up to version 0.24 have inputs for: no keys,
+   * no integer codes, and categories only if there are few.
+   */
+  readonly isNarrow?: boolean;
 }
+
+type ColumnTypesByPosition = ReadonlyMap<number, ColumnType>;
 
 /** Whether a column becomes a model input or is dropped. Counted categories are hashed once all columns are known. */
 type Decision =
   | { readonly inputs: readonly (PreparedColumn | CategoryCounts)[]; readonly note?: string | null }
   | { readonly type: ColumnSummary['type']; readonly dropped: string; readonly isLoss?: boolean };
 
+const WITHOUT_INPUTS: Decision = { type: 'category', dropped: "has no inputs in the manifest's model", isLoss: true };
+
 /**
  * Infers the type and preprocessing of each input column from the training rows.
  *
  * @param types the user's overrides, by column position
+ * @param modelInputs see `DataFields`
  * @throws DATA_CORRUPT if a numeric column has an ambiguous or non-numeric cell, CONFIG_INVALID if a column cannot have
  * the requested type
  */
-export function prepareColumns(known: KnownRows, types: ReadonlyMap<number, ColumnType>): PreparedColumns {
+export function prepareColumns(known: KnownRows, types: ColumnTypesByPosition, modelInputs?: number): PreparedColumns {
+  const fits = ({ columns }: PreparedColumns) => columns.reduce((sum, each) => sum + widthOf(each), 0) === modelInputs;
+  const all = inferColumns(known, types);
+  if (modelInputs === undefined || fits(all)) return all;
+  const narrow = inferColumns({ ...known, isNarrow: true }, types);
+  return fits(narrow) ? narrow : all;
+}
+
+function inferColumns(known: KnownRows, types: ColumnTypesByPosition): PreparedColumns {
   const { table, column: target } = known;
   const decisions = new Map<Column, Decision>();
   // Each time pandas or R reads a table and saves it again, the table gains another leading index.
@@ -148,14 +166,15 @@ function decide(known: KnownRows, column: Column, type: ColumnType | undefined, 
   if (indexReason !== null) {
     const keys = isKey(column) ? categoriesOf(known, column) : null;
     const repeats = keys !== null && 'inputs' in keys;
-    return repeats && !isSubjectKey(column) ? keys : { type: 'index', dropped: indexReason, isLoss: repeats };
+    const isUsed = repeats && !isSubjectKey(column) && !known.isNarrow;
+    return isUsed ? keys : { type: 'index', dropped: indexReason, isLoss: repeats };
   }
   const isPostalCode = POSTAL_CODE_NAMES.some((pattern) => pattern.test(column.name));
   if (isPostalCode || hasLeadingZeros(column)) return codesOf(known, column);
   const format = inferFormat(column, known.table);
   if (format === null) return categoriesOf(known, column);
   const numbers = numbersOf(known, column, format);
-  return format.kind === 'number' ? withCodes(known, column, format, numbers) : numbers;
+  return format.kind === 'number' && !known.isNarrow ? withCodes(known, column, format, numbers) : numbers;
 }
 
 /** Adds categories to a column of integers that act as codes. The number stays an input, in case it is a quantity too. */
@@ -207,7 +226,7 @@ function codesOf(known: KnownRows, column: Column): Decision {
 
 /** @param type the user's override, which disables the detection of free text */
 function categoriesOf(
-  { rows, isSample }: Pick<KnownRows, 'rows' | 'isSample'>,
+  { rows, isSample, isNarrow }: Pick<KnownRows, 'rows' | 'isSample' | 'isNarrow'>,
   column: Column,
   type?: ColumnType,
 ): Decision {
@@ -220,6 +239,7 @@ function categoriesOf(
   });
   if (format !== null || column.texts.length > MAX_DISTINCT) {
     if (type !== undefined && format?.kind === 'date') throw tooManyDates(name);
+    if (isNarrow) return WITHOUT_INPUTS;
     const counts = countCategories(column, rows, caseSensitive);
     return type !== undefined || valuesRepeat(counts) ? { inputs: [counts] } : freeText(counts.hashes.length);
   }
@@ -230,10 +250,13 @@ function categoriesOf(
   if (values.length === 0) return { type: 'empty', dropped: 'is empty' };
   if (values.length === 1 && !missing) return { type: 'category', dropped: 'is the same in all rows' };
   const counts = countCategories(column, rows, caseSensitive);
-  const isRare = values.length * ROWS_PER_CATEGORY > counts.cells && !valuesRepeat(counts);
+  const isSparse = values.length * ROWS_PER_CATEGORY > counts.cells;
+  const isRare = isSparse && !valuesRepeat(counts);
   if (type === undefined && (isRare || isFreeText(present))) return freeText(values.length);
   const lacksSome = isSample && values.length > FEW_CATEGORIES && counts.singles > MAX_UNSEEN_SHARE * counts.cells;
-  const isHashed = lacksSome || values.length > MAX_CATEGORIES || values.some(({ length }) => length > MAX_TEXT_LENGTH);
+  const isLarge = values.length > MAX_CATEGORIES || values.some(({ length }) => length > MAX_TEXT_LENGTH);
+  if (isNarrow && (isLarge || (type === undefined && isSparse))) return WITHOUT_INPUTS;
+  const isHashed = isLarge || (lacksSome && !isNarrow);
   return { inputs: [isHashed ? counts : { kind: 'category', name, values, missing }], note: merged };
 }
 

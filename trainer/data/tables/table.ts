@@ -67,7 +67,11 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   const prepared =
     sharedInput?.kind === 'table'
       ? sharedColumns(train, sharedInput, reference!)
-      : prepareColumns({ ...train, isSample: !context.holdsOut, distance: targetDistance(train, target) }, types);
+      : prepareColumns(
+          { ...train, isSample: !context.holdsOut, distance: targetDistance(train, target) },
+          types,
+          fields.modelInputs,
+        );
   const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
   const numeric = target.scale === null ? null : (known?.numericTarget ?? numericTarget(train, target.scale));
   const limit = clipLimit(numeric?.maxDeviations);
