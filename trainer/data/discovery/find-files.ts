@@ -12,6 +12,7 @@ import { CARD_NAME, hasSplitName, type Splits, splitsOf, tableFiles, tableName }
 import { type FileSet, type FileSets, fileSets, type NamedPart, type SetFile } from './file-sets.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 import { refuseLeftOutFiles } from './left-out-files.ts';
+import { linkedFiles } from './linked-files.ts';
 import { unsupportedFormatHint } from './unsupported-formats.ts';
 
 /** The maximum number of data sets that a message lists. */
@@ -78,7 +79,7 @@ async function requireWholeSet(
     );
   }
   for (const shards of set.shards?.values() ?? []) requireAllShards(given.field, shards);
-  await refuseLeftOutFiles(disk, given, form, set, tree.files);
+  await refuseLeftOutFiles(disk, given, form, set, [...tree.files, ...(await linkedFiles(disk, tree))]);
 }
 
 /** Whether a `metadata` table at this path lists image files. Returns false if the table cannot be read. */

@@ -23,6 +23,10 @@ export interface FoundFile {
 export interface FolderTree {
   /** In breadth-first order, sorted by name within each folder. */
   readonly files: readonly FoundFile[];
+  /** The paths of entries that are neither files nor folders, such as links to folders. */
+  readonly links: readonly string[];
+  /** The errors of the subfolders that could not be listed. */
+  readonly errors: readonly unknown[];
   /** False if the listing stopped at `MAX_ENTRIES`. */
   readonly whole: boolean;
 }
@@ -35,6 +39,8 @@ export interface FolderTree {
  */
 export async function folderTree(disk: Disk, path: string, depth = MAX_DEPTH): Promise<FolderTree | null> {
   const files: FoundFile[] = [];
+  const links: string[] = [];
+  const errors: unknown[] = [];
   let folders: Folder[] = [{ path: join(dirname(path), basename(path)), parent: null }];
   let left = MAX_ENTRIES;
   for (let level = 0; level <= depth; level++) {
@@ -42,8 +48,8 @@ export async function folderTree(disk: Disk, path: string, depth = MAX_DEPTH): P
     for (const folder of folders) {
       // Request one extra entry to detect that the limit is exceeded.
       const entries = await disk.list(folder.path, left + 1).catch((error) => {
-        // Skip unreadable subfolders such as "lost+found".
         if (folder.parent === null) throw error;
+        errors.push(error);
         return null;
       });
       if (entries === null && folder.parent === null) return null;
@@ -51,13 +57,14 @@ export async function folderTree(disk: Disk, path: string, depth = MAX_DEPTH): P
         if (isSystemName(name)) continue;
         if (kind === 'file') files.push({ folder, name });
         else if (kind === 'folder') next.push({ path: join(folder.path, name), parent: folder });
+        else links.push(join(folder.path, name));
       }
       left -= entries?.length ?? 0;
-      if (left < 0) return { files, whole: false };
+      if (left < 0) return { files, links, errors, whole: false };
     }
     folders = next;
   }
-  return { files, whole: true };
+  return { files, links, errors, whole: true };
 }
 
 function byName(a: { name: string }, b: { name: string }): number {

@@ -1,5 +1,6 @@
 import { dirname, join, parse, resolve } from 'node:path';
 import type { Disk } from '../../../src/system/disk.ts';
+import { LINKED } from '../discovery/linked-files.ts';
 import { namesOtherSplit } from '../discovery/other-splits.ts';
 import { isSystemName } from '../discovery/system-files.ts';
 import { groupBy } from '../group-by.ts';
@@ -13,10 +14,6 @@ const NOT_DATA = /(^|[^a-z])(thumb(nail)?s?|masks?|annotations?|docs?|assets|fig
 const MIN_STRAY_IMAGES = 4;
 
 const UNSUPPORTED: Cause = { reason: 'in an unsupported format', hint: `convert them to ${SUPPORTED_FORMATS}` };
-const LINKED: Cause = {
-  reason: 'behind a link to a folder',
-  hint: 'replace the link with a folder of links to the files, as "cp -rs" does',
-};
 
 export interface ListedImages {
   readonly files: Iterable<Pick<ImageFile, 'folder' | 'name'>>;

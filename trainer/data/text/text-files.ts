@@ -3,7 +3,8 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { type DataLoss, lossMessages } from '../data-loss.ts';
 import { findRecordSplits, type RecordSplits } from '../discovery/find-files.ts';
-import { type FoundFile, folderTree } from '../discovery/folder-tree.ts';
+import { type FolderTree, type FoundFile, folderTree } from '../discovery/folder-tree.ts';
+import { LINKED, linkedFiles } from '../discovery/linked-files.ts';
 import { unsupportedFormatHint } from '../discovery/unsupported-formats.ts';
 import { openRecords, openRecordsAt, RECORDS_NAME } from '../records/open-records.ts';
 import { missingShardsNote } from '../records/shards.ts';
@@ -63,7 +64,18 @@ export async function locateText(disk: Disk, place: string, field: string, textF
     }
     return { train: [file], heldOut: null, notes: [], losses: [], heldOutLosses: [] };
   }
-  const files = await filesIn(disk, place, field);
+  const tree = await wholeTreeOf(disk, place, field);
+  const text = await textAmong(disk, tree?.files ?? [], place, field, textField);
+  return tree === null ? text : { ...text, losses: [...text.losses, await linkedTextLoss(disk, tree, text)] };
+}
+
+async function textAmong(
+  disk: Disk,
+  files: readonly FoundFile[],
+  place: string,
+  field: string,
+  textField: string | undefined,
+): Promise<TextFiles> {
   const beside = await textsBesideRecords(disk, files);
   const splits = beside === null ? null : await findRecordSplits(disk, place, field);
   if (beside !== null && splits !== null) {
@@ -108,6 +120,16 @@ function plainTextLoss(texts: readonly LargeFile[], { train, heldOut }: TextFile
   };
 }
 
+async function linkedTextLoss(disk: Disk, tree: FolderTree, { train, heldOut }: TextFiles): Promise<DataLoss> {
+  const lost: LargeFile[] = [];
+  for (const { folder, name } of await linkedFiles(disk, tree)) {
+    const file = TEXT_NAME.test(name) && !isCard(name) ? await disk.open(join(folder.path, name)) : null;
+    if (file !== null) lost.push(file);
+  }
+  const total = sizeOf([...lost, ...train, ...(heldOut ?? [])]);
+  return { ...LINKED, count: sizeOf(lost), total, unit: 'byte', files: lost.map(({ path }) => path) };
+}
+
 function requireNoField(place: string, textField: string | undefined): void {
   if (textField === undefined) return;
   const problem = `a text field only applies to Parquet or JSON records, but ${place} is plain text`;
@@ -134,12 +156,14 @@ async function textsBesideRecords(disk: Disk, files: readonly FoundFile[]): Prom
   return recordBytes > sizeOf(texts) && (hasData || programs.length < 2) ? texts : null;
 }
 
-async function filesIn(disk: Disk, place: string, field: string): Promise<readonly FoundFile[]> {
+async function wholeTreeOf(disk: Disk, place: string, field: string): Promise<FolderTree | null> {
   const tree = await folderTree(disk, place, MAX_DEPTH);
   if (tree !== null && !tree.whole) {
     const problem = `${place} has too many files to search`;
     const hint = 'concatenate them into one file: find FOLDER -type f -exec cat {} + > text.txt';
     throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
   }
-  return tree?.files ?? [];
+  // Any subfolder may hold text.
+  if (tree !== null && tree.errors.length > 0) throw tree.errors[0];
+  return tree;
 }
