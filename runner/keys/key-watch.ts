@@ -14,8 +14,8 @@ const PROBE_TIMEOUT_MS = 10_000;
 
 export function keysDiffer(address: string): MurmurError {
   const hint =
-    `give all peers one key: copy ${userKeyFile()} to the same place on the other machines, ` +
-    `or pass one key file to every peer, as the key option or in ${KEY_VARIABLE}`;
+    `if that machine is yours too, copy its user key to ${userKeyFile()} here; ` +
+    `otherwise, create a key with murmur key FILE, and start every peer with it, as the key option or in ${KEY_VARIABLE}`;
   return new MurmurError({ code: 'JOIN_FAILED', address, problem: 'the peer there has a different key', hint });
 }
 

@@ -100,6 +100,6 @@ test('a peer with another home folder is turned away, and says how to share a ke
   const { addresses } = await owner.told('listening');
   const { status, stderr } = await peer('stranger', '--join', addresses[0]!).ended;
   expect(status).toBe(1);
-  expect(stderr).toMatch(/has a different key.*copy \S*stranger\/\.config\/murmuration\/swarm\.key/s);
+  expect(stderr).toMatch(/has a different key.*copy its user key to \S*stranger\/\.config\/murmuration\/swarm\.key/s);
   expect(owner.event('member')).toBeUndefined();
 });

@@ -135,7 +135,9 @@ test('a peer with another key, the user key or other tensors is told so', async 
   ]);
   expect(errors).toEqual([
     expect.stringMatching(/^JOIN_FAILED join \S+: the peer there has a different key; /),
-    expect.stringMatching(/^JOIN_FAILED join \S+: the peer there has a different key; .* copy \S+swarm\.key /),
+    expect.stringMatching(
+      /^JOIN_FAILED join \S+: the peer there has a different key; .* copy its user key to \S+swarm\.key /,
+    ),
     expect.stringMatching(/^TENSORS_DIFFER tensor w: has shape \[5\] here, but \[4\] in peer/),
   ]);
 });

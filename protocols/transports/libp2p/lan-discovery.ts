@@ -154,7 +154,8 @@ function dialable(announced: readonly Multiaddr[]): Multiaddr[] {
 
 function nobodyFound(): MurmurError {
   const hint =
-    'start another one with the same key and name. If one is running, the likely causes are a firewall that blocks UDP ' +
+    'start another one with the same name and key; murmur key names the file to copy to other machines. ' +
+    'If one is running, the likely causes are a firewall that blocks UDP ' +
     "port 5353, guest Wi-Fi, a VPN, separate subnets, or the NAT of WSL or a container; or pass that peer's address as join";
   const problem = 'no other peer of this run has answered on the local network';
   return new MurmurError({ code: 'JOIN_FAILED', address: LAN, problem, hint });

@@ -12,7 +12,7 @@ import { CARD_NAME, hasSplitName, type Splits, splitsOf, tableFiles, tableName }
 import { type FileSet, type FileSets, fileSets, type NamedPart, type SetFile } from './file-sets.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 import { refuseLeftOutFiles } from './left-out-files.ts';
-import { linkedFiles } from './linked-files.ts';
+import { linkedFiles, requireNoBrokenLinks } from './linked-files.ts';
 import { unsupportedFormatHint } from './unsupported-formats.ts';
 
 /** The maximum number of data sets that a message lists. */
@@ -78,6 +78,8 @@ async function requireWholeSet(
       'join them into fewer files',
     );
   }
+  const links = tree.links.filter((path) => form.partOf(basename(path)) !== null);
+  await requireNoBrokenLinks(disk, given.field, links);
   for (const shards of set.shards?.values() ?? []) requireAllShards(given.field, shards);
   await refuseLeftOutFiles(disk, given, form, set, [...tree.files, ...(await linkedFiles(disk, tree))]);
 }
@@ -351,7 +353,9 @@ function onlyOne(found: readonly FoundSet[], place: string, search: Search): Fou
       : 'move the shards of one data set to a separate folder';
     throw invalid(search, problem, hint);
   }
-  throw invalid(search, problem, `select one by giving the path of one of its files, such as ${example}`);
+  const isTable = found.every(({ sources }) => sources[0]!.files === tableFiles);
+  const joining = isTable ? '; if they are parts of one table, name them train-1, train-2 and so on in one folder' : '';
+  throw invalid(search, problem, `select one by giving the path of one of its files, such as ${example}${joining}`);
 }
 
 /** Returns the most specific error for a folder that has no complete data set of the requested kinds. */

@@ -13,6 +13,8 @@ import { namesOtherSplit } from './other-splits.ts';
 
 /** Bounds the time for a folder with many unrelated files. The nearest ones come first. */
 const MAX_COMPARED = 64;
+/** Such a file continues the training data, even if it lacks a column. */
+const NUMBERED_TRAINING_FILE = /^train(ing)?[-_. ]?\d+\./i;
 
 /**
  * Throws DATA_MISSING if a folder has further files with the same columns or sample shape as its training file. They may
@@ -48,7 +50,8 @@ export async function refuseLeftOutFiles(
   if (layout === null) return;
   const lost: string[] = [];
   for (const { folder, name, shards = [join(folder.path, name)] } of joinShards(others).slice(0, MAX_COMPARED)) {
-    if ((await layoutOf(shards[0]!)) === layout) lost.push(...shards);
+    if (NUMBERED_TRAINING_FILE.test(basename(shards[0]!)) || (await layoutOf(shards[0]!)) === layout)
+      lost.push(...shards);
   }
   if (lost.length === 0) return;
   const same = form === tableFiles ? 'columns' : 'sample shape';
@@ -58,7 +61,7 @@ export async function refuseLeftOutFiles(
     code: 'DATA_MISSING',
     field,
     path: place,
-    problem: `has files with the same ${same} as ${train} that would not be read: ${formatList(lost)}`,
+    problem: `has files with the name or the ${same} of ${train} that would not be read: ${formatList(lost)}`,
     hint: `to use them, ${joining}; otherwise move them away${isSingle ? `, or give the path ${train}` : ''}`,
   });
 }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 
@@ -30,4 +31,13 @@ export async function linkedFiles(disk: Disk, { files, links }: FolderTree): Pro
       if (!listed.has(await keyOf(file))) linked.push(file);
   }
   return linked;
+}
+
+/** Throws DATA_MISSING if one of these links leads nowhere, because nobody can tell how much data it stood for. */
+export async function requireNoBrokenLinks(disk: Disk, field: string, links: readonly string[]): Promise<void> {
+  for (const path of links) {
+    if ((await disk.list(path, 0)) !== null) continue;
+    const hint = 'restore or mount its target, or delete the link';
+    throw new MurmurError({ code: 'DATA_MISSING', field, path, problem: 'is a broken link', hint });
+  }
 }

@@ -2,6 +2,7 @@ import { extname, join, sep } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk, FolderEntry } from '../../../src/system/disk.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
+import { requireNoBrokenLinks } from '../discovery/linked-files.ts';
 import { isSystemName } from '../discovery/system-files.ts';
 import { detectFormat } from './detect-format.ts';
 import { isImageName, isSupportedFormat, isSupportedImageName, SUPPORTED_FORMATS } from './image-formats.ts';
@@ -163,6 +164,12 @@ class Lister {
     const entries = await this.#listOnce(path);
     const classes: ClassFolder[] = [];
     this.splits.push(path);
+    const links = entries.filter(({ name, kind }) => kind === 'other' && extname(name) === '');
+    await requireNoBrokenLinks(
+      this.#disk,
+      'data.path',
+      links.map(({ name }) => join(path, name)),
+    );
     for (const { name, kind } of entries) {
       if (kind === 'folder') {
         const files: Omit<ImageFile, 'label'>[] = [];

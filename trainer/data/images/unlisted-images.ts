@@ -14,6 +14,7 @@ const NOT_DATA = /(^|[^a-z])(thumb(nail)?s?|masks?|annotations?|docs?|assets|fig
 const MIN_STRAY_IMAGES = 4;
 
 const UNSUPPORTED: Cause = { reason: 'in an unsupported format', hint: `convert them to ${SUPPORTED_FORMATS}` };
+const BROKEN_LINK: Cause = { reason: 'that are broken links', hint: 'restore or mount their targets, or delete them' };
 
 export interface ListedImages {
   readonly files: Iterable<Pick<ImageFile, 'folder' | 'name'>>;
@@ -43,7 +44,8 @@ export async function unlistedImages(disk: Disk, root: string, listed: ListedIma
       if (isSystemName(name) || (kind === 'file' && stems.get(key)?.has(stemOf(name)))) continue;
       const file = join(folder, name);
       if (kind !== 'folder' && (isImageName(name) || listed.unsupported?.has(file))) {
-        const cause = isLinked && !used.has(key) ? LINKED : isSupportedImageName(name) ? listed.cause : UNSUPPORTED;
+        const own = kind === 'other' ? BROKEN_LINK : isSupportedImageName(name) ? listed.cause : UNSUPPORTED;
+        const cause = isLinked && !used.has(key) ? LINKED : own;
         (aboveData.has(key) && !stems.has(key) ? strays : lost).push({ cause, file, lostClass });
       } else if (kind === 'folder' || (kind === 'other' && !isLinked)) {
         const isUsed = used.has(keyOf(file));

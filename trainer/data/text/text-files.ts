@@ -1,10 +1,10 @@
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { type DataLoss, lossMessages } from '../data-loss.ts';
 import { findRecordSplits, type RecordSplits } from '../discovery/find-files.ts';
 import { type FolderTree, type FoundFile, folderTree } from '../discovery/folder-tree.ts';
-import { LINKED, linkedFiles } from '../discovery/linked-files.ts';
+import { LINKED, linkedFiles, requireNoBrokenLinks } from '../discovery/linked-files.ts';
 import { unsupportedFormatHint } from '../discovery/unsupported-formats.ts';
 import { openRecords, openRecordsAt, RECORDS_NAME } from '../records/open-records.ts';
 import { missingShardsNote } from '../records/shards.ts';
@@ -165,5 +165,7 @@ async function wholeTreeOf(disk: Disk, place: string, field: string): Promise<Fo
   }
   // Any subfolder may hold text.
   if (tree !== null && tree.errors.length > 0) throw tree.errors[0];
+  const links = (tree?.links ?? []).filter((path) => TEXT_NAME.test(path) || extname(path) === '');
+  await requireNoBrokenLinks(disk, field, links);
   return tree;
 }

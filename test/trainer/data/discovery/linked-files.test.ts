@@ -9,9 +9,9 @@ import { load, write } from '../text/text-folders.ts';
 const TEXT = 'the quick brown fox jumps over the lazy dog\n'.repeat(200);
 const TABLE = `x,y\n${Array.from({ length: 40 }, (_, row) => `${row % 7},${row % 2 ? 'a' : 'b'}\n`).join('')}`;
 
-async function withLink(files: Record<string, string>, target: string): Promise<string> {
+async function withLink(files: Record<string, string>, target: string, name = 'link'): Promise<string> {
   const root = await write(files);
-  await symlink(target, join(root, 'data', 'link'));
+  await symlink(target, join(root, 'data', name));
   return join(root, 'data');
 }
 
@@ -21,6 +21,21 @@ test.each([
 ])('%s behind a link to a folder is not lost silently', async (kind, files, named) => {
   const loading = load(await withLink(files, '../more'), { kind });
   expect((await failureOf(loading, 'DATA_MISSING')).message).toMatch(named);
+});
+
+test.each([
+  ['text', 'b.txt', { 'data/a.txt': TEXT }],
+  ['table', 'train_2.csv', { 'data/train_0.csv': TABLE, 'data/train_1.csv': TABLE }],
+  ['table', 'test.csv', { 'data/train.csv': TABLE }],
+  ['images', 'bird', { 'data/cat/1.png': '', 'data/dog/1.png': '' }],
+])('%s: the broken link %s is refused', async (kind, name, files) => {
+  const loading = load(await withLink(files, 'unmounted', name), { kind });
+  expect((await failureOf(loading, 'DATA_MISSING')).message).toContain(`${name} is a broken link`);
+});
+
+test('a second training file is not ignored because it lacks a column', async () => {
+  const path = await write({ 'train.csv': TABLE.replace(/^(.+)$/gm, 'z,$1'), 'train2.csv': TABLE, 'test.csv': TABLE });
+  expect((await failureOf(load(path, { kind: 'table' }), 'DATA_MISSING')).message).toContain('train2.csv');
 });
 
 test('a link back into the folder loses nothing', async () => {
