@@ -4,8 +4,10 @@ import { redactInvitations } from '../runner/keys/invitation.ts';
 import type { ReportedRun } from '../runner/results/report-run.ts';
 import type { SummaryLine } from '../runner/results/summary/summary-line.ts';
 import { finalLines } from '../runner/results/summary/summary-lines.ts';
+import type { PreparedPeers } from '../runner/trainer/prepare-peers.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
+import type { Manifest } from '../trainer/manifest.ts';
 import { printNotice } from './output.ts';
 
 /** The exit statuses of all commands. */
@@ -50,6 +52,17 @@ export function printError(error: unknown): number {
   if (process.env['MURMUR_DEBUG'] === '1' && error instanceof Error)
     process.stderr.write(redactInvitations(`${error.stack}\n`));
   return status;
+}
+
+/** Returns the exit status of a process whose peers have ended without an error. `stop` aborts if they are asked to leave. */
+export function statusOfPeers(
+  manifest: Manifest,
+  { converged, reports }: Awaited<ReturnType<PreparedPeers['run']>>,
+  stop: AbortSignal,
+): number {
+  if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
+  const hasSucceeded = manifest.target.value === null ? !stop.aborted : converged;
+  return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
 }
 
 /** Prints a run's summary as text or as one line of JSON, and returns the exit status. A run may succeed without a target. */

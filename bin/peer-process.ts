@@ -4,7 +4,7 @@ import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import { type HttpAddress, parseHttpAddress } from '../runner/results/http-server.ts';
 import { peerFiles, peerResultLines, peerSinks } from '../runner/trainer/peer-output.ts';
 import type { PeerSettings, PreparedPeers } from '../runner/trainer/prepare-peers.ts';
-import { exitStatus, printLines } from './exit-status.ts';
+import { exitStatus, printLines, statusOfPeers } from './exit-status.ts';
 import {
   backendHelp,
   collectAddresses,
@@ -127,7 +127,5 @@ async function train(peers: PreparedPeers, flags: PeerFlags, signal: AbortSignal
   const components = { emit: (event: PeerEvent) => sinks.event(event), signal, progress: process.stderr };
   const { converged, reports } = await peers.run(components, models).finally(() => sinks.end());
   if (!flags.json && reports.length > 0) printLines(await peerResultLines(manifest, reports, events));
-  if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
-  const hasSucceeded = manifest.target.value === null ? !signal.aborted : converged;
-  return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
+  return statusOfPeers(manifest, { converged, reports }, signal);
 }
