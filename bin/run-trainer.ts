@@ -1,7 +1,7 @@
 import type { PeerCommand } from '../runner/local/prepared-process.ts';
+import { listPeers } from '../runner/trainer/local-swarm.ts';
 import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-scenario.ts';
 import { TrainerThreadPool } from '../runner/trainer/simulator/thread-pool.ts';
-import { formatQuantity } from '../src/support/format.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
@@ -37,8 +37,8 @@ function conclude(outcome: ScenarioOutcome, json: boolean): number {
     return exitStatus.failed;
   }
   if (ending.kind === 'overdue') {
-    const peers = formatQuantity(ending.unfinished, 'peer');
-    process.stderr.write(`murmur: stopped ${peers} that did not finish within the time limit and grace period\n`);
+    const peers = listPeers(ending.unfinished);
+    process.stderr.write(`murmur: stopped ${peers}, which did not finish within the time limit and grace period\n`);
   }
   const status = printSummary(outcome, json);
   if (outcome.missing === null) return status;

@@ -143,9 +143,11 @@ export class EvaluationPlan {
     for (const member of members.all()) {
       const { live, status } = member;
       if (live) {
+        // A frozen peer has no vote, as a crashed one has none. The drain has not waited for it either.
+        if (members.isOverdue(member)) continue;
         const isOpen = status?.state === 'finishing' || this.#confirms(member, swarmSamples, STOPPING_INTERVALS);
-        if (!isOpen) missing++;
-        else if (!members.isOverdue(member)) open++;
+        if (isOpen) open++;
+        else missing++;
       } else if (status?.state === 'left' && status.applied?.digest === applied) {
         if (status.confirmedAtSamples === null) missing++;
         else holding++;

@@ -5,6 +5,7 @@ import { drawSharedKey, formatSharedKey } from '../../protocols/transports/libp2
 import { isMethodFailure } from '../../src/methods/checked-method.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { MurmurError } from '../../src/support/errors.ts';
+import { formatList } from '../../src/support/format.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import type { RunEvent } from '../events/event-sink.ts';
@@ -25,6 +26,8 @@ const STOP_TIMEOUT_MS = 5_000;
 const STOP_TIMEOUT_MS_PER_PROCESS = 200;
 /** The total time to evaluate and save the models. Batch systems kill a job 30 s after asking it to stop. */
 const FINISH_TIMEOUT_MS = 25_000;
+/** How long after the latest peer has finished the unfinished ones are named. */
+const STRAGGLER_MS = 10_000;
 const LOOPBACK = '127.0.0.1';
 
 /** How a run ended. */
@@ -32,13 +35,15 @@ export type SwarmEnding =
   /** All surviving peers finished. */
   | { readonly kind: 'finished' }
   /** Some peers were stopped because the grace period expired. */
-  | { readonly kind: 'overdue'; readonly unfinished: number }
+  | { readonly kind: 'overdue'; readonly unfinished: readonly number[] }
   | { readonly kind: 'interrupted' }
   | { readonly kind: 'failed'; readonly error: MurmurError };
 
 export interface SwarmComponents {
   /** Called with every event. */
   readonly emit: (event: RunEvent) => void;
+  /** Shows the user a line at once. */
+  readonly print: (line: string) => void;
   readonly clock: Clock;
   readonly peerCommand: PeerCommand;
   /** Aborts when the user wants the run to stop. */
@@ -75,7 +80,10 @@ export async function runSwarm(components: SwarmComponents, init: SwarmInit): Pr
   const swarm = new LocalSwarm(components, init);
   let ending = await swarm.run();
   // The other peers could never join the first one, and no training is lost, so restart the whole swarm once.
-  if (swarm.lostFirstPeer && !components.interrupt.aborted) ending = await new LocalSwarm(components, init).run();
+  if (swarm.lostFirstPeer && !components.interrupt.aborted) {
+    if (ending.kind === 'failed') reportRestart(components, ending.error, 'all peers were');
+    ending = await new LocalSwarm(components, init).run();
+  }
   components.emit({ atMs: components.clock.nowMs(), peer: 'runner', type: 'run-ended', ending: ending.kind });
   return ending;
 }
@@ -93,6 +101,9 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
   #firstPort = 0;
   /** The address of each running process, by its first shard. */
   readonly #addresses = new Map<number, string>();
+  /** The shards whose processes are running. */
+  readonly #running = new Set<number>();
+  #cancelReminder = (): void => {};
   /** The error of the first peer that was lost. */
   #loss: MurmurError | null = null;
   /** Set if the run was cut short, other than by an interrupt. */
@@ -113,13 +124,16 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     ];
     this.#supervisor = new Supervisor(components, this);
     this.#deadline = new RunDeadline(components.clock, init.manifest, () =>
-      this.#end({ kind: 'overdue', unfinished: peers - this.#supervisor.count('finished') }),
+      this.#end({ kind: 'overdue', unfinished: this.#unfinished() }),
     );
   }
 
   async run(): Promise<SwarmEnding> {
     this.#firstPort = await freePort();
-    await this.#supervisor.run(this.#components.interrupt).finally(() => this.#deadline.cancel());
+    await this.#supervisor.run(this.#components.interrupt).finally(() => {
+      this.#deadline.cancel();
+      this.#cancelReminder();
+    });
     if (this.#supervisor.isStopping) return this.#ending ?? { kind: 'interrupted' };
     return this.#loss !== null && this.#supervisor.count('finished') === 0
       ? { kind: 'failed', error: this.#loss }
@@ -137,6 +151,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
       emit({ index, ...event });
       this.#supervisor.record(index, event);
       this.#deadline.record(event);
+      if (event.type === 'finished') this.#remindLater();
       const address = event.type === 'listening' && index === first ? loopbackOf(event.addresses) : null;
       if (address !== null) this.#addresses.set(first, address);
     };
@@ -144,6 +159,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     // A prepared process runs on this host, so it cannot be used for a virtual host.
     const command = places === undefined ? peerCommand : { module, execArgv, before: places[first]!.before };
     this.#deadline.restart();
+    for (const shard of attempt.shards) this.#running.add(shard);
     const variables = { ...attempt.variables, MURMUR_KEY: this.#key };
     return startPeerProcess({ ...command, variables }, this.#argumentsOf(attempt), { onEvent, onInvalidLine });
   }
@@ -152,6 +168,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
   shouldRestart({ shards, restarts }: Attempt, exit: PeerExit): boolean {
     const { ownFolders } = this.#init;
     this.#addresses.delete(shards[0]!);
+    for (const shard of shards) this.#running.delete(shard);
     this.#deadline.extend();
     const lost = shards.find((shard) => this.#supervisor.count('finished', [shard]) === 0);
     if (lost === undefined) return false;
@@ -163,7 +180,24 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     const affectsAll = (affectsAllPeers(error) && !hasTrained && !isOwnData) || isMethodFailure(error);
     this.lostFirstPeer = shards[0] === 0 && this.#supervisor.count('started') === 0 && !affectsAll;
     if (affectsAll || this.lostFirstPeer) this.#end({ kind: 'failed', error });
-    return !this.#deadline.isOver && restarts === 0 && !hasTrained;
+    const isRestarted = !this.#deadline.isOver && restarts === 0 && !hasTrained;
+    if (isRestarted && !this.#supervisor.isStopping) reportRestart(this.#components, error, 'it was');
+    return isRestarted;
+  }
+
+  #unfinished(): number[] {
+    return [...this.#running]
+      .filter((shard) => this.#supervisor.count('finished', [shard]) === 0)
+      .sort((a, b) => a - b);
+  }
+
+  #remindLater(): void {
+    const { clock, print } = this.#components;
+    this.#cancelReminder();
+    this.#cancelReminder = clock.after(STRAGGLER_MS, () => {
+      const unfinished = this.#unfinished();
+      if (unfinished.length > 0) print(`waiting for ${listPeers(unfinished)} to finish`);
+    });
   }
 
   #argumentsOf({ shards, restarts }: Attempt): string[] {
@@ -188,6 +222,17 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     this.#ending = ending;
     this.#supervisor.stop(this.lostFirstPeer ? [] : this.stopSteps);
   }
+}
+
+export function listPeers(shards: readonly number[]): string {
+  return formatList(shards.map((shard) => `peer ${shard}`));
+}
+
+/** Reports a crash that the run survives. The warning has the failure's error code. */
+function reportRestart({ emit, print, clock }: SwarmComponents, error: MurmurError, whom: string): void {
+  const message = `a peer has crashed, so ${whom} started again: ${error.message}`;
+  print(message);
+  emit({ atMs: clock.nowMs(), peer: 'runner', type: 'run-warning', code: error.code, message });
 }
 
 /** Assigns peers 0 to `peers - 1` round-robin to at most `processes` processes. */

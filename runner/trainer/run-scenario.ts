@@ -165,6 +165,7 @@ async function runInto(
     sinks.event(event);
     components.onEvent?.(event);
   };
+  const print = (line: string) => view.print(line);
   let ending: SwarmEnding;
   try {
     const manifestFile = await storeRun(folder, run);
@@ -174,8 +175,8 @@ async function runInto(
       if (message !== null) emit({ ...source, type: 'run-warning', code, message });
     const ownFolders = await privateDataFolders(manifest);
     ending = await (time === null
-      ? runSwarm({ ...components, emit }, { manifest, manifestFile, processes, ownFolders })
-      : simulate({ ...components, emit, folder, time, print: (line) => view.print(line) }, run, ownFolders));
+      ? runSwarm({ ...components, emit, print }, { manifest, manifestFile, processes, ownFolders })
+      : simulate({ ...components, emit, folder, time, print }, run, ownFolders));
   } finally {
     await sinks.end();
   }

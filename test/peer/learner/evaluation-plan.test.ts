@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { EvaluationPlan } from '../../../peer/learner/evaluation-plan.ts';
 import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type { ReplicaScores } from '../../../peer/learner/learner-runner.ts';
@@ -305,6 +305,16 @@ describe('the vote on the final model', () => {
     confirm('gone', null, 'finishing');
     expect(plan.verdict(members, SUM.digest, 300)).toBeNull();
     members.disconnected('gone');
+    expect(plan.verdict(members, SUM.digest, 300)).toBe(true);
+  });
+
+  test('gives a frozen peer no vote', async () => {
+    const clock = new VirtualClock();
+    members = new Members(clock, () => {});
+    const plan = await planThat(true);
+    confirm('frozen', null, 'training');
+    expect(plan.verdict(members, SUM.digest, 300)).toBe(false);
+    vi.spyOn(clock, 'nowMs').mockReturnValue(clock.nowMs() + 20_000);
     expect(plan.verdict(members, SUM.digest, 300)).toBe(true);
   });
 

@@ -262,10 +262,12 @@ describe('a run of stand-in peers', () => {
   });
 
   test('one of which dies before it trains has that one started again', async () => {
-    const { ending, summary, events } = await run('dies-early');
+    const { ending, summary, events, shown } = await run('dies-early');
     expect(ending).toEqual({ kind: 'finished' });
     expect(summary.finalAccuracy).toEqual({ median: 0.91, min: 0.9, max: 0.92 });
     expect(startsOf(events)).toEqual([0, 1, 2, 1]);
+    expect(shown).toMatch(/crashed, so it was started again: peer 1/);
+    expect(summary.warnings).toEqual(['PEER_FAILED']);
   });
 
   test.each([
@@ -276,6 +278,7 @@ describe('a run of stand-in peers', () => {
     expect(ending).toEqual({ kind: 'finished' });
     expect(summary.finalAccuracy).toEqual({ median: 0.91, min: 0.9, max: 0.92 });
     expect(startsOf(events)).toEqual(starts);
+    expect(summary.warnings).toEqual(['PEER_FAILED']);
     expect(events.filter(({ type }) => type === 'run-ended')).toHaveLength(1);
     expect(alive(events)).toEqual([]);
   });
@@ -321,12 +324,14 @@ describe('a run of stand-in peers', () => {
 
   test('one of which stays when the others are done is stopped in the end; what is learned counts', async () => {
     let isLate = false;
-    const { ending, summary, folder, events } = await run('one-stays', {}, (text, hand) => {
+    const { ending, summary, folder, events, shown } = await run('one-stays', {}, (text, hand) => {
       if (isLate || !/(finished.*){2}/s.test(text)) return;
       isLate = true;
+      hand.pass(20_000);
       hand.pass(200_000);
     });
-    expect(ending).toEqual({ kind: 'overdue', unfinished: 1 });
+    expect(shown).toContain('waiting for peer 1 to finish');
+    expect(ending).toEqual({ kind: 'overdue', unfinished: [1] });
     expect(summary).toMatchObject({ converged: true, finalAccuracy: { min: 0.9, max: 0.92 } });
     expect(await readdir(folder)).toEqual(expect.arrayContaining(['report.html', 'summary.json']));
     expect(alive(events)).toEqual([]);
