@@ -1,8 +1,8 @@
 import type { BatchLosses, LossProbe } from '../../peer/accumulator/guards/loss-probe.ts';
 import { peerRandom } from '../../src/config/swarm-config.ts';
-import type { Random } from '../../src/support/random.ts';
+import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
-import { testSamples } from '../data/sampling/evaluation-samples.ts';
+import { samplesAt } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches, type Source } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
 import { sampleRandom } from './peer-shard.ts';
@@ -24,22 +24,34 @@ interface ProbeParts {
   readonly dataset: Dataset;
   /** Indices of the samples in this peer's shard. */
   readonly indices: Uint32Array;
+  /** See `referenceBatches`. */
+  readonly reference: readonly Minibatch[];
+}
+
+/**
+ * Returns a few fixed minibatches from all shards of the training split. Test samples must not decide which updates are
+ * kept. Call it before training, so that data that goes bad later is compared with good data.
+ */
+export function referenceBatches(dataset: Dataset, { seed, training }: Manifest): Minibatch[] {
+  const random = seededRandom(seed).fork('probes');
+  const length = Math.min(training.batchSize, MAX_PROBE_BATCH_SIZE);
+  const draw = () => Uint32Array.from({ length }, () => random.below(dataset.train.count));
+  return Array.from({ length: PROBE_BATCHES }, () => samplesAt(dataset, dataset.train, draw()));
 }
 
 /** Creates the loss measurements that the update guard and the poisoning detector use. */
 export function lossProbe(
-  { model, dataset, indices }: ProbeParts,
+  { model, dataset, indices, reference }: ProbeParts,
   { seed, training }: Manifest,
   shard: number,
 ): LossProbe {
   const size = Math.min(training.batchSize, MAX_PROBE_BATCH_SIZE);
   const random = peerRandom(seed, shard).fork('probes');
-  const testIndices = () => Uint32Array.from({ length: size }, () => random.below(dataset.test.count));
   // Created lazily, because each stream copies the shard's indices and most runs need neither.
   let own: Minibatches | undefined;
   let trials: LossProbe['trials'] | undefined;
   return {
-    validation: () => drawLosses(model, PROBE_BATCHES, () => testSamples(dataset, testIndices())),
+    validation: () => lossesOn(model, reference),
     shard() {
       const batches = (own ??= new Minibatches(dataset, indices, size, random.fork('own')));
       return drawLosses(model, PROBE_BATCHES, () => batches.next());
@@ -62,6 +74,10 @@ function drawLosses(model: Model, count: number, next: () => Minibatch): BatchLo
     // Copy the batch, because `Minibatches` reuses its arrays.
     return { ...batch, inputs: batch.inputs.slice(), targets: batch.targets.slice() };
   });
+  return lossesOn(model, batches);
+}
+
+function lossesOn(model: Model, batches: readonly Minibatch[]): BatchLosses {
   return async (weights) => {
     const losses: number[] = [];
     for (const batch of batches) losses.push(await model.loss(weights, batch));

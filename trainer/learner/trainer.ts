@@ -14,7 +14,7 @@ import { createCompressor } from '../compression/model/create-compressor.ts';
 import type { ModelCompressor } from '../compression/model/model-compressor.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { DeviceModel } from '../compute/device/device-model.ts';
-import type { Dataset } from '../data/dataset.ts';
+import type { Dataset, Minibatch } from '../data/dataset.ts';
 import { calibrationSamples, type EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
@@ -24,7 +24,7 @@ import { DeviceModelSteps } from './device-model-steps.ts';
 import { Evaluator } from './evaluator.ts';
 import { Schedule } from './learning-rate.ts';
 import { LocalSteps } from './local-steps.ts';
-import { lossProbe } from './loss-probe.ts';
+import { lossProbe, referenceBatches } from './loss-probe.ts';
 import { ModelExport } from './model-export.ts';
 import { fileSizer, usageOfData } from './model-file.ts';
 import { peerShard, sampleRandom } from './peer-shard.ts';
@@ -56,16 +56,18 @@ export function trainerSetupOf(components: TrainerResources, manifest: Manifest)
     unit: fixedPointUnit(manifest.exchange.latticeBits),
     samples: () => calibrationSamples(dataset, seededRandom(manifest.seed).fork('statistics')),
   });
+  const reference = referenceBatches(dataset, manifest);
   return {
     config: swarmConfigOf(manifest),
     start: model.start,
-    createLearner: (weights, shard) => new Trainer({ ...components, model, weights }, manifest, shard),
+    createLearner: (weights, shard) => new Trainer({ ...components, model, reference, weights }, manifest, shard),
     hasWeightStore: (shard) => keepsWeightsOnDevice(components, manifest, shard),
   };
 }
 
 interface TrainerParts extends TrainerResources {
   readonly model: SharedModel;
+  readonly reference: readonly Minibatch[];
   readonly weights: LocalWeights;
 }
 
@@ -109,7 +111,7 @@ class Trainer implements Learner {
     this.labelSkew = skew;
     this.sharedRefreshes = compresses(budget) ? REFRESHES : 0;
     this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
-    this.lossProbe = lossProbe({ model, dataset, indices }, manifest, shard);
+    this.lossProbe = lossProbe({ ...parts, indices }, manifest, shard);
     this.weightStore = keepsWeightsOnDevice(parts, manifest, shard)
       ? model.deviceModel(manifest, optimizer, regularizerFor(budget))
       : undefined;

@@ -1,9 +1,9 @@
 /** Evaluates a fixed set of minibatches at the given weights and returns one loss per minibatch. */
 export type BatchLosses = (weights: Float32Array) => Promise<number[]>;
 
-/** Measures the loss at arbitrary weights. Each method draws new minibatches without affecting the training order. */
+/** Measures the loss at arbitrary weights. No method may affect the training order, or read the test split. */
 export interface LossProbe {
-  /** Draws a few minibatches of held-out samples. */
+  /** Returns a few reference minibatches that stand for all peers' data. */
   validation(): BatchLosses;
   /** Draws a few minibatches from this peer's shard. */
   shard(): BatchLosses;

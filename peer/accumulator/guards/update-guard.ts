@@ -15,7 +15,7 @@ const PEAK_DECAY = 0.9;
 /** One update can raise the peak norm by at most this factor. */
 const PEAK_GROWTH = 1.25;
 /**
- * The maximum increase in validation loss over consecutive probed updates, as a log ratio. It allows a doubling, which
+ * The maximum increase in reference loss over consecutive probed updates, as a log ratio. It allows a doubling, which
  * noisy but healthy training sometimes causes.
  */
 const MAX_HARM = Math.LN2;
@@ -24,7 +24,7 @@ const MAX_SUSPECT_HARM = 0.03;
 /** Added to both terms of a loss ratio, so that small changes in a near-zero loss are ignored. */
 const LOSS_MARGIN = 0.1;
 /**
- * The training loss counts as exploded if it is `factor` times both its running mean and the validation loss. Its total
+ * The training loss counts as exploded if it is `factor` times both its running mean and the reference loss. Its total
  * over the round must also exceed `sum`, which is more than a few hard samples can cause.
  */
 const LOSS_EXPLOSION = { factor: 10, sum: 1000 };
@@ -56,7 +56,7 @@ export class UpdateGuard {
   readonly #largeNorm: number;
   #peakNorm: number | null = null;
   #meanLoss = 0;
-  /** The log ratio by which the latest consecutive probed updates raised the validation loss. */
+  /** The log ratio by which the latest consecutive probed updates raised the reference loss. */
   #harm = 0;
   readonly #probation = new Probation();
   /** The recent peak of the step sizes, or null before the first step. */
@@ -79,7 +79,7 @@ export class UpdateGuard {
     if (this.#lossProbe !== null && hasExploded(loss, mean) && loss * samples > LOSS_EXPLOSION.sum) {
       const expected = typicalLoss(await this.#lossProbe.validation()(this.#sharedWeights()));
       if (hasExploded(loss, expected)) {
-        throw diverged(`the training loss is ${rounded(loss)}, far above the validation loss of ${rounded(expected)}`);
+        throw diverged(`the training loss is ${rounded(loss)}, far above the reference loss of ${rounded(expected)}`);
       }
     }
     this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
@@ -162,19 +162,19 @@ export class UpdateGuard {
   async #probe(delta: Delta, maxHarm: number): Promise<void> {
     const probe = this.#lossProbe;
     if (probe === null) return;
-    const validation = await this.#lossChange(delta, probe.validation());
-    // If the validation loss is already not finite, it cannot show whether the update is harmful.
-    if (!Number.isFinite(validation.before)) return;
-    const harm = this.#harm + logRatio(validation.after, validation.before);
+    const reference = await this.#lossChange(delta, probe.validation());
+    // If the reference loss is already not finite, it cannot show whether the update is harmful.
+    if (!Number.isFinite(reference.before)) return;
+    const harm = this.#harm + logRatio(reference.after, reference.before);
     if (harm <= maxHarm) {
       this.#harm = Math.max(0, harm);
       return;
     }
     // On a non-IID shard, a healthy update can fit the shard at the expense of other classes.
     const own = await this.#lossChange(delta, probe.shard());
-    if (fitsSkewedShard(own, validation.before)) return;
+    if (fitsSkewedShard(own, reference.before)) return;
     const error = diverged(
-      `an update would raise the validation loss from ${rounded(validation.before)} to ${rounded(validation.after)}`,
+      `an update would raise the reference loss from ${rounded(reference.before)} to ${rounded(reference.after)}`,
     );
     throw harm <= MAX_HARM ? new MildRejection(error.failure) : error;
   }
@@ -202,10 +202,10 @@ function typicalLoss(losses: readonly number[]): number {
   return kept.reduce((sum, each) => sum + each, 0) / kept.length;
 }
 
-/** Whether the shard's loss was ordinary before an update, and either does not rise or stays far below the validation loss. */
-function fitsSkewedShard(own: LossChange, validationLoss: number): boolean {
-  if (!(logRatio(own.before, validationLoss) <= MAX_HARM)) return false;
-  return logRatio(own.after, own.before) <= MAX_SUSPECT_HARM || logRatio(validationLoss, own.after) > MAX_HARM;
+/** Whether the shard's loss was ordinary before an update, and either does not rise or stays far below the reference loss. */
+function fitsSkewedShard(own: LossChange, referenceLoss: number): boolean {
+  if (!(logRatio(own.before, referenceLoss) <= MAX_HARM)) return false;
+  return logRatio(own.after, own.before) <= MAX_SUSPECT_HARM || logRatio(referenceLoss, own.after) > MAX_HARM;
 }
 
 /** Returns whether a peer's own update would push an entry of the shared sum too close to the fixed-point limit. */

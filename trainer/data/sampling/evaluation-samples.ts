@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/support/random.ts';
-import { type Dataset, type Minibatch, readTargets, sampleSize } from '../dataset.ts';
+import { type Dataset, type Minibatch, readTargets, type Split, sampleSize } from '../dataset.ts';
 
 /**
  * The whole test set, and a fixed random subset for evaluation during a run. Simulated peers share one instance. Both
@@ -36,11 +36,11 @@ export function evaluationSamples(dataset: Dataset, subsetSize: number, random: 
   let whole: Minibatch | null = null;
   return {
     get subset() {
-      subset ??= subsetSize < count ? testSamples(dataset, order.subarray(0, subsetSize)) : this.whole;
+      subset ??= subsetSize < count ? samplesAt(dataset, dataset.test, order.subarray(0, subsetSize)) : this.whole;
       return subset;
     },
     get whole() {
-      whole ??= testSamples(dataset, order);
+      whole ??= samplesAt(dataset, dataset.test, order);
       return whole;
     },
   };
@@ -62,14 +62,15 @@ export function pickSamples({ count, inputs, targets }: Minibatch, places: Uint3
   return some;
 }
 
-export function testSamples(dataset: Dataset, indices: Uint32Array): Minibatch {
-  const { test, targetSize } = dataset;
+/** Reads some samples of a split, without augmentation. */
+export function samplesAt(dataset: Dataset, split: Split, indices: Uint32Array): Minibatch {
+  const { targetSize } = dataset;
   const size = sampleSize(dataset);
   const inputs = new Float32Array(indices.length * size);
   const targets = new Float32Array(indices.length * targetSize);
   indices.forEach((index, row) => {
-    test.read(index, inputs, row * size);
-    readTargets(test, index, targets, row * targetSize);
+    split.read(index, inputs, row * size);
+    readTargets(split, index, targets, row * targetSize);
   });
   return { count: indices.length, inputs, targets };
 }
