@@ -1,6 +1,7 @@
 import { withDataPath } from '../../scenarios/resolution/data-defaults.ts';
 import type { Scenario, ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { withEpochsAsSamples } from '../../scenarios/resolution/epochs.ts';
+import { requireEffect } from '../../scenarios/resolution/ignored-settings.ts';
 import { loadScenario } from '../../scenarios/resolution/load.ts';
 import { applyOverrides, type Override, parseOverride } from '../../scenarios/resolution/overrides.ts';
 import { resolveScenarioForData } from '../../scenarios/resolution/resolve-for-data.ts';
@@ -22,10 +23,12 @@ export type ScenarioOverrides = { readonly [Field in (typeof DIRECT_FIELDS)[numb
  * CONFIG_INVALID, and any error from opening a table.
  */
 export async function scenarioOf(source: ScenarioDefinition | string, given: ScenarioOverrides): Promise<Scenario> {
-  return withEpochsAsSamples(await scenarioWithEpochs(source, given), process.cwd());
+  const scenario = await scenarioWithEpochs(source, given);
+  requireEffect(scenario, (given.set ?? []).map(parseOverride));
+  return withEpochsAsSamples(scenario, process.cwd());
 }
 
-/** Like `scenarioOf`, but does not convert `limits.epochs` to samples. */
+/** Like `scenarioOf`, but does not convert `limits.epochs` to samples, and accepts overrides without effect. */
 export async function scenarioWithEpochs(
   source: ScenarioDefinition | string,
   given: ScenarioOverrides,

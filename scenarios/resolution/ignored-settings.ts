@@ -3,6 +3,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ignoredExchangeSettings } from '../../peer/strategies/exchange-settings.ts';
 import { DEFAULT_QUANTIZER, quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
+import { currentPath } from '../../src/config/former-names.ts';
+import { configError } from '../../src/support/errors.ts';
 import { formatCount, formatList } from '../../src/support/format.ts';
 import { SMALL_TENSOR_SIZE } from '../../trainer/compression/model/codebooks.ts';
 import { dataSourceOf } from '../../trainer/data/data-sources.ts';
@@ -12,6 +14,7 @@ import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { optimizerOf } from '../../trainer/optimizers/optimizers.ts';
 import { compressorsOf } from './define-methods.ts';
 import type { Scenario } from './define-scenario.ts';
+import type { Override } from './overrides.ts';
 import { scenarioSchema } from './schema.ts';
 
 export interface IgnoredSettings {
@@ -42,6 +45,18 @@ export function ignoredSettings(scenario: Scenario): IgnoredSettings[] {
     ...ignoredByCompression(scenario),
   ];
   return all.filter(({ fields }) => fields.length > 0);
+}
+
+/**
+ * Throws CONFIG_INVALID if an override has no effect, because the run would not be the experiment that was asked for. A
+ * scenario's own fields only get a warning, because they may apply with other flags.
+ */
+export function requireEffect(scenario: Scenario, overrides: readonly Override[]): void {
+  const paths = overrides.map(({ path }) => `${currentPath(path).join('.')}.`);
+  for (const { fields, reason } of ignoredSettings(scenario)) {
+    const field = fields.find((each) => paths.some((path) => path.startsWith(`${each}.`)));
+    if (field !== undefined) throw configError(field, `has no effect ${reason}`, 'remove its --set');
+  }
 }
 
 /** Returns one sentence for each reason. */

@@ -165,14 +165,11 @@ test('a strategy with long rounds shows the length that it has trained', async (
 
 test('a repetition names the input that has changed, and finds data that has moved', async () => {
   await workplace.write('own.csv', table());
-  await workplace.run(
-    'run',
-    'rows.mjs',
-    '--data=own.csv',
-    '--out=first',
-    '--set=exchange.strategy=dgc',
-    '--set=training.beta2=0.5',
-  );
+  // SGD ignores beta2, so the first run has a warning that its repetition lacks.
+  const scenario =
+    "import rows from './rows.mjs'; export default { ...rows, training: { ...rows.training, beta2: 0.5 } };";
+  await workplace.write('beta2.mjs', scenario);
+  await workplace.run('run', 'beta2.mjs', '--data=own.csv', '--out=first', '--set=exchange.strategy=dgc');
   const [name] = await readdir(workplace.path('first'));
   await mkdir(workplace.path('moved'));
   await cp(workplace.path('own.csv'), workplace.path('moved/own.csv'));

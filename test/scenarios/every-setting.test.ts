@@ -8,7 +8,7 @@ import { runScenario } from '../../runner/trainer/run-scenario.ts';
 import { scenarioOf } from '../../runner/trainer/scenario-of.ts';
 import { TrainerThreadPool } from '../../runner/trainer/simulator/thread-pool.ts';
 import { schemaNode } from '../../scenarios/resolution/check.ts';
-import { leaves } from '../../scenarios/resolution/overrides.ts';
+import { applyOverrides, leaves, parseOverride } from '../../scenarios/resolution/overrides.ts';
 import { scenarioSchema } from '../../scenarios/resolution/schema.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
@@ -151,7 +151,8 @@ async function run(strategy: string, set: readonly string[]) {
     evaluation: { everySamples: 1e6 },
   };
   const assignments = set.map((text) => text.replace('FOLDER', folder).replace('START', () => start));
-  const scenario = await scenarioOf(definition, { set: [`exchange.strategy=${strategy}`, ...assignments] });
+  const overrides = [`exchange.strategy=${strategy}`, ...assignments].map(parseOverride);
+  const scenario = await scenarioOf(applyOverrides(definition, overrides), {});
   const peerCommand = { module: '', execArgv: [] };
   const components = { clock: systemClock, peerCommand, progress: { write() {} }, warn() {}, threads };
   const outcome = await runScenario({ ...components, interrupt: new AbortController().signal }, scenario, {
