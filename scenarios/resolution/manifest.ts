@@ -16,6 +16,7 @@ import { requireReachableSizes } from '../../trainer/learner/size-goal.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../trainer/manifest.ts';
 import { DEFAULT_BETA2 } from '../../trainer/optimizers/adamw.ts';
 import { DEFAULT_OPTIMIZER } from '../../trainer/optimizers/optimizers.ts';
+import { type LabeledData, requireEvenBatchStatistics } from './batch-norm.ts';
 import { withMethodCode } from './bundle-methods.ts';
 import { check } from './check.ts';
 import { dataSpecOf, dependsOnSeed, openAt, privateDataPaths } from './data.ts';
@@ -131,6 +132,7 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
   const fields = runDataOf(manifest, startFile && (await readContainer(START_FILE, Readable.from([startFile]))));
   let targetWarning: string | null = null;
   let isSeeded = false;
+  const sources: LabeledData[] = [];
   for (const path of (await privateDataPaths({ data, peers })) ?? [data.path]) {
     // A new run's model must have inputs for all columns.
     const dataset = await openAt({ ...fields, path, paths: undefined, modelInputs: undefined }, seed);
@@ -142,6 +144,7 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
     if (shards === 'own' || labelsPerPeer !== null || dirichlet !== undefined || dataset.train.count < peers) {
       peerShard(dataset, { seed, peers, data }, 0);
     }
+    sources.push({ labels: dataset.train.labels, outputShape: dataset.outputShape });
     for (const note of dataset.notes ?? []) notes.add(note);
     for (const message of lossMessages(dataset)) notes.add(message);
     isSeeded ||= dependsOnSeed(data, dataset);
@@ -149,6 +152,10 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
     // A shared test set comes last, and it alone decides when the target is reached.
     targetWarning = easyTargetWarning(target, trainedTask, dataset);
   }
+  requireEvenBatchStatistics(
+    manifest,
+    shards === 'own' && data.testPath !== undefined ? sources.slice(0, -1) : sources,
+  );
   const seedWarning = isSeeded || data.seed === undefined ? null : 'data.seed has no effect on data with a test set';
   return { notes: [...notes], targetWarning, seedWarning };
 }

@@ -60,16 +60,21 @@ test('one machine in a comparison has the data of all sites', async () => {
 
 test.each([
   ['BatchNormalization', { dirichlet: 0.1 }, true],
+  ['BatchNormalization', { path: [0, 1].map((site) => halfOfClasses(site)) }, true],
+  ['BatchNormalization', { path: paths.slice(0, 2) }, false],
   ['BatchNormalization', { sizes: [50, 1] as number[] }, false],
   ['LayerNormalization', { dirichlet: 0.1 }, false],
-] as const)('%s on shards with %o gets a warning: %s', async (norm, split, warns) => {
+] as const)('%s on shards with %o is refused: %s', async (norm, split, isRefused) => {
   const model = api.network([8], (layers, x) =>
     layers.Dense(layers[norm](layers.Dense(x, { units: 8 })), { units: 8 }),
   );
-  const { codes } = await runs.run({
-    model,
-    data: { kind: 'table', path: testPath, ...split },
-    limits: { samples: 200 },
-  });
-  expect(codes.includes('BATCH_NORM_NON_IID')).toBe(warns);
+  const data = { kind: 'table', path: testPath, ...('path' in split && { testPath }), ...split } as const;
+  const run = runs.run({ model, data, limits: { samples: 200 } });
+  if (isRefused) await expect(run).rejects.toThrow(/^model: .*GroupNormalization/);
+  else await run;
 });
+
+function halfOfClasses(site: number): string {
+  const [header, ...rows] = readFileSync(testPath, 'utf8').split('\n');
+  return runs.write(`half-${site}.csv`, [header, ...rows.filter((row) => Number(row.at(-1)) % 2 === site)].join('\n'));
+}

@@ -1,18 +1,13 @@
 import { peerRandom } from '../../src/config/swarm-config.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import type { Dataset } from '../data/dataset.ts';
-import { type Shard, shardOf } from '../data/sampling/split-shards.ts';
+import { type Shard, type ShardableData, shardOf } from '../data/sampling/split-shards.ts';
 import type { Manifest } from '../manifest.ts';
 
 /** The manifest fields that determine how samples are split among peers. */
 export type ShardingConfig = Pick<Manifest, 'seed' | 'peers' | 'data'>;
 
 /** Returns the samples that a peer trains on. Throws CONFIG_INVALID if its shard would be empty. */
-export function peerShard(
-  dataset: Pick<Dataset, 'train' | 'outputShape'>,
-  { seed, peers, data }: ShardingConfig,
-  peer: number,
-): Shard {
+export function peerShard(dataset: ShardableData, { seed, peers, data }: ShardingConfig, peer: number): Shard {
   return shardOf(dataset, data.shards === 'own' ? 'own' : { ...data, peers, peer, random: seededRandom(seed) });
 }
 

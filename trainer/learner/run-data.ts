@@ -20,6 +20,6 @@ export function runDataOf(
 }
 
 /** Returns the entries of `data.paths` that a peer trains on. With more of them than peers, each pools several. */
-export function pathsOfShard(paths: readonly string[], peers: number, shard: number): string[] {
+export function pathsOfShard<T>(paths: readonly T[], peers: number, shard: number): T[] {
   return paths.filter((_, index) => index % peers === shard % peers);
 }

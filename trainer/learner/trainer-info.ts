@@ -4,24 +4,13 @@ import type { Warning } from '../../src/support/warnings.ts';
 import type { Compute } from '../compute/compute.ts';
 import { type DataLoss, lossMessages } from '../data/data-loss.ts';
 import type { Dataset } from '../data/dataset.ts';
-import { excessSkew } from '../data/sampling/split-shards.ts';
 import { maxMicroBatchSize } from '../machine/memory-needs.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { countsBySize } from './peer-shard.ts';
 import { hostCopyWarnings } from './weight-placement.ts';
 
-/** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
-const MAX_BATCH_NORM_SKEW = 0.25;
-
 const MAX_COUNTED_CLASSES = 32;
-
-const BATCH_NORM_WARNING: Warning = {
-  code: 'BATCH_NORM_NON_IID',
-  message:
-    'the peers have different classes, so batch norm sees other statistics in training than in inference, and the model ' +
-    'may score far lower; use GroupNormalization or LayerNormalization',
-};
 
 /** @param indices The samples of the peer's shard. */
 export function describeTrainer(
@@ -32,7 +21,6 @@ export function describeTrainer(
 ): LearnerInfo {
   // Only the first peer warns about data that all peers share.
   const messages = shard === 0 || manifest.data.shards === 'own' ? (dataset.warnings ?? []) : [];
-  const isMisled = usesBatchStatistics(compute.layout) && manifest.peers > 1 && isSkewed(dataset, manifest, indices);
   return {
     backend: compute.backend,
     shardSamples: indices.length,
@@ -43,7 +31,6 @@ export function describeTrainer(
     warnings: [
       ...messages.map((message): Warning => ({ code: 'DATA_VALUES', message })),
       ...lossWarnings(dataset.losses),
-      ...(isMisled ? [BATCH_NORM_WARNING] : []),
       ...splitWarnings(compute, manifest),
       ...hostCopyWarnings({ compute }, manifest, shard),
     ],
@@ -66,18 +53,6 @@ function classCountsOf(
   for (const index of indices) counts.set(labels[index]!, (counts.get(labels[index]!) ?? 0) + 1);
   const frequent = [...counts].sort(([, a], [, b]) => b - a).slice(0, MAX_COUNTED_CLASSES);
   return Object.fromEntries(frequent.map(([label, count]) => [preparation?.outputs?.[label] ?? label, count]));
-}
-
-function isSkewed(
-  { train: { labels }, test, outputShape }: Dataset,
-  { data }: Manifest,
-  indices: Uint32Array,
-): boolean {
-  if (labels === null) return false;
-  // The labels of other sites are unknown, but a shared test set stands for them.
-  const all = data.shards !== 'own' ? labels : data.testPath === undefined ? null : test.labels;
-  const own = Int32Array.from(indices, (index) => labels[index]!);
-  return excessSkew(own, all, outputShape.at(-1)!) > MAX_BATCH_NORM_SKEW;
 }
 
 function splitWarnings({ backend, layout }: Compute, { model, training }: Manifest): Warning[] {

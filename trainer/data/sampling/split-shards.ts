@@ -6,6 +6,10 @@ import { countsByPeer, type UnequalSplit } from './unequal-shards.ts';
 /** The parts of a split that sharding depends on. */
 export type Shardable = Pick<Split, 'count' | 'labels' | 'isText'>;
 
+export interface ShardableData extends Pick<Dataset, 'outputShape'> {
+  readonly train: Shardable;
+}
+
 export interface Sharding extends UnequalSplit {
   readonly peers: number;
   /** The index of the peer, from 0 to `peers - 1`. */
@@ -67,11 +71,10 @@ export function labelSkew(labels: Int32Array | null, shard: Uint32Array, classes
 }
 
 /** Returns how far the labels of a shard are from those of a reference, beyond what chance explains. */
-export function excessSkew(labels: Int32Array, reference: Int32Array | null, classes: number): number {
-  const expected = reference === null ? new Float64Array(classes).fill(1) : countsOf(reference, classes);
+export function excessSkew(labels: Int32Array, reference: Int32Array, classes: number): number {
   // This is about the distance of a random sample from its distribution.
   const chance = (samples: number) => Math.sqrt(classes / (2 * Math.PI * samples));
-  return distance(countsOf(labels, classes), expected) - chance(Math.min(labels.length, reference?.length ?? Infinity));
+  return distance(countsOf(labels, classes), countsOf(reference, classes)) - chance(labels.length);
 }
 
 function countsOf(labels: Int32Array, classes: number): Float64Array {
@@ -100,10 +103,7 @@ export interface Shard {
  * Returns the peer's shard of a shared data set, or all samples if the data is private (`'own'`). Throws
  * CONFIG_INVALID.
  */
-export function shardOf(
-  { train, outputShape }: Pick<Dataset, 'train' | 'outputShape'>,
-  sharding: Sharding | 'own',
-): Shard {
+export function shardOf({ train, outputShape }: ShardableData, sharding: Sharding | 'own'): Shard {
   const classes = outputShape.at(-1)!;
   if (sharding !== 'own') {
     const indices = shardIndices(train, sharding);
