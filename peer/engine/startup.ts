@@ -18,6 +18,8 @@ export interface StartupComponents {
 
 /** The points at which a client takes part in the startup. */
 export interface StartupHooks {
+  /** Whether the client itself checks that no other peer has its shard. */
+  readonly checksShard?: boolean;
   /** Called once it is known whether the peer resumes from a checkpoint. */
   readonly onLoaded?: (isRestoring: boolean) => void;
   /** Called once the peer's shard is known. */
@@ -46,7 +48,7 @@ export interface StartupInit extends StartupHooks {
 
 /**
  * Prepares a peer for its first round. Loads the accumulator while joining the swarm, waits for the planned peers, and
- * catches up with them. Throws JOIN_FAILED, MANIFEST_MISMATCH, STATE_UNUSABLE, or any error from `AccumulatorHost.start`.
+ * catches up with them. Throws JOIN_FAILED, MANIFEST_MISMATCH, CONFIG_INVALID, STATE_UNUSABLE, or any error from `AccumulatorHost.start`.
  */
 export async function startUp(components: StartupComponents, init: StartupInit): Promise<void> {
   const { node, clock, checkpoints, accumulator, arePeersStarting } = components;
@@ -55,7 +57,16 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   const { config, shard, signal, absorb } = init;
   const { feeds, catchUp } = exchange;
   const bootstrap = new Bootstrap(
-    { network, clock, members, connector, reporter, feeds, arePeersStarting },
+    {
+      network,
+      clock,
+      members,
+      connector,
+      reporter,
+      feeds,
+      arePeersStarting,
+      mayStart: () => node.conflicts.mayStart(checkpoints.isRestoring || init.checksShard === true),
+    },
     { planned: config.peers, shard: () => shard.known, byGossip: isGossip(config), signal },
   );
   await checkpoints.load();

@@ -122,7 +122,10 @@ export class SwarmNode {
     const members = new Members(clock, onChange, gossips);
     this.members = members;
     this.sites = new SiteWeights(members);
-    this.conflicts = new PeerConflicts(members, reporter, { planned: config.peers, shard });
+    this.conflicts = new PeerConflicts(
+      { clock, members, reporter, expel: (peer) => this.connector.expel(peer) },
+      { self: network.self, planned: config.peers, shard },
+    );
     const lacks = (origin: OriginKey, sequence: number) => this.exchange.lacks(origin, sequence);
     this.split = new SplitWatch({ network, clock, members, reporter, lacks });
     const hello = new Hello({ network, clock }, manifestDigests(config.manifest), {
@@ -173,7 +176,7 @@ export class SwarmNode {
         isAdmitted: (peer) => members.get(peer) !== undefined,
         receive: (from, status) => {
           connector.onStatus(from, status);
-          this.conflicts.checkData(from);
+          this.conflicts.onStatus(from, this.#state);
           init.onStatus?.(from);
         },
         decode: readStatus,
@@ -252,7 +255,6 @@ export class SwarmNode {
     this.#neighbors.maintain(this.#state === 'joining' ? [] : this.#init.join);
     // Send pending acknowledgments, because a peer that is shutting down waits for them.
     this.exchange.inbox.acknowledge();
-    this.conflicts.checkShards(this.#clock.nowMs());
   }
 
   #status(): Status {

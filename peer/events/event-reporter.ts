@@ -43,7 +43,7 @@ export function describePeer({ member, shard, address }: AboutPeer): string {
   return shard === null ? `peer ${place}` : `shard ${shard} at ${place}`;
 }
 
-function describeMember(member: Member): string {
+export function describeMember(member: Member): string {
   return describePeer(aboutOf(member));
 }
 
@@ -93,19 +93,6 @@ export class EventReporter {
   /** Warns that another peer is holding up this one. */
   late(member: Member, problem: string): void {
     this.warn('PEER_LATE', `${describeMember(member)} ${problem}`);
-  }
-
-  /** Warns that another peer has the same shard as this one, while the `free` shards are unassigned. */
-  shardConflict(member: Member, free: readonly number[]): void {
-    const without = `no peer is training on shard ${free.slice(0, MAX_LISTED_SHARDS).join(', ')}`;
-    const hint = 'give each peer a different --shard, or omit --shard to assign shards automatically';
-    this.warn('SHARD_TAKEN', `${describeMember(member)} has the same shard as this peer, and ${without}; ${hint}`);
-  }
-
-  /** Warns that another peer has loaded a different data set. */
-  dataMismatch(member: Member): void {
-    const hint = 'pass the same files to every peer with --data, or omit --data to download them';
-    this.warn('DATA_DIFFERS', `${describeMember(member)} has different data than this peer; ${hint}`);
   }
 
   /** Warns that another peer's first gradient equals this peer's. */

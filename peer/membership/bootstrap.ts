@@ -45,6 +45,8 @@ export interface BootstrapComponents {
   readonly reporter: EventReporter;
   /** Whether the missing peers are known to be alive. No timeout applies while they are. */
   readonly arePeersStarting?: (() => boolean) | undefined;
+  /** See `PeerConflicts.mayStart`. */
+  readonly mayStart?: () => boolean;
   /** Reports whether this peer has caught up on another peer's updates. Null if no updates are exchanged. */
   readonly feeds: { isCaughtUp(owner: PeerName): boolean };
 }
@@ -121,7 +123,7 @@ export class Bootstrap {
    * @returns false if the wait timed out
    */
   async waitForPeers(ready: (caughtUp: boolean) => void): Promise<boolean> {
-    const { clock, members } = this.#components;
+    const { clock, members, mayStart = () => true } = this.#components;
     const signal = this.#signal;
     const timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
     const stopReporting = this.#startReporting();
@@ -129,14 +131,18 @@ export class Bootstrap {
     const onAbort = () => timeout.notify();
     signal.addEventListener('abort', onAbort);
     const until = async (test: () => boolean) => {
-      while (!signal.aborted && !timeout.hasElapsed && !test()) await firstNotified([members.changes, timeout]);
+      while (!signal.aborted && !timeout.hasElapsed && !(mayStart() && test()))
+        await firstNotified([members.changes, timeout]);
     };
-    await until(() => members.anyTrains() || this.#reachesAll());
-    ready(this.#reachesAll());
-    await until(() => this.#allMet());
-    signal.removeEventListener('abort', onAbort);
-    timeout.cancel();
-    stopReporting();
+    try {
+      await until(() => members.anyTrains() || this.#reachesAll());
+      ready(this.#reachesAll());
+      await until(() => this.#allMet());
+    } finally {
+      signal.removeEventListener('abort', onAbort);
+      timeout.cancel();
+      stopReporting();
+    }
     return !timeout.hasElapsed;
   }
 

@@ -5,8 +5,7 @@ import { startupTimeoutMs } from './bootstrap.ts';
 import type { Members } from './members.ts';
 
 /**
- * How long a peer that joins a running swarm collects status messages before it picks a shard. Any conflict that
- * remains is reported by `PeerConflicts`.
+ * How long a peer that joins a running swarm collects status messages before it picks a shard.
  */
 const DISCOVERY_MS = 3_000;
 /** This peer's data shard. It is configured, restored from a checkpoint, or negotiated before training starts. */
@@ -14,8 +13,12 @@ export class OwnShard {
   /** The shard index, or null if none is assigned yet. */
   known: number | null;
 
-  constructor(given: number | null) {
+  /** Whether the user chose the shard, so that `PeerConflicts` refuses this peer if another has it. */
+  readonly isExclusive: boolean;
+
+  constructor(given: number | null, { isExclusive = true } = {}) {
     this.known = given;
+    this.isExclusive = isExclusive && given !== null;
   }
 
   /** The shard index. Throws if none is assigned yet. */

@@ -115,7 +115,7 @@ export class VirtualPeer {
     this.#power = new AbortController();
     const { signal } = this.#power;
     const identity = new Identity(this.name, drawIncarnation);
-    const shard = new OwnShard(index % config.peers);
+    const shard = new OwnShard(index % config.peers, { isExclusive: false });
     const codingTime = new CodingTime(clock, this.#init.coding ?? 'free', config.layout.size);
     const learner = this.#createLearner(identity, shard, codingTime, signal);
     const network = hub.network(this.name);

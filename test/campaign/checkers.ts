@@ -107,16 +107,8 @@ export const memory: Checker = {
   },
 };
 
-/** The warnings that partitions, slow peers and late joiners sharing a shard cause. Any other warning is a failure. */
-const EXPECTED_WARNINGS = [
-  'TOO_FAR_BEHIND',
-  'PEER_UNREACHABLE',
-  'SHARD_TAKEN',
-  'PEER_LATE',
-  'CUT_OFF',
-  'RECONNECTED',
-  'INCOMPLETE',
-];
+/** The warnings that partitions and slow peers cause. Any other warning is a failure. */
+const EXPECTED_WARNINGS = ['TOO_FAR_BEHIND', 'PEER_UNREACHABLE', 'PEER_LATE', 'CUT_OFF', 'RECONNECTED', 'INCOMPLETE'];
 
 /** Once faults stop, the swarm reaches its sample limit in time, and all peers finish with the same updates. */
 export const progress: Checker = {

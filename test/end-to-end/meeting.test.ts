@@ -18,8 +18,6 @@ async function start(peers: number, port: number, ...options: readonly string[])
 }
 
 const join = (...ports: readonly number[]) => ports.flatMap((port) => ['--join', `/ip4/127.0.0.1/tcp/${port}`]);
-const warnings = (peer: BuiltMurmur, code: string) =>
-  peer.events().flatMap((event) => (event.type === 'warning' && event.code === code ? [event.message] : []));
 const progressOf = (peer: BuiltMurmur) =>
   peer.events().findLast((event): event is Extract<PeerEvent, { type: 'progress' }> => event.type === 'progress');
 const appliesOthers = (peer: BuiltMurmur, others: number) =>
@@ -58,14 +56,13 @@ test('the first peer rejoins the run after restarting without state or --join', 
   expect((await fingerprints([anew, ...others])).size).toBe(1);
 });
 
-test('two peers with the same shard warn about each other and name the unassigned shard', async () => {
+test('of two peers with the same shard, one is refused with the number of the free shard', async () => {
   const one = await freePort();
   const other = await freePort();
   const peers = [await start(2, one, '--shard', '0'), await start(2, other, '--shard', '0', ...join(one))];
-  await until(() => peers.every((peer) => warnings(peer, 'SHARD_TAKEN').length > 0));
-  expect(warnings(peers[0]!, 'SHARD_TAKEN')).toEqual([
-    expect.stringMatching(new RegExp(`^shard 0 at /ip4/127.0.0.1/tcp/${other}/p2p/\\S+ .*shard 1`)),
-  ]);
+  const { status, stderr } = await Promise.race(peers.map(({ ended }) => ended));
+  expect(stderr).toMatch(/^murmur: shard 0: is taken by the peer at .*shard 1;/);
+  expect(status).toBe(2);
 });
 
 test('a process with a copied state folder exits with a one-line error, and the others keep training', async () => {

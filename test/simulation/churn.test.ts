@@ -140,7 +140,7 @@ describeBothExchanges(pinned, (manifest) => {
       { logBytes: TINY_LOG_BYTES },
     );
     // The new peer duplicates another peer's shard, and the departed peer's shard is unassigned.
-    expectOneModel(outcome, 4, ['TOO_FAR_BEHIND', 'SHARD_TAKEN']);
+    expectOneModel(outcome, 4, ['TOO_FAR_BEHIND']);
     expect(originsOf(outcome, 'peer-1')).toHaveLength(1);
     const [evaluation] = ofType(outcome.events, 'evaluation').filter(({ peer }) => peer === 'peer-4');
     const swarmAccuracy = ofType(outcome.events, 'evaluation')

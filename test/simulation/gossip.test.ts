@@ -53,7 +53,7 @@ test('a gossiping swarm finishes with equal weights when one peer restarts, one 
     { kind: 'start', peer: PEERS, atMs: 12_000 },
   ]);
   // The new peer duplicates another peer's shard, and the departed peer's shard is unassigned.
-  expectOneModel(outcome, PEERS, ['TOO_FAR_BEHIND', 'SHARD_TAKEN']);
+  expectOneModel(outcome, PEERS, ['TOO_FAR_BEHIND']);
 });
 
 test('a gossiping swarm that splits in half finishes with equal weights after reconnecting', async () => {

@@ -15,7 +15,7 @@ import { writeDigits } from '../support/digits-folder.ts';
 import { openData } from '../support/open-data.ts';
 import { fourPeers, prepared, samplesOf } from './small-swarm.ts';
 
-test('a peer with different data files and the other peers warn about each other', async () => {
+test('peers with different data files refuse each other before they train', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-other-data-'));
   const { manifest, compute } = await prepared({
     ...fourPeers,
@@ -31,20 +31,22 @@ test('a peer with different data files and the other peers warn about each other
         return openData('mnist', join(folder, `${peer}`));
       }),
     );
-    const { events } = await runVirtualPeers(
+    const types = new Set<string>();
+    const running = runVirtualPeers(
       inlineTrainers((shard) => {
         const dataset = datasets[shard]!;
         const samples = evaluationSamples(dataset, 20, seededRandom(1));
         return trainerSetupOf({ compute, dataset, samples }, manifest);
       }),
-      { config: swarmConfigOf(manifest), link: { latencyMs: 10 }, model: { stepMs: 5, evaluationMs: 5 } },
+      {
+        config: swarmConfigOf(manifest),
+        link: { latencyMs: 10 },
+        model: { stepMs: 5, evaluationMs: 5 },
+        onEvent: ({ type }) => types.add(type),
+      },
     );
-    const shardOf = new Map(events.flatMap((event) => (event.type === 'ready' ? [[event.peer, event.shard]] : [])));
-    const warnings = events.flatMap((event) => {
-      if (event.type !== 'warning' || event.code !== 'DATA_DIFFERS') return [];
-      return `${shardOf.get(event.peer)}: ${event.message.replace(/ at .*$/, '')}`;
-    });
-    expect(warnings.sort()).toEqual(['0: shard 2', '1: shard 2', '2: shard 0', '2: shard 1']);
+    await expect(running).rejects.toThrow(/^data: shard \d at \S+ has different data/);
+    expect(types).not.toContain('started');
   } finally {
     compute.dispose();
     await rm(folder, { recursive: true });

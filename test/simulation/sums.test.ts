@@ -60,7 +60,7 @@ test.each<[string, Fault[], number]>([
   ['one more comes late', [{ kind: 'start', peer: 4, atMs: 2_000 }], 5],
 ])('if %s, all peers keep training and finish with equal weights', async (_, faults, peers) => {
   const outcome = await swarm(faults);
-  expectOneModel(outcome, peers, ['TOO_FAR_BEHIND', 'SHARD_TAKEN']);
+  expectOneModel(outcome, peers, ['TOO_FAR_BEHIND']);
   for (const { rounds } of outcome.reports) expect(rounds).toBeGreaterThan(20);
 });
 

@@ -65,6 +65,7 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
   };
   await engine.join(
     {
+      checksShard: true,
       onLoaded: (hasCheckpoint) => {
         isRestoring = hasCheckpoint;
         if (!isRestoring && status.schedule === null) metrics.swarm.recordOwn(launch.step);
@@ -131,10 +132,10 @@ function warnOfReplacedWeights(components: LoopStartupComponents, init: LoopStar
 
 /**
  * Throws CONFIG_INVALID if another live peer has this peer's shard. Of two peers that start together, the one with the
- * lower ID keeps it. A run with a single shard does not split its data, so further peers only get a warning.
+ * lower ID keeps it. A run with a single shard does not split its data, so further peers are welcome.
  */
 function claimShard(node: SwarmNode, self: PeerName, planned: number): void {
-  const { members, reporter } = node;
+  const { members } = node;
   const shard = node.shard.number;
   const holdsShard = ({ name, status }: Member) => {
     if (status?.shard !== shard) return false;
@@ -144,9 +145,8 @@ function claimShard(node: SwarmNode, self: PeerName, planned: number): void {
     return status.state === 'training' || name < self;
   };
   const holder = members.live().find(holdsShard);
-  if (holder === undefined) return;
+  if (holder === undefined || planned === 1) return;
   const problem = `is taken by the peer at ${holder.status!.addresses[0] ?? holder.name}`;
   const hint = `pass peers=${planned + 1} to add a peer to this run, or another name to start a different run`;
-  if (planned > 1) throw new MurmurError({ code: 'CONFIG_INVALID', field: `shard ${shard}`, problem, hint });
-  reporter.warn('SHARD_TAKEN', `the only shard of the run ${problem}; ${hint}`);
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: `shard ${shard}`, problem, hint });
 }
