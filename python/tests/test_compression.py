@@ -44,9 +44,9 @@ def train(model, optimizer, swarm):
 
 
 def compressed_alone(model, **options):
-    """Compresses a model at once, by finishing without a step."""
+    """Compresses a model at once, in a run whose only step changes nothing."""
     with murmuration.join(model, max_steps=1, **options) as swarm:
-        pass
+        swarm.step()
     return swarm
 
 
@@ -138,10 +138,20 @@ def test_sparse_weights_are_accepted_if_they_prune_no_other_peer(case):
         assert_same_bits(state_of(model), expected)
 
 
-def test_a_run_that_ends_early_is_compressed_at_once_with_a_warning():
+def test_a_run_that_is_stopped_before_its_compression_stays_dense():
     model = convnet()
-    swarm = compressed_alone(model, sparsity=0.5, bits=2, include="0.weight", exclude=["3.*"])
-    assert "COMPRESSION_UNFINISHED" in swarm.finish()["warnings"]
+    with murmuration.join(model, max_steps=STEPS, sparsity=0.95, bits=4) as swarm:
+        swarm.step()
+        swarm.stop()
+    summary = swarm.finish()
+    assert "COMPRESSION_UNFINISHED" in summary["warnings"]
+    assert summary["replica_fingerprint"] == summary["fingerprint"]
+    assert_same_bits(state_of(model), state_of(convnet()))
+
+
+def test_include_and_exclude_choose_the_tensors():
+    model = convnet()
+    compressed_alone(model, sparsity=0.5, bits=2, include="0.weight", exclude=["3.*"])
     assert [len(model[index].weight.unique()) <= 5 for index in (0, 3, 6)] == [True, False, True]
 
 

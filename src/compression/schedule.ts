@@ -3,6 +3,8 @@ export const PRUNE_FROM = 0.25;
 export const PRUNE_TO = 0.6;
 /** Quantization-aware training starts at this fraction of the run. */
 export const QUANTIZE_FROM = 0.7;
+/** A run that ends before this fraction is not quantized, because the model has had no time to recover from that. */
+export const QUANTIZED_FROM = 0.75;
 /** The number of mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
 export const REFRESHES = 150;
 /**

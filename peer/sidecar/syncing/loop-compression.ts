@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
-import { ALTERNATE_TO, compressionProgress, REFRESHES } from '../../../src/compression/schedule.ts';
+import { ALTERNATE_TO, compressionProgress, QUANTIZED_FROM, REFRESHES } from '../../../src/compression/schedule.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import { bytesOf } from '../../accumulator/region.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
@@ -55,18 +55,25 @@ export class LoopCompression {
     this.#running = null;
   }
 
-  /** Call once the shared weights are final. It completes the schedule, if the run has ended early. */
-  async conclude(): Promise<CompressedReplica> {
+  /**
+   * Call once the shared weights are final. If the run has ended early, the replica keeps only the compression that the
+   * loop has trained with. Returns null if that is none.
+   */
+  async conclude(): Promise<CompressedReplica | null> {
     const { compressor, weights, reporter, pause } = this.#components;
+    const { density, bits } = compressor.plan;
     await this.#running;
-    if (!this.isComplete) {
-      const problem = 'the run ended before the replica was fully compressed, so the rest was done without training';
-      reporter.warn(
-        'COMPRESSION_UNFINISHED',
-        `${problem}; for a better replica, pass a max_steps that the run reaches`,
-      );
+    const isDense = weights.phase.isDense && !this.isComplete;
+    const isTrained = !isDense && this.#progress >= (bits === null ? compressor.endsAt : QUANTIZED_FROM);
+    if (isTrained) await runInSlices(compressor.refresh(1), pause);
+    else {
+      const isPruned = !isDense && density < 1 && this.#refreshedAt >= 0;
+      compressor.relax(isPruned);
+      const form = isPruned ? 'is only pruned as far as it has trained' : 'stays dense';
+      const problem = `the run ended before the compression schedule did, so the replica ${form}, and its file is larger`;
+      reporter.warn('COMPRESSION_UNFINISHED', `${problem}; pass a max_steps that the run reaches`);
+      if (!isPruned) return null;
     }
-    await runInSlices(compressor.refresh(1), pause);
     const hash = createHash('sha256');
     let zeros = 0;
     for (let offset = 0; offset < this.#parameters; offset += CHUNK_VALUES) {
@@ -75,7 +82,7 @@ export class LoopCompression {
       hash.update(bytesOf(values));
       await pause();
     }
-    return { digest: hash.digest('hex'), sparsity: zeros / this.#parameters, bits: compressor.plan.bits };
+    return { digest: hash.digest('hex'), sparsity: zeros / this.#parameters, bits: isTrained ? bits : null };
   }
 
   get #progress(): number {

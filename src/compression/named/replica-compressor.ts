@@ -48,6 +48,14 @@ export class ReplicaCompressor {
     if (bits !== null && progress >= QUANTIZE_FROM) for (const tensor of this.#tensors) yield* tensor.fitLevels();
   }
 
+  /** Undoes the quantization, and unless `keepsMasks` also the pruning. */
+  relax(keepsMasks: boolean): void {
+    for (const tensor of this.#tensors) {
+      tensor.dropLevels();
+      if (!keepsMasks) tensor.dropMask();
+    }
+  }
+
   /** Compresses a chunk of the weights in place. */
   compress(values: Float32Array, offset: number): void {
     for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + values.length })) {

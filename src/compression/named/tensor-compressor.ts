@@ -43,6 +43,14 @@ export class TensorCompressor {
     this.#applyMask(values, first);
   }
 
+  dropMask(): void {
+    this.#mask = null;
+  }
+
+  dropLevels(): void {
+    this.#round = null;
+  }
+
   /** Returns the scores of about one in `every` weights, for a pruner to choose its thresholds. */
   *sampleScores(every: number): SlicedTask<Float32Array> {
     return yield* this.#sample(every, (values, first) => this.#toScores(values, first));

@@ -72,7 +72,7 @@ scenario(
     expect(loops[0].events.at(-1)).toMatchObject({ type: 'logged', isCompressed: false });
     // An early ending falls into a dense phase.
     await Promise.all(loops.map((loop) => loop.finish()));
-    expect(areSparse()).toEqual([true, false, true]);
+    expect(areSparse()).toEqual([false, false, false]);
     expect(loops[0].warnings).toContain('COMPRESSION_UNFINISHED');
   },
 );
@@ -123,3 +123,22 @@ scenario(
     expect(Math.abs(riseOf(others[1]) - mean)).toBeLessThan(0.015);
   },
 );
+
+for (const [fraction, sparsity, isQuantized] of [
+  [0.1, 0, false],
+  [0.35, 0.47, false],
+  [0.71, 0.75, false],
+  [0.8, 0.75, true],
+] as const) {
+  scenario(
+    `a replica that ends at ${fraction} of the run keeps only the compression that it has trained with`,
+    [{ compression: { ...SPARSE, bits: 2 } }, { compression: { ...SPARSE, bits: 2 } }],
+    async (loops) => {
+      await trainUntil(loops, fraction);
+      await Promise.all(loops.map((loop) => loop.finish()));
+      expect(sparsityOf(loops[0])).toBeCloseTo(sparsity, 1);
+      expect(new Set(loops[0].weights).size < 10).toBe(isQuantized);
+      expect(loops[0].warnings.includes('COMPRESSION_UNFINISHED')).toBe(!isQuantized);
+    },
+  );
+}
