@@ -98,6 +98,16 @@ export class Uplink {
     return node.exchange.source.backlog(node.exchange.published, isAwaited, clock.nowMs());
   }
 
+  /**
+   * Like `backlog`, for the last uploads of a run. If all receivers are quiet, it counts them too, because their messages
+   * may be queued on a slow link that must not be filled further.
+   */
+  closingBacklog(): number {
+    const { members } = this.#components.node;
+    const areAllQuiet = members.everyLive(({ name }) => !members.isActive(name));
+    return areAllQuiet ? this.backlog((peer) => members.isLive(peer)) : this.backlog();
+  }
+
   /** Whether this peer or a receiver is too far behind for another round of this plan. */
   isStalled({ partitions, passRounds }: PlannedRound): boolean {
     return this.#components.node.exchange.catchUp.isStale || this.backlog() > maxBacklogOf(partitions, passRounds);
@@ -106,7 +116,7 @@ export class Uplink {
   /** Waits until the budget allows another update, and at most `inFlight` updates are unacknowledged. */
   async awaitRoom(inFlight: number, isOver: () => boolean, signal: AbortSignal): Promise<void> {
     const { node, clock, allowance } = this.#components;
-    const hasRoom = () => !node.exchange.catchUp.isStale && this.backlog() <= inFlight && this.available(1) > 0;
+    const hasRoom = () => !node.exchange.catchUp.isStale && this.closingBacklog() <= inFlight && this.available(1) > 0;
     while (!isOver() && !hasRoom()) {
       const recheck = new Timeout(clock, Math.min(RECHECK_MS, allowance.refillMs ?? RECHECK_MS));
       await firstNotified([node.exchange.source.progress, recheck], signal);

@@ -7,7 +7,7 @@ import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
-import { ClosingPasses, SLOW_LINK_HINT } from '../sync/closing/closing-passes.ts';
+import { ClosingPasses } from '../sync/closing/closing-passes.ts';
 import { LoopWeights } from '../sync/loop-weights.ts';
 import { PartitionSync } from '../sync/partition-sync.ts';
 import { streamingOf, streamPlanningOf, updatesPerPass } from '../sync/stream-settings.ts';
@@ -18,8 +18,10 @@ import { matrixLayoutOf } from './matrix-layout.ts';
 import type { PeerComponents, Rounds, RoundsInit } from './rounds.ts';
 import { WeightTransfer } from './weight-transfer.ts';
 
-/** The closing passes may lengthen a run by this fraction. */
+/** The closing passes may lengthen a run by this fraction, unless much of its training is unpublished. */
 const CLOSING_SHARE = 0.05;
+/** They may then go on for this long after the run's time limit. */
+const CLOSING_OVERTIME_MS = 60_000;
 /** Before it sees that the run is over, a peer may be busy with a few steps, a checkpoint and an evaluation. */
 const BUSY = { steps: 4, msPerParameter: 2e-3 };
 
@@ -32,6 +34,8 @@ export class DefaultRounds implements Rounds {
   readonly #partitions: PartitionSync;
   readonly #sync: LearnerSync;
   readonly #closing: ClosingPasses;
+  /** Returns the time until the run's time limit. */
+  readonly #leftMs: () => number;
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
 
@@ -78,6 +82,8 @@ export class DefaultRounds implements Rounds {
     this.engine = engine;
     this.#learner = learner;
     this.#config = config;
+    const dueMs = clock.nowMs() + 1000 * config.limits.seconds;
+    this.#leftMs = () => Math.max(0, dueMs - clock.nowMs());
     this.#partitions = partitions;
     this.#sync = new LearnerSync({ engine, clock, learner, partitions, transfer, compression }, config);
     this.#closing = new ClosingPasses({ engine, clock, accumulator, pause, partitions, pool: inlinePool }, config);
@@ -140,8 +146,9 @@ export class DefaultRounds implements Rounds {
     if (this.#partitions.schedule.isPrivate) return;
     // The others wait for a finishing peer for as long as its updates move, but not for one that still trains.
     node.enter('finishing');
-    const limitMs = node.metrics.counters.localSteps === 0 ? 0 : CLOSING_SHARE * steps * planner.stepMs;
-    await this.#sync.guarded(() => this.#closing.run(limitMs, SLOW_LINK_HINT, signal));
+    const softMs = node.metrics.counters.localSteps === 0 ? 0 : CLOSING_SHARE * steps * planner.stepMs;
+    const hardMs = Math.max(softMs, this.#leftMs() + CLOSING_OVERTIME_MS);
+    await this.#sync.guarded(() => this.#closing.run({ softMs, hardMs, hint: 'raise limits.seconds' }, signal));
   }
 
   #supervise(task: Promise<void>): void {

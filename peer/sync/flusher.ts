@@ -4,6 +4,7 @@ import { partitionRange, type Range } from '../../src/sum/delta.ts';
 import { Notifier, waitUntil } from '../../src/support/notifier.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { BackgroundWork } from '../engine/round-driver.ts';
+import type { Piece, UploadPacer } from './closing/upload-pacer.ts';
 
 /**
  * A weight edit counts as published once this many bits per parameter have been sent. Less than 1% of the edit is then
@@ -11,8 +12,12 @@ import type { BackgroundWork } from '../engine/round-driver.ts';
  */
 const JUMP_BITS = 8;
 
-/** Publishes one of the model's equal partitions at a rate in bits per entry. */
-type Flush = (partition: number, rate: number) => Promise<void>;
+export interface FlusherComponents {
+  readonly engine: Engine;
+  readonly pacer: UploadPacer;
+  /** Publishes a piece of the model at a rate in bits per entry, and returns the bytes sent. */
+  readonly flush: (piece: Piece, rate: number) => Promise<number>;
+}
 
 /**
  * Publishes the parts of the residual that must arrive in full, however slow the link is:
@@ -21,22 +26,22 @@ type Flush = (partition: number, rate: number) => Promise<void>;
  */
 export class Flusher implements BackgroundWork {
   readonly added = new Notifier();
-  readonly #engine: Engine;
-  readonly #flush: Flush;
+  readonly #components: FlusherComponents;
   readonly #size: number;
-  /** The number of equal partitions of the model. Each flush publishes one. */
+  /** The number of equal partitions of the model. */
   readonly #partitions: number;
   /** For each partition with a weight edit, the bits per parameter that are still to be published. */
   readonly #jumpBits = new Map<number, number>();
   /** The partitions whose last update clipped its largest values. */
   readonly #clipped = new Set<number>();
+  /** The partition that is being published in pieces, and the fraction of it that they have covered. */
+  #begun: { readonly partition: number; readonly done: number } | null = null;
   #hasChanged = false;
   #isClosing = false;
   #isPublishing = false;
 
-  constructor(engine: Engine, flush: Flush, { layout, exchange }: SwarmConfig) {
-    this.#engine = engine;
-    this.#flush = flush;
+  constructor(components: FlusherComponents, { layout, exchange }: SwarmConfig) {
+    this.#components = components;
     this.#size = layout.size;
     this.#partitions = exchange.partitions;
   }
@@ -84,7 +89,7 @@ export class Flusher implements BackgroundWork {
 
   /** Publishes all pending weight edits, until `signal` aborts. A peer that is alone publishes its whole residual. */
   async close(signal: AbortSignal): Promise<void> {
-    const { node, rounds } = this.#engine;
+    const { node, rounds } = this.#components.engine;
     if (this.#hasChanged && node.members.live().length === 0) this.addJump({ low: 0, high: this.#size });
     this.#isClosing = true;
     this.added.notify();
@@ -92,21 +97,31 @@ export class Flusher implements BackgroundWork {
   }
 
   publishNext(): Promise<void> | null {
-    const { node, uplink } = this.#engine;
+    const { engine, pacer, flush } = this.#components;
+    const { node, uplink } = engine;
     const partition = this.#next;
     if (partition === undefined || node.exchange.catchUp.isStale) return null;
     const isAlone = node.members.live().length === 0;
     const bytes = (MAX_RATE * this.#size) / this.#partitions / 8;
-    if (!isAlone && (uplink.backlog() > 1 || uplink.available(bytes) < bytes)) return null;
+    const isPaced = this.#isClosing && !isAlone;
+    const wanted = isPaced ? Math.min(bytes, pacer.maxBytes) : bytes;
+    const backlog = isPaced ? uplink.closingBacklog() : uplink.backlog();
+    if (!isAlone && (backlog > 1 || uplink.available(wanted) < wanted)) return null;
+    const rate = isAlone ? Number.POSITIVE_INFINITY : MAX_RATE;
+    const done = this.#begun?.done ?? 0;
+    if (done === 0) this.published(partitionRange(partition, this.#partitions, this.#size), rate);
+    const { piece, share } = pacer.next(partition, done, isPaced ? bytes : 0);
+    this.#begun = done + share < 1 ? { partition, done: done + share } : null;
     this.#isPublishing = true;
-    return this.#flush(partition, isAlone ? Number.POSITIVE_INFINITY : MAX_RATE).then(() => {
+    return flush(piece, rate).then((sentBytes) => {
+      if (isPaced) pacer.sent(sentBytes);
       this.#isPublishing = false;
     });
   }
 
   get #next(): number | undefined {
     const [partition] = this.#clipped.size > 0 || !this.#isClosing ? this.#clipped : this.#jumpBits.keys();
-    return partition;
+    return this.#begun?.partition ?? partition;
   }
 
   /** Returns the partitions that a range overlaps, each with the fraction of the partition that the range covers. */

@@ -12,6 +12,7 @@ import type { UpdatePart } from '../accumulator/update-frames.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { RoundConditions } from '../engine/round-driver.ts';
 import type { TrainedRound } from '../progress/counters.ts';
+import { type Piece, UploadPacer } from './closing/upload-pacer.ts';
 import { ConflictBoard } from './conflict-board.ts';
 import { Flusher } from './flusher.ts';
 import type { Destination } from './hand-out.ts';
@@ -103,6 +104,7 @@ export class PartitionSync {
   readonly fairness: LoopFairness;
   readonly schedule: ReplicaSchedule;
   readonly flusher: Flusher;
+  readonly pacer: UploadPacer;
   /** Null if peers are untrusted, because the mean gradients that such peers announce cannot be limited or checked. */
   readonly variates: ControlVariates | null;
   readonly cursor: PartitionCursor;
@@ -126,7 +128,7 @@ export class PartitionSync {
   #uncorrectedSteps = 0;
 
   constructor(components: PartitionSyncComponents, init: PartitionSyncInit) {
-    const { engine, weights } = components;
+    const { engine, clock, weights } = components;
     const { node } = engine;
     const { layout, config } = init;
     const conflicts = new ConflictBoard(node);
@@ -136,7 +138,8 @@ export class PartitionSync {
     this.rule = new LearningRule(layout, weights);
     this.conflicts = conflicts;
     this.schedule = new ReplicaSchedule(node);
-    this.flusher = new Flusher(engine, (partition, rate) => this.#flush(partition, rate), config);
+    this.pacer = new UploadPacer(clock, config);
+    this.flusher = new Flusher({ engine, pacer: this.pacer, flush: (piece, rate) => this.#flush(piece, rate) }, config);
     this.variates =
       config.maxUpdateNorm === null ? new ControlVariates({ ...components, conflicts, isCommon }, layout) : null;
     this.fairness = new LoopFairness({ node, conflicts, variates: this.variates }, init);
@@ -214,14 +217,18 @@ export class PartitionSync {
     return this.rule.handOut(range, destination);
   }
 
-  /** Encodes parts of the residual, moves exactly the encoded values to the shared sum, and sends them. */
+  /**
+   * Reports parts to the flusher, and then sends them. In the other order, a weight edit that arrives during the
+   * encoding would count as sent.
+   */
   #publish(parts: readonly UpdatePart[], encoding: Encoding): Promise<{ bytes: number; tookMs: number }> {
+    for (const part of parts) this.flusher.published(this.#rangeOf(part), encoding.rate);
+    return this.#send(parts, encoding);
+  }
+
+  /** Encodes parts of the residual, moves exactly the encoded values to the shared sum, and sends them. */
+  #send(parts: readonly UpdatePart[], encoding: Encoding): Promise<{ bytes: number; tookMs: number }> {
     const { engine, clock, host, encoder } = this.#components;
-    const rangeOf = ({ partition, partitions }: UpdatePart) =>
-      partitionRange(partition, partitions, host.accumulator.size);
-    // Report the update to the flusher before encoding it. Otherwise a weight edit that arrives during the encoding
-    // would count as sent.
-    for (const part of parts) this.flusher.published(rangeOf(part), encoding.rate);
     return engine.rounds.exclusively(async () => {
       const startMs = clock.nowMs();
       const updates = await Promise.all(
@@ -230,21 +237,20 @@ export class PartitionSync {
       const frames = await host.publish(updates);
       const tookMs = clock.nowMs() - startMs;
       const bytes = frames.reduce((sum, frame) => sum + engine.uplink.send(frame), 0);
-      for (const update of updates) if (update.isClipped) this.flusher.addClipped(rangeOf(update));
+      for (const update of updates) if (update.isClipped) this.flusher.addClipped(this.#rangeOf(update));
       engine.planner.residualShare = updates.at(-1)!.residualShare;
       return { bytes, tookMs };
     });
   }
 
-  /** Publishes one of the `exchange.partitions` parts of the model, outside of any round. Returns the bytes sent. */
-  async publishAt(partition: number, encoding: Encoding): Promise<number> {
+  #rangeOf({ partition, partitions }: Piece): Range {
+    return partitionRange(partition, partitions, this.#init.layout.size);
+  }
+
+  /** Publishes a piece of the model, outside of any round. Returns the bytes sent. */
+  async publishAt(piece: Piece, encoding: Encoding): Promise<number> {
     const { engine, clock } = this.#components;
-    const part = {
-      partition,
-      partitions: this.#init.config.exchange.partitions,
-      samples: engine.node.metrics.swarm.own,
-    };
-    const { bytes } = await this.#publish([part], encoding);
+    const { bytes } = await this.#publish([{ ...piece, samples: engine.node.metrics.swarm.own }], encoding);
     engine.uplink.settle(bytes, clock.nowMs());
     return bytes;
   }
@@ -384,10 +390,11 @@ export class PartitionSync {
     }));
   }
 
-  async #flush(partition: number, rate: number): Promise<void> {
-    const part = { partition, partitions: this.#init.config.exchange.partitions, samples: this.#publishedSamples };
-    this.#components.engine.uplink.spend((await this.#publish([part], { rate, isStreamed: false })).bytes);
+  async #flush(piece: Piece, rate: number): Promise<number> {
+    const { bytes } = await this.#send([{ ...piece, samples: this.#publishedSamples }], { rate, isStreamed: false });
+    this.#components.engine.uplink.spend(bytes);
     await this.#betweenUpdates();
+    return bytes;
   }
 
   async #betweenUpdates(): Promise<void> {

@@ -46,6 +46,7 @@ export class RunDeadline {
       );
     if (event.type === 'finishing') this.isOver ||= event.reason === 'target' || event.reason === 'samples';
     if (event.type === 'finishing' || event.type === 'finished') this.extend();
+    if (event.type === 'transfer' && event.content === 'residual') this.extend();
   }
 
   /** Restarts the time limit. Each peer counts from its own start, which can be long after the first on a busy machine. */

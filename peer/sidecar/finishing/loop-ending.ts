@@ -91,8 +91,9 @@ export class LoopEnding {
     };
     status.final = own;
     node.announce();
+    const limitMs = CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY);
     const deliver = () =>
-      closing.run(CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY), 'give finish a longer timeout', signal);
+      closing.run({ softMs: limitMs, hardMs: limitMs, hint: 'give finish a longer timeout' }, signal);
     const { isPrivate } = weights.phase;
     const close = async () => {
       await this.#components.flusher.close(signal);

@@ -11,10 +11,11 @@ import type { Engine } from '../../engine/engine.ts';
 import type { PartitionSync } from '../partition-sync.ts';
 import { LINEAR_PEERS } from '../rule/factors.ts';
 import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
+import type { Piece } from './upload-pacer.ts';
 
 /** The passes stop when the unpublished fraction of the weight changes falls to this value or below. */
 const NEGLIGIBLE = 0.01;
-/** The peer warns if more than this fraction of its training is still unpublished at the end. */
+/** While more than this fraction is unpublished, the final model would suffer, so only a timeout ends the passes. */
 const NOTICEABLE = 0.15;
 /** The passes are allowed at least this much time, however short the run was. */
 const FREE_MS = 5_000;
@@ -33,8 +34,26 @@ const PASS_RATE = 4.125;
  * send more bits per entry.
  */
 const MAX_LEFT_BY_PASS = 0.9;
+/** The least bits per entry of a pass that only `NOTICEABLE` justifies. Each further one has twice as many. */
+const FIRST_EXTRA_RATE = 1 / 16;
 const PROGRESS_MS = 500;
-export const SLOW_LINK_HINT = 'raise the budget if there is one, train for longer, or train fewer parameters';
+
+/** Limits on the time that the passes take on the link. */
+export interface ClosingLimits {
+  /** Applies once the unpublished rest is too small to matter. */
+  readonly softMs: number;
+  /** What the user's timeout leaves for the passes. */
+  readonly hardMs: number;
+  /** Tells the user how to raise `hardMs`. */
+  readonly hint: string;
+}
+
+/** A pass uses the time until `untilMs`, and goes on until `hardMs` if it needs that for `minRate` bits per entry. */
+interface PassLimits {
+  readonly untilMs: number;
+  readonly hardMs: number;
+  readonly minRate: number;
+}
 
 export interface ClosingPassesComponents {
   readonly engine: Engine;
@@ -46,8 +65,9 @@ export interface ClosingPassesComponents {
 }
 
 /**
- * Publishes what is left in the residual when a loop finishes. The passes may take as long as it would take to learn
- * the unpublished changes again: if 10% of the training is unpublished, they may take 10% of the training time.
+ * Publishes what is left in the residual when a loop finishes. What matters is published however long it takes. For the
+ * rest, the passes may take as long as it would take to learn it again: if 10% of the training is unpublished, they may
+ * take 10% of the training time.
  */
 export class ClosingPasses {
   /** The fraction of this peer's training that is still in the residual, as last measured by `surveyResidual`. */
@@ -63,11 +83,7 @@ export class ClosingPasses {
     this.#config = config;
   }
 
-  /**
-   * @param limitMs The most time that the passes may take on the link.
-   * @param limitHint Text for the warning, which tells the user how to raise that limit.
-   */
-  async run(limitMs: number, limitHint: string, signal: AbortSignal): Promise<void> {
+  async run({ softMs, hardMs, hint }: ClosingLimits, signal: AbortSignal): Promise<void> {
     const { node, planner, rounds } = this.#components.engine;
     const isOver = () => signal.aborted || rounds.isStopped;
     const { reporter, metrics } = node;
@@ -76,27 +92,37 @@ export class ClosingPasses {
     let survey = await this.#survey();
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
     for (; !isOver(); survey = await this.#survey()) {
-      const untilMs = Math.min(limitMs, worthMs());
+      const matters = survey.unpublished > NOTICEABLE;
+      const untilMs = Math.min(softMs, hardMs, worthMs());
+      const minRate: number = matters && before !== null ? Math.max(FIRST_EXTRA_RATE, 2 * before.rate) : 0;
+      const limits = { untilMs, hardMs, minRate };
       // `rate` is the bits per entry of the next pass. If it exceeds that of the last pass, continue even without
       // progress, because the last pass may have had too low a link estimate.
-      const { rate } = planOf(survey.partitions, (untilMs - this.#spentMs) * this.#bytesPerMs);
+      const { rate } = this.#plan(survey.partitions, limits, this.#spentMs, 0);
       // A pass has made progress if either `unpublished` or `norm` has fallen. `unpublished` alone can stall, because
       // small tensors are quantized to zero until the large ones have shrunk.
       const isStuck: boolean =
         before !== null &&
         rate <= before.rate &&
         Math.min(survey.unpublished / before.unpublished, survey.norm / before.norm) > MAX_LEFT_BY_PASS;
-      if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= untilMs) break;
-      before = { ...survey, rate };
-      await this.#pass(survey, untilMs, signal);
+      if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= (matters ? hardMs : untilMs)) break;
+      before = { ...survey, rate: Math.min(rate, await this.#pass(survey, limits, signal)) };
     }
     this.#reportProgress(this.#sentBytes, this.#sentBytes);
-    if (!isOver() && survey.unpublished > NOTICEABLE) {
-      reporter.warn(
-        'TRAINING_UNPUBLISHED',
-        this.#explanation(survey, limitMs < worthMs() ? limitHint : SLOW_LINK_HINT),
-      );
-    }
+    if (!isOver() && survey.unpublished > NOTICEABLE)
+      reporter.warn('TRAINING_UNPUBLISHED', this.#explanation(survey, hint));
+  }
+
+  /** Plans the rest of a pass, which may take at least `leastMs`. */
+  #plan(
+    rest: readonly SurveyedPartition[],
+    { untilMs, hardMs, minRate }: PassLimits,
+    spentMs: number,
+    leastMs: number,
+  ) {
+    const bytesUntil = (endMs: number) => Math.max(endMs - spentMs, leastMs) * this.#bytesPerMs || 0;
+    const [timely, most] = [planOf(rest, bytesUntil(untilMs)), planOf(rest, bytesUntil(hardMs), minRate)];
+    return most.rate > timely.rate ? most : timely;
   }
 
   async #survey(): Promise<ResidualSurvey> {
@@ -109,51 +135,60 @@ export class ClosingPasses {
   }
 
   /**
-   * Publishes each partition once. Recomputes the bit rate before each partition, because the link estimate keeps
-   * improving.
+   * Publishes each partition once. Recomputes the bit rate before each piece, because the link estimate keeps
+   * improving. Returns the rate of the last piece.
    */
-  async #pass({ partitions }: ResidualSurvey, untilMs: number, signal: AbortSignal): Promise<void> {
+  async #pass({ partitions }: ResidualSurvey, limits: PassLimits, signal: AbortSignal): Promise<number> {
     const { engine, clock } = this.#components;
+    const { pacer } = this.#components.partitions;
     const isOver = () => signal.aborted || engine.rounds.isStopped;
     const [startMs, startBytes] = [clock.nowMs(), this.#sentBytes];
     const spentMs = () => this.#spentMs + (this.#sentBytes - startBytes) / this.#bytesPerMs;
-    let totalBytes = startBytes;
+    let [totalBytes, lastRate] = [startBytes, 0];
     // Report the bytes that have probably arrived, because a published update may take long to cross the link.
     const carriedBytes = () => Math.min(this.#sentBytes, startBytes + (clock.nowMs() - startMs) * this.#bytesPerMs);
     const progress = new PeriodicTasks(clock);
     progress.every(PROGRESS_MS, () => this.#reportProgress(carriedBytes(), 1 + Math.max(totalBytes, this.#sentBytes)));
     try {
-      for (const [done, partition] of partitions.entries()) {
-        await engine.uplink.awaitRoom(1, isOver, signal);
-        if (isOver()) return;
-        const rest = partitions.slice(done);
-        const leftMs = Math.max(untilMs - spentMs(), (MIN_PASS_MS * rest.length) / partitions.length);
-        const { rate, bytes } = planOf(rest, leftMs * this.#bytesPerMs);
-        totalBytes = this.#sentBytes + bytes;
-        this.#sentBytes += await this.#publish(partition, rate);
+      for (const [k, partition] of partitions.entries()) {
+        for (let done = 0; done < 1; ) {
+          await engine.uplink.awaitRoom(1, isOver, signal);
+          if (isOver()) return lastRate;
+          const rest = [partOf(partition, 1 - done), ...partitions.slice(k + 1)];
+          const leastMs = (MIN_PASS_MS * (rest.length - done)) / partitions.length;
+          const { rate, bytes } = this.#plan(rest, limits, spentMs(), leastMs);
+          [totalBytes, lastRate] = [this.#sentBytes + bytes, rate];
+          const isAlone = engine.node.members.live().length === 0;
+          const { piece, share } = pacer.next(partition.index, done, isAlone ? 0 : bytesOf([partition], rate));
+          const sentBytes = await this.#publish(partition, piece, rate);
+          pacer.sent(sentBytes);
+          this.#sentBytes += sentBytes;
+          done += share;
+        }
       }
       await engine.uplink.awaitRoom(0, isOver, signal);
       // Cap the estimated time at the elapsed time, in case the link is faster than estimated.
       this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
+      return lastRate;
     } finally {
       progress.stop();
     }
   }
 
   /**
-   * Publishes one partition, and returns the bytes sent. In a trusted swarm of more than `LINEAR_PEERS`, a sparse
+   * Publishes a piece of a partition, and returns the bytes sent. In a trusted swarm of more than `LINEAR_PEERS`, a sparse
    * update uses the dead-zone codec. Such a swarm can publish only a part of its residuals, and this codec gives small
    * tensors more bits per entry.
    */
-  #publish({ index, tensorEntries }: SurveyedPartition, rate: number): Promise<number> {
+  #publish({ index, tensorEntries }: SurveyedPartition, piece: Piece, rate: number): Promise<number> {
     const { engine, partitions } = this.#components;
     const { exchange, layout, maxUpdateNorm } = this.#config;
     if (rate >= MAX_SPARSE_RATE || maxUpdateNorm !== null || engine.node.split.contributing() <= LINEAR_PEERS)
-      return partitions.publishAt(index, { rate, isStreamed: false });
+      return partitions.publishAt(piece, { rate, isStreamed: false });
     // `rate` is in bits per entry of the changed tensors, but the dead-zone codec expects bits per entry of the whole
     // partition.
     const { low, high } = partitionRange(index, exchange.partitions, layout.size);
-    return partitions.publishAt(index, { rate: (rate * tensorEntries) / (high - low), isStreamed: true });
+    return partitions.publishAt(piece, { rate: (rate * tensorEntries) / (high - low), isStreamed: true });
   }
 
   get #bytesPerMs(): number {
@@ -176,12 +211,27 @@ export class ClosingPasses {
   }
 }
 
-/** Returns the highest useful rate at which the partitions take at most `allowedBytes`, and their size at that rate. */
-function planOf(partitions: readonly SurveyedPartition[], allowedBytes: number): { rate: number; bytes: number } {
-  const blockEntries = partitions.reduce((sum, each) => sum + each.blockEntries, 0);
-  const dense = Math.min(PASS_RATE, (8 * allowedBytes) / blockEntries);
-  if (dense >= MIN_DENSE_RATE) return { rate: dense, bytes: (dense * blockEntries) / 8 };
-  const tensorEntries = partitions.reduce((sum, each) => sum + each.tensorEntries, 0);
-  const sparse = Math.min(MAX_SPARSE_RATE, (8 * allowedBytes) / tensorEntries);
-  return { rate: sparse, bytes: (sparse * tensorEntries) / 8 };
+/**
+ * Returns the highest useful rate up to `maxRate` at which the partitions take at most `allowedBytes`, and their size
+ * at that rate.
+ */
+function planOf(
+  partitions: readonly SurveyedPartition[],
+  allowedBytes: number,
+  maxRate = PASS_RATE,
+): { rate: number; bytes: number } {
+  const rateUpTo = (most: number) => Math.min(most, maxRate, (most * allowedBytes) / bytesOf(partitions, most));
+  const dense = rateUpTo(PASS_RATE);
+  const rate = dense >= MIN_DENSE_RATE ? dense : rateUpTo(MAX_SPARSE_RATE);
+  return { rate, bytes: bytesOf(partitions, rate) };
+}
+
+/** A dense update skips unchanged blocks, and a sparse one unchanged tensors. */
+function bytesOf(partitions: readonly SurveyedPartition[], rate: number): number {
+  const entries = rate >= MIN_DENSE_RATE ? 'blockEntries' : 'tensorEntries';
+  return (rate * partitions.reduce((sum, each) => sum + each[entries], 0)) / 8;
+}
+
+function partOf({ index, blockEntries, tensorEntries }: SurveyedPartition, share: number): SurveyedPartition {
+  return { index, blockEntries: share * blockEntries, tensorEntries: share * tensorEntries };
 }

@@ -197,21 +197,58 @@ scenario(
   },
 );
 
-scenario('what a slow link cannot deliver in time is reported, with progress', SLOW, {}, async (loops, world) => {
+scenario('a slow link delivers what matters, however short the run was', SLOW, {}, async (loops) => {
   await trainAll(loops, 100, range(0, SIZE), 0.01);
-  const startMs = world.clock.nowMs();
-  const [result] = await Promise.all(loops.map((loop) => loop.finish()));
-  expect(world.clock.nowMs() - startMs).toBeLessThan(20_000);
-  expect(result!.report.unpublished).toBeGreaterThan(0.15);
-  const { events } = loops[0]!;
-  expect(events).toContainEqual(
-    expect.objectContaining({
-      code: 'TRAINING_UNPUBLISHED',
-      message: expect.stringMatching(/^\d+% .* another .* kB\/s/),
-    }),
-  );
-  expect(events).toContainEqual(expect.objectContaining({ type: 'transfer', content: 'residual' }));
+  const before = Math.min(...loops.map((loop) => errorOf(loop, range(0, SIZE))));
+  for (const { report } of await Promise.all(loops.map((loop) => loop.finish())))
+    expect(report.unpublished).toBeLessThan(0.15);
+  expect(errorOf(loops[0]!, range(0, SIZE))).toBeLessThan(before + 0.05);
+  expect(loops[0]!.warnings).not.toContain('TRAINING_UNPUBLISHED');
 });
+
+// After one step, the whole change is published like an edit.
+for (const steps of [1, 20]) {
+  scenario(
+    `the upload after ${steps} steps does not flood an unmeasured link`,
+    SLOW,
+    { size: 2 ** 19 },
+    async (loops) => {
+      await Promise.all(loops.map((loop) => loop.train(steps, () => nudge(loop))));
+      for (const { isComplete, report } of await Promise.all(loops.map((loop) => loop.finish())))
+        expect([isComplete, report.unpublished! < 0.15]).toEqual([true, true]);
+      expect(loops.flatMap(({ warnings }) => warnings)).not.toContain('CUT_OFF');
+    },
+  );
+}
+
+scenario('the upload waits for receivers that a queue has silenced', FAST, { size: 2 ** 19 }, async (loops, world) => {
+  await Promise.all(loops.map((loop) => loop.train(20, () => nudge(loop))));
+  world.hub.relink(SLOW);
+  await Promise.all(loops.map((loop) => loop.train(2, () => nudge(loop))));
+  const results = await Promise.all(loops.map((loop) => loop.finish()));
+  expect(results.map(({ isComplete }) => isComplete)).toEqual([true, true]);
+});
+
+scenario(
+  'what a slow link cannot deliver within a timeout is reported, with progress',
+  SLOW,
+  {},
+  async (loops, world) => {
+    await trainAll(loops, 100, range(0, SIZE), 0.01);
+    const startMs = world.clock.nowMs();
+    const [result] = await Promise.all(loops.map((loop) => loop.finish(0, 10_000)));
+    expect(world.clock.nowMs() - startMs).toBeLessThan(10_000);
+    expect(result!.report.unpublished).toBeGreaterThan(0.15);
+    const { events } = loops[0]!;
+    expect(events).toContainEqual(
+      expect.objectContaining({
+        code: 'TRAINING_UNPUBLISHED',
+        message: expect.stringMatching(/^\d+% .* another .* kB\/s/),
+      }),
+    );
+    expect(events).toContainEqual(expect.objectContaining({ type: 'transfer', content: 'residual' }));
+  },
+);
 
 scenario('a longer run may take longer to deliver its rest', SLOW, { stepMs: 2_000 }, async (loops) => {
   await trainAll(loops, 100, range(0, SIZE), 0.01);
