@@ -75,6 +75,13 @@ test('a run that ends before its pruning says so', async () => {
   expect(run).toMatchObject({ converged: null, peers: [{ isCompressed: false }, { isCompressed: false }] });
 });
 
+test('a run that ends before it has trained with its codebooks saves an unquantized model', async () => {
+  const compression = { enabled: true, density: 1, levels: 2 };
+  const run = await runs.run({ data, compression, target: { value: null }, limits: { epochs: 1000, seconds: 1 } });
+  expect(run.codes).toEqual(['COMPRESSION_UNFINISHED', 'COMPRESSION_UNFINISHED']);
+  expect((await compressionOf(run.peers[0]!.file!)).levels).toBeGreaterThan(2);
+});
+
 const wide = (trainable: boolean) =>
   api.network([8], ({ Dense }, x) => {
     const hidden = { units: 100, activation: 'relu', trainable };

@@ -41,6 +41,8 @@ export class ModelExport {
   #smallest: { readonly of: string; readonly tensors: readonly StoredTensor[] } | null = null;
   /** Fingerprint of the weights that were last exported. */
   #exported: string | null = null;
+  /** The fingerprint of the weights with which the run has ended, and whether their file omits the codebooks. */
+  #ending: { readonly of: string; readonly isUnquantized: boolean } | null = null;
 
   constructor(components: ModelExportComponents, manifest: Manifest) {
     this.#components = components;
@@ -73,7 +75,7 @@ export class ModelExport {
       if (compressor.replicaSize === undefined) return undefined;
       const shared = this.#values();
       if (!this.#isExported) compressor.trim(shared);
-      return compressor.isFinished(shared);
+      return !this.#isUnquantized && compressor.isFinished(shared);
     }
     if (!isFinal) return undefined;
     if (this.#smallest?.of !== this.#fingerprint()) return false;
@@ -88,6 +90,17 @@ export class ModelExport {
     if (this.#smallest?.of === of || this.#isExported) return;
     if (loss !== undefined) this.#smallest = { of, tensors: await this.#smallestWithin(loss, samples) };
     else if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
+    else this.#ending = { of, isUnquantized: await this.#omitsCodebooks(samples) };
+  }
+
+  /** Codebooks that have had no training are used only if the model meets its target with them. */
+  async #omitsCodebooks(samples: EvaluationSamples): Promise<boolean> {
+    const { compressor, model } = this.#components;
+    const { metric, value } = this.#manifest.target;
+    if (!compressor.hasUntrainedCodebooks) return false;
+    if (value === null || !compressor.isFinished(this.#values())) return true;
+    restoreTensors(compressor.tensors(this.#values()), model.layout, this.#restored);
+    return (await this.#meritOf(this.#restored, samples.whole)) < merit(value, metric);
   }
 
   /**
@@ -146,7 +159,10 @@ export class ModelExport {
 
   /** Returns the `.mur` file. These weights are not compressed any further, so later scores describe this file. */
   exportFile(): Promise<Uint8Array> {
-    this.#exported = this.#fingerprint();
+    const of = this.#fingerprint();
+    this.#exported = of;
+    if (this.#ending?.of !== of)
+      this.#ending = { of, isUnquantized: this.#components.compressor.hasUntrainedCodebooks };
     return this.#file();
   }
 
@@ -167,7 +183,12 @@ export class ModelExport {
 
   #tensors(): readonly StoredTensor[] {
     if (this.#smallest?.of === this.#fingerprint()) return this.#smallest.tensors;
-    return this.#components.compressor.tensors(this.#values());
+    const { compressor } = this.#components;
+    return this.#isUnquantized ? compressor.prunedTensors(this.#values()) : compressor.tensors(this.#values());
+  }
+
+  get #isUnquantized(): boolean {
+    return this.#ending?.isUnquantized === true && this.#ending.of === this.#fingerprint();
   }
 
   get #isExported(): boolean {

@@ -10,6 +10,7 @@ import {
   PRUNE_FROM,
   PRUNE_TO,
   QUANTIZE_FROM,
+  QUANTIZED_FROM,
   REFRESHES,
   RESTORE_ABOVE,
   regrows,
@@ -123,6 +124,10 @@ export class CompressedModel implements ModelCompressor {
     return this.#refreshedAt < 0;
   }
 
+  get hasUntrainedCodebooks(): boolean {
+    return this.#codebooks !== null && this.#progress < QUANTIZED_FROM;
+  }
+
   get #prunes(): boolean {
     return this.#budget.density < 1 || this.#budget.bytes !== undefined;
   }
@@ -230,8 +235,12 @@ export class CompressedModel implements ModelCompressor {
       if (codebooks.isEmpty) codebooks.refresh(parameters, this.#kept);
       return codebooks.coded(parameters, this.#kept);
     }
+    return this.prunedTensors(parameters);
+  }
+
+  prunedTensors(parameters: Float32Array): readonly StoredTensor[] {
     const values = new Float32Array(parameters.length);
-    this.#restrict(parameters, values);
+    for (const kept of this.#kept) copyAt(values, parameters, kept);
     const tensors = this.#tensorsOf(values);
     for (const tensor of tensors) this.#quantizer.round?.(tensor, false);
     return tensors;

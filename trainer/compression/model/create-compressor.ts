@@ -16,11 +16,17 @@ export function createCompressor(
 
 function identityCompressor(layout: Layout, budget: CompressionBudget | null): ModelCompressor {
   const regularizer = regularizerFor(budget);
+  const tensors = (parameters: Float32Array) => {
+    // Only a search for a smaller file keeps the tensors.
+    const source = budget?.loss === undefined ? parameters : parameters.slice();
+    return layout.tensors.map(({ offset, size }) => source.subarray(offset, offset + size));
+  };
   return {
     coder: budget?.coder,
     loss: budget?.loss,
     student: budget?.student,
     isPending: false,
+    hasUntrainedCodebooks: false,
     enter: () => {},
     addNoise: () => {},
     learn: () => {},
@@ -35,10 +41,7 @@ function identityCompressor(layout: Layout, budget: CompressionBudget | null): M
     kept: () => null,
     trainable: () => null,
     trainableMask: () => null,
-    tensors(parameters) {
-      // Only a search for a smaller file keeps the tensors.
-      const source = budget?.loss === undefined ? parameters : parameters.slice();
-      return layout.tensors.map(({ offset, size }) => source.subarray(offset, offset + size));
-    },
+    tensors,
+    prunedTensors: tensors,
   };
 }

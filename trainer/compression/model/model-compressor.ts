@@ -48,6 +48,8 @@ export interface ModelCompressor {
   readonly replicaSize?: ReplicaSize;
   /** Whether the model will be pruned or quantized during training, and that has not begun yet. */
   readonly isPending: boolean;
+  /** Whether the model has codebooks, but has not trained with them for long enough to recover. */
+  readonly hasUntrainedCodebooks: boolean;
   /** Changes what the following steps train, but not what is saved. */
   enter(phase: ReplicaPhase): void;
   /** Adds noise to the weights before the forward pass, if the pruner needs it. */
@@ -82,4 +84,6 @@ export interface ModelCompressor {
   trainableMask(): Uint8Array | null;
   /** Returns the tensors to save. They are quantized even if quantization-aware training has not started yet. */
   tensors(parameters: Float32Array): readonly StoredTensor[];
+  /** Returns the tensors to save without codebooks. */
+  prunedTensors(parameters: Float32Array): readonly StoredTensor[];
 }
