@@ -37,6 +37,13 @@ const tensorSchema = z.strictObject({
   outputAxis: z.enum(outputAxes).optional(),
   /** For a factor of a LoRA layer: the number by which the layer multiplies its output. All peers must have the same. */
   scale: z.number().optional(),
+  /**
+   * For a fixed mean or variance of a layer's inputs, which the peers pool when they start: a number that both tensors of
+   * the layer share, and the size of this peer's data, or 0 if it is unknown.
+   */
+  statistic: z
+    .strictObject({ layer: z.int(), moment: z.enum(['mean', 'variance']), samples: z.int().min(0) })
+    .optional(),
 });
 export const tensorsSchema = z.array(tensorSchema).max(MAX_TENSORS);
 

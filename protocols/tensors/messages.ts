@@ -25,7 +25,7 @@ export type RegionName = (typeof regionNames)[number];
 export interface DescribedTensor {
   readonly name: string;
   readonly shape: readonly number[];
-  /** Evenly spaced values of a constant, the checksum of an integer buffer, or the scale of a LoRA factor. */
+  /** Evenly spaced values of a constant, the checksum of an integer buffer, the scale of a LoRA factor, or a statistic's sample count. */
   readonly probe: readonly number[];
   /** For a quantized constant, the largest rounding error of its probe. */
   readonly tolerance?: number | undefined;

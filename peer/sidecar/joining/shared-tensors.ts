@@ -13,11 +13,13 @@ import { fetchDescription, fetchRegion } from '../../../protocols/tensors/tensor
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { type CreateSpool, PIECE_BYTES } from '../../../src/support/spool.ts';
 import type { Clock } from '../../../src/system/clock.ts';
-import { type Region, RegionWriter } from '../../accumulator/region.ts';
+import { bytesOf, type Region, RegionWriter } from '../../accumulator/region.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from '../model-layout.ts';
+import { poolStatistics } from './pooled-statistics.ts';
 
 const WORD_BYTES = 4;
 /** Probes that differ by less than this fraction are taken for the same values in different precisions. */
@@ -101,7 +103,7 @@ export class SharedTensors {
 
   describe(): Description['regions'] {
     const regionOf = (region: RegionName) => ({
-      tensors: this.layouts[region].tensors.map(({ name, shape, precision, probe, tolerance, scale }) => ({
+      tensors: this.layouts[region].tensors.map(({ name, shape, precision, probe, tolerance, scale, statistic }) => ({
         name,
         shape,
         probe:
@@ -109,7 +111,9 @@ export class SharedTensors {
             ? (this.#probes.get(name) ?? probe)
             : region === 'start' && scale !== undefined
               ? [scale]
-              : [],
+              : statistic === undefined
+                ? []
+                : [statistic.samples],
         ...(region === 'constants' && tolerance !== undefined && { tolerance }),
       })),
       digest: this.regions[region]?.digest ?? null,
@@ -139,6 +143,37 @@ export class SharedTensors {
       throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
     }
     return differing;
+  }
+
+  /** Whether the constants hold statistics that the peers pool when they start. */
+  get hasStatistics(): boolean {
+    const { tensors } = this.layouts.constants;
+    return this.regions.constants !== undefined && tensors.some(({ statistic }) => statistic !== undefined);
+  }
+
+  /** Replaces the statistics of this peer's data with those of its own and the holders' data together. */
+  async poolStatistics(holders: readonly TensorHolder[]): Promise<void> {
+    const own = this.regions.constants!;
+    const others = holders.filter(({ regions }) => regions.constants.digest !== null);
+    if (others.every(({ regions }) => regions.constants.digest === own.digest)) return;
+    const sites = [{ regions: this.describe(), constants: own }];
+    for (const holder of others) sites.push({ regions: holder.regions, constants: await holder.fetch('constants') });
+    const { tensors } = this.layouts.constants;
+    const pooled = poolStatistics(tensors, sites);
+    const parts = tensors.map((tensor) => {
+      const values = pooled.get(tensor.name);
+      if (values === undefined) return { source: own, ...tensor };
+      const { length } = tensor.probe;
+      this.#probes.set(
+        tensor.name,
+        tensor.probe.map((_, k) => values[Math.floor((k * values.length) / length)]!),
+      );
+      const writer = new RegionWriter(new MemorySpool());
+      writer.append(bytesOf(values));
+      return { source: writer.finish(), offset: 0, size: tensor.size };
+    });
+    this.regions.constants = this.#assemble(parts);
+    this.hasNewConstants = true;
   }
 
   /**
@@ -208,15 +243,18 @@ export class SharedTensors {
 
   /** Returns the constants that differ and could not be copied. */
   async #adoptConstants(holder: TensorHolder): Promise<readonly Counterpart[]> {
+    const own = this.regions.constants;
+    // A probe may miss the one feature in which two sites differ.
+    const takesStatistics = this.hasStatistics && holder.regions.constants.digest !== own!.digest;
     const differing = counterparts(this.layouts.constants, holder.regions.constants).filter(
       ({ ours, theirs }) =>
+        (takesStatistics && ours.statistic !== undefined) ||
         !areAlike(
           this.#probes.get(ours.name) ?? ours.probe,
           theirs.probe,
           (ours.tolerance ?? 0) + (theirs.tolerance ?? 0),
         ),
     );
-    const own = this.regions.constants;
     if (differing.length === 0 || holder.regions.constants.digest === null || own === undefined) return differing;
     const source = await holder.fetch('constants');
     const replaced = new Map(differing.map(({ theirs }) => [theirs.name, { source, ...theirs }]));

@@ -10,7 +10,7 @@ import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { startupTimeoutMs } from '../../membership/bootstrap.ts';
 import { byCapacity, type Member } from '../../membership/member.ts';
 import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
-import { losesOnlyCopy, precedenceAmong } from './start-precedence.ts';
+import { isCommitted, losesOnlyCopy, precedenceAmong } from './start-precedence.ts';
 
 const RETRY_MS = 200;
 const MAX_TRIES = 50;
@@ -57,11 +57,18 @@ export async function agreeOnStart(
       const byPrecedence = precedenceAmong([self, ...holders]);
       const [leader] = holders.filter(({ regions }) => regions.start.digest !== null).sort(byPrecedence);
       const [lost] = lostTrainers(node.members);
-      const hasStart = [self, ...holders].some(
-        ({ precedence }) => precedence === 'settled' || precedence === 'restored',
-      );
+      const hasStart = [self, ...holders].some(isCommitted);
       if (lost !== undefined && !hasStart) throw lostSwarmError(lost);
-      if (leader === undefined || byPrecedence(self, leader) < 0) break;
+      if (leader === undefined || byPrecedence(self, leader) < 0) {
+        // A model that has been trained needs the statistics that it was trained with.
+        if (tensors.hasStatistics && !hasStart && launch.step === 0) await tensors.poolStatistics(holders);
+        break;
+      }
+      // The leader has yet to read this peer's statistics.
+      if (tensors.hasStatistics && !isCommitted(leader) && clock.nowMs() < deadlineMs) {
+        await sleep(clock, RETRY_MS);
+        continue;
+      }
       // Without a connection to every peer, the best neighbor may itself be about to adopt other weights.
       const seesAll = connected.length === node.members.live().length;
       if (leader.precedence !== 'settled' && !seesAll && tries < MAX_TRIES) {

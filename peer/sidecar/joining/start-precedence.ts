@@ -17,7 +17,6 @@ interface Candidate {
 
 /** Returns the order of these peers by whose initial weights take precedence. */
 export function precedenceAmong(candidates: readonly Candidate[]): (a: Candidate, b: Candidate) => number {
-  const isCommitted = ({ precedence }: Candidate) => precedence === 'restored' || precedence === 'settled';
   const ageOf = (each: Candidate) => (isCommitted(each) ? Number.MAX_SAFE_INTEGER : stepOf(each));
   const latest = Math.max(...candidates.map(ageOf));
   const detailOf = (each: Candidate) => {
@@ -45,6 +44,10 @@ export function losesOnlyCopy(self: Candidate, leader: Candidate, others: readon
   return others.every(
     (other) => other.precedence !== 'restored' && (stepOf(self) - stepOf(other) || shardOf(other) - shardOf(self)) > 0,
   );
+}
+
+export function isCommitted({ precedence }: Pick<Candidate, 'precedence'>): boolean {
+  return precedence === 'restored' || precedence === 'settled';
 }
 
 /** The latest of a loop's periodic checkpoints has at least half of the run's steps. */
