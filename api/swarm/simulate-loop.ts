@@ -97,7 +97,7 @@ export function joinOn(machine: LoopMachine): SimulatedJoin {
     joinThrough(host, { ...given, onInfo });
 }
 
-function slotsInMemory(chunkValues: number): ChunkSlots {
+export function slotsInMemory(chunkValues: number): ChunkSlots {
   const words = new Float32Array(BUFFER_SLOTS * chunkValues);
   return { path: '', words, load: (view) => view, store() {}, unlink() {}, close() {} };
 }
