@@ -26,7 +26,7 @@ import { setTimeout } from 'node:timers/promises';
 import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url).href}';
 
 const w = new Float32Array(Number(process.argv[3]));
-const swarm = await joinSwarm({ tensors: { w }, peers: 3, shard: Number(process.argv[2]), relay: '${RELAYS[0]}', key: '../swarm.key' });
+const swarm = await joinSwarm({ tensors: { w }, name: 'homes', peers: 3, shard: Number(process.argv[2]), relay: '${RELAYS[0]}', key: '../swarm.key' });
 console.log('training');
 // A busy machine takes fewer steps per second, so the last ones are counted.
 for (let last = 60; last > 0; last -= Number(existsSync('stop'))) {

@@ -28,7 +28,7 @@ export interface AgreementComponents {
  * one that resumed from its state folder, or else of the loop with the latest checkpoint of its own, or else of the
  * lowest shard, as in DDP. A compressed replica yields to denser weights. Throws STATE_UNUSABLE if this peer's state
  * folder began from other weights, JOIN_FAILED if all peers that had the weights are gone, and CONFIG_INVALID if its
- * model does not fit the swarm's.
+ * model or script does not fit the swarm's.
  *
  * @param statePlace The path of this peer's state, for use in messages.
  * @param listed See `discoverMembers`.
@@ -79,7 +79,7 @@ export async function agreeOnStart(
         const problem = 'belongs to a run that began from other initial weights than this swarm';
         throw stateError(statePlace, problem, 'use an empty state folder to join as a new peer');
       }
-      warnOfOtherScript(node, launch, leader.launch);
+      requireSameScript(launch, leader.launch);
       if (leader.regions.start.digest !== tensors.regions.start!.digest) source = leader.shard;
       tensors.differing = await tensors.adoptStart(holders.find((holder) => holdsSame(holder, leader))!, 'the swarm');
       // A model that is sparse by design is sparse on the other peers too.
@@ -128,10 +128,11 @@ function holdsSame(holder: Description, leader: Description): boolean {
 }
 
 /** Peers may run different scripts. Without a name, though, nothing else distinguishes two experiments. */
-function warnOfOtherScript({ reporter }: SwarmNode, ours: Launch, theirs: Launch | undefined): void {
+function requireSameScript(ours: Launch, theirs: Launch | undefined): void {
   if (ours.name !== null || theirs === undefined || ours.script === theirs.script) return;
   const problem = `this peer runs ${JSON.stringify(ours.script)}, but the swarm runs ${JSON.stringify(theirs.script)}`;
-  reporter.warn('SCRIPT_DIFFERS', `${problem}; give each run a name, so that different experiments cannot merge`);
+  const hint = 'give each run a name, which also lets the peers of one run use different scripts';
+  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'name', problem, hint });
 }
 
 export function warnOfConstants({ reporter }: SwarmNode, differing: readonly string[]): void {

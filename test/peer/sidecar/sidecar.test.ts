@@ -136,13 +136,15 @@ describe('resuming', () => {
 });
 
 describe('runs stay apart', () => {
-  scenario('a peer with another name is refused, and one with another script is warned', async (world) => {
+  scenario('a peer with another name is refused, and so is another script in a run without a name', async (world) => {
     const first = await world.join('p0', { peers: 1, shard: 0 });
     const place = { peers: 2, shard: 1, join: 'p0' };
     const { message } = await failureOf(world.join('named', { ...place, name: 'b' }), 'CONFIG_INVALID');
     expect(message).toMatch(/belongs to the run "b", but peer p0 to a run without a name/);
-    expect((await world.join('p1', { ...place, script: 'other' })).warnings).toEqual(['SCRIPT_DIFFERS']);
+    await world.join('p1', place);
     expect(first.sidecar.activity.peersInReach).toBe(2);
+    const other = world.join('other', { peers: 3, shard: 2, join: 'p0', script: 'other' });
+    expect((await failureOf(other, 'CONFIG_INVALID')).message).toMatch(/runs "other", but the swarm runs "test"/);
   });
 
   for (const steps of [0, 10]) {
