@@ -24,6 +24,7 @@ const statusOf: Record<FailureCode, 1 | 2> = {
   ADDRESS_UNAVAILABLE: exitStatus.badInput,
   MANIFEST_MISMATCH: exitStatus.badInput,
   TENSORS_DIFFER: exitStatus.badInput,
+  SAVE_FAILED: exitStatus.failed,
   JOIN_FAILED: exitStatus.failed,
   MESSAGE_INVALID: exitStatus.failed,
   STREAM_CLOSED: exitStatus.failed,

@@ -155,7 +155,8 @@ export const manifestSchema = z.strictObject({
     parameters: exchangeSchema.shape.parameters,
   }),
   /** Identifies the code of the run's own methods, whose names begin with `custom:`. See `MethodCode`. */
-  code: z.strictObject({ sha256, isStateful: z.boolean() }).optional(),
+  // Only stored manifests have `isStateful`.
+  code: z.strictObject({ sha256, isStateful: z.boolean().optional() }).optional(),
   evaluation: evaluationSchema,
   target: targetSchema,
   limits: limitsSchema,

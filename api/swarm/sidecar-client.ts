@@ -11,7 +11,8 @@ const NODE_FLAGS = process.platform === 'linux' ? ['--disable-wasm-trap-handler'
 const QUOTED_LINES = 10;
 
 /** A connection to a sidecar, which may be a child process or simulated. */
-export type SidecarLink = Pick<SidecarClient, 'request' | 'close'> & Partial<Pick<SidecarClient, 'interrupt'>>;
+export type SidecarLink = Pick<SidecarClient, 'request' | 'close'> &
+  Partial<Pick<SidecarClient, 'interrupt' | 'saveFailure'>>;
 
 interface Pending {
   readonly resolve: (response: never) => void;
@@ -64,6 +65,11 @@ export class SidecarClient {
   interrupt(): void {
     // On Windows, the signal would kill the process.
     if (process.platform !== 'win32') this.#child.kill('SIGTERM');
+  }
+
+  /** After `close`, SAVE_FAILED if the last checkpoint could not be written. */
+  get saveFailure(): MurmurError | null {
+    return this.#failure?.code === 'SAVE_FAILED' ? this.#failure : null;
   }
 
   /** Makes the sidecar leave the swarm for this reason, and waits until it has exited. */

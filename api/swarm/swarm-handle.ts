@@ -251,9 +251,15 @@ export class Swarm {
       warn(`${path} holds the weights that are being trained; save after finish to get the compressed replica`);
   }
 
-  /** Leaves the swarm without waiting for the others, which keep training. The weights stay as they are. */
-  leave(): Promise<void> {
-    return this.#leaveBecause('the script called leave');
+  /**
+   * Leaves the swarm without waiting for the others, which keep training. The weights stay as they are.
+   *
+   * @throws MurmurError with the code SAVE_FAILED if the last checkpoint cannot be written
+   */
+  async leave(): Promise<void> {
+    await this.#leaveBecause('the script called leave');
+    const { saveFailure } = this.#parts.client;
+    if (saveFailure) throw saveFailure;
   }
 
   #leaveBecause(reason: string): Promise<void> {

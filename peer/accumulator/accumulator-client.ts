@@ -12,6 +12,8 @@ export interface LearnerInfo {
   readonly testSamples: number;
   /** A hash of the data set, used to detect peers that have different data. See `Dataset`. */
   readonly dataDigest: string | null;
+  /** A hash of training data that only this peer has. A peer refuses a checkpoint if either hash has changed. */
+  readonly privateDigest?: string | undefined;
   /** Problems found while loading the data and the backend. */
   readonly warnings?: readonly { readonly code: string; readonly message: string }[];
 }

@@ -25,7 +25,7 @@ import type { Accumulator } from './accumulator.ts';
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
 
-export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress'>;
+export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress' | 'methods'>;
 
 /** The version vector and the fingerprint of the shared sum. */
 export interface SumCheck {

@@ -6,7 +6,15 @@ import { decodeDescription, encodeDescription } from '../../protocols/tensors/me
 import { countField, hexField } from '../../protocols/tuples.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import { PIECE_BYTES, piecesOf, type ReadableBytes, sectionOf } from '../../src/support/spool.ts';
-import { type Checkpoint, type CheckpointHead, invalidCheckpoint, MAX_FORMER, type SavedRun } from './checkpoint.ts';
+import {
+  type Checkpoint,
+  type CheckpointHead,
+  invalidCheckpoint,
+  MAX_FORMER,
+  NO_METHODS,
+  type SavedMethods,
+  type SavedRun,
+} from './checkpoint.ts';
 import {
   bytesField,
   formerOriginsField,
@@ -20,7 +28,9 @@ import {
 import { openLoopCheckpoint, openTupleCheckpoint } from './released-formats.ts';
 
 /** The first eight bytes of a checkpoint, which identify the format and its version. */
-const MAGIC = 'MURMURC4';
+const MAGIC = 'MURMURC5';
+
+const MAX_DIGEST_LENGTH = 256;
 
 interface Format {
   /** Whether the SHA-256 follows the magic bytes and covers the rest. Otherwise it ends the file and covers all of it. */
@@ -30,6 +40,7 @@ interface Format {
 
 const formats = new Map<string, Format>([
   [MAGIC, { hasLeadingHash: false, open: openCurrent }],
+  ['MURMURC4', { hasLeadingHash: false, open: openCurrent }],
   ['MURMURC3', { hasLeadingHash: true, open: (file, parameters) => openTupleCheckpoint(file, parameters, 3) }],
   ['MURMURC1', { hasLeadingHash: true, open: (file, parameters) => openTupleCheckpoint(file, parameters, 2) }],
   ['MURMURL1', { hasLeadingHash: false, open: openLoopCheckpoint }],
@@ -48,19 +59,25 @@ const headSchema = z.tuple([
   formerOriginsField,
   countField,
   countField,
+  // Since version 5: the data's digest, the elapsed time, and the sizes of the methods' states.
+  z.string().max(MAX_DIGEST_LENGTH).nullable().optional(),
+  z.number().min(0).nullable().optional(),
+  z.tuple([countField, countField]).optional(),
 ]);
 
 /** The part of a checkpoint that the accumulator provides. */
 export interface CheckpointContent extends Pick<Checkpoint, 'progress' | 'abandoned' | 'returned'> {
   readonly residual: Float32Array;
   readonly optimizer: readonly Float32Array[];
+  readonly methods?: SavedMethods;
   /** The pieces of a block snapshot of the shared sum. */
   readonly snapshot: Iterable<Uint8Array>;
 }
 
 /**
- * Encodes a checkpoint piece by piece: the magic bytes, the head and its length, the residual, the optimizer state, the
- * snapshot, and the SHA-256 of all that. The residual may change between two pieces, but the shared sum must not.
+ * Encodes a checkpoint piece by piece: the magic bytes, the head and its length, the methods' states, the residual, the
+ * optimizer state, the snapshot, and the SHA-256 of all that. The residual may change between two pieces, but
+ * the shared sum must not.
  */
 export function* encodeCheckpoint(head: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
   const hash = createHash('sha256');
@@ -108,7 +125,7 @@ function formatOf(file: ReadableBytes): Format {
 }
 
 function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
-  const { progress, residual, optimizer } = content;
+  const { progress, residual, optimizer, methods = NO_METHODS } = content;
   const packed = packTuple([
     run.kind === 'manifest' ? Buffer.from(run.digest, 'hex') : null,
     run.kind === 'manifest' ? Buffer.from(run.json!) : encodeDescription(run.description),
@@ -121,10 +138,14 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
     content.returned.slice(-MAX_FORMER),
     residual.length,
     optimizer.reduce((sum, { length }) => sum + length, 0),
+    head.dataDigest ?? null,
+    run.kind === 'manifest' ? (run.elapsedMs ?? null) : null,
+    [methods.strategy.length, methods.learner.length],
   ]);
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(packed.length);
   yield Buffer.concat([Buffer.from(MAGIC, 'latin1'), length, packed]);
+  yield* [methods.strategy, methods.learner].filter(({ length }) => length > 0);
   const floats = PIECE_BYTES / Float32Array.BYTES_PER_ELEMENT;
   for (const vector of [residual, ...optimizer]) {
     for (let at = 0; at < vector.length; at += floats) {
@@ -139,11 +160,15 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
 function openCurrent(file: ReadableBytes): Checkpoint {
   const { fields, body } = splitHead(file, headSchema);
   const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
-  const [abandoned, returned, parameters, optimizerSize] = rest;
+  const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0]] = rest;
   const run: SavedRun =
     digest === null
       ? { kind: 'loop', description: decodeDescription(described) }
-      : { kind: 'manifest', digest, json: Buffer.from(described).toString() };
-  const head = { run, shard, rounds, samples, samplesOfOthers };
-  return { head, progress: { round, drawn, atMs }, abandoned, returned, ...splitBody(body, parameters, optimizerSize) };
+      : { kind: 'manifest', digest, json: Buffer.from(described).toString(), ...(elapsedMs && { elapsedMs }) };
+  const head = { run, shard, rounds, samples, samplesOfOthers, ...(dataDigest && { dataDigest }) };
+  const [learnerAt, restAt] = [methodSizes[0], methodSizes[0] + methodSizes[1]];
+  if (restAt > body.length) throw invalidCheckpoint('state', 'is truncated');
+  const methods = { strategy: sectionOf(body, 0, learnerAt), learner: sectionOf(body, learnerAt, restAt) };
+  const sections = splitBody(sectionOf(body, restAt, body.length), parameters, optimizerSize);
+  return { head, progress: { round, drawn, atMs }, abandoned, returned, methods, ...sections };
 }

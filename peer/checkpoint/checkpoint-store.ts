@@ -44,6 +44,11 @@ export function stateError(path: string, problem: string, hint: string): MurmurE
   return new MurmurError({ code: 'STATE_UNUSABLE', path, problem, hint });
 }
 
+/** Creates the error for a checkpoint that could not be written, and that no other will follow. */
+export function lastCheckpointError(path: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'SAVE_FAILED', path, problem: 'the last checkpoint cannot be written', hint });
+}
+
 /** Converts a disk error from `action` to STATE_UNUSABLE, because the original error is worded for data sets. */
 export async function withStateErrors<T>(path: string, action: Promise<T>): Promise<T> {
   try {

@@ -20,13 +20,21 @@ export const MAX_CHECKPOINT_HEAD_BYTES = MAX_DESCRIPTION_BYTES + 2 ** 22;
 /** Identifies the run that a checkpoint belongs to. */
 export type SavedRun =
   /** `json` is the manifest itself, to compare field by field. Version 2 checkpoints lack it. */
-  | { readonly kind: 'manifest'; readonly digest: string; readonly json: string | null }
+  | {
+      readonly kind: 'manifest';
+      readonly digest: string;
+      readonly json: string | null;
+      /** The time that counts toward `limits.seconds`. Omitted before version 5. */
+      readonly elapsedMs?: number;
+    }
   /** The tensors of an own loop, and the digests of the regions that are stored next to the checkpoint. */
   | { readonly kind: 'loop'; readonly description: Description };
 
 /** The part of a checkpoint that the network thread provides. */
 export interface CheckpointHead {
   readonly run: SavedRun;
+  /** See `LearnerInfo`. Omitted before version 5, and if the data has no digest. */
+  readonly dataDigest?: string | undefined;
   readonly shard: number;
   readonly rounds: number;
   /** The number of samples that this peer has trained on, including those before any restart. */
@@ -47,6 +55,14 @@ export interface LearnerProgress {
 
 export const NO_PROGRESS: LearnerProgress = { round: 0, drawn: 0, atMs: 0 };
 
+/** The results of `MethodStates.save` for a run's strategy and for its learner. */
+export interface SavedMethods<Bytes = Uint8Array> {
+  readonly strategy: Bytes;
+  readonly learner: Bytes;
+}
+
+export const NO_METHODS: SavedMethods = { strategy: new Uint8Array(), learner: new Uint8Array() };
+
 /** An opened checkpoint of any version. The parts that grow with the model are read on demand. */
 export interface Checkpoint {
   readonly head: CheckpointHead;
@@ -57,11 +73,12 @@ export interface Checkpoint {
   /** Little-endian float32. The optimizer's buffers are concatenated. */
   readonly residual: ReadableBytes;
   readonly optimizer: ReadableBytes;
+  readonly methods: SavedMethods<ReadableBytes>;
   /** Opens the snapshot of the shared sum. Throws MESSAGE_INVALID. */
   openSum(context: SnapshotContext): Pick<BlockSnapshotReader, 'origins' | 'blocks'>;
 }
 
-/** Returns the maximum size of a checkpoint for a model with this many parameters. */
+/** Returns the maximum size of a checkpoint for a model with this many parameters, without the state of methods. */
 export function maxCheckpointBytes(parameters: number): number {
   return MAX_CHECKPOINT_HEAD_BYTES + maxSnapshotBytes(parameters) + 4 * (1 + MAX_STATE_PER_PARAMETER) * parameters;
 }

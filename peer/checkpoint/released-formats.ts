@@ -5,7 +5,7 @@ import { decodeDescription } from '../../protocols/tensors/messages.ts';
 import { countField, decodeTuple, hexField } from '../../protocols/tuples.ts';
 import { concatenate } from '../../src/sum/tensor-layout.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
-import { type Checkpoint, invalidCheckpoint, maxCheckpointBytes, NO_PROGRESS } from './checkpoint.ts';
+import { type Checkpoint, invalidCheckpoint, maxCheckpointBytes, NO_METHODS, NO_PROGRESS } from './checkpoint.ts';
 import {
   bytesField,
   formerOriginsField,
@@ -56,7 +56,16 @@ export function openTupleCheckpoint(file: ReadableBytes, parameters: number, ver
     };
   };
   const head = { run, shard, rounds, samples, samplesOfOthers };
-  return { head, progress: { round, drawn, atMs }, abandoned, returned, residual, optimizer, openSum };
+  return {
+    head,
+    progress: { round, drawn, atMs },
+    abandoned,
+    returned,
+    residual,
+    optimizer,
+    methods: NO_METHODS,
+    openSum,
+  };
 }
 
 /** Opens an own loop's checkpoint of version 1, which is laid out like the current format but has another head. */
@@ -72,5 +81,5 @@ export function openLoopCheckpoint(file: ReadableBytes): Checkpoint {
     samplesOfOthers,
   };
   const { size } = concatenate(description.regions.start.tensors);
-  return { head, progress: NO_PROGRESS, abandoned, returned, ...splitBody(body, size, 0) };
+  return { head, progress: NO_PROGRESS, abandoned, returned, methods: NO_METHODS, ...splitBody(body, size, 0) };
 }

@@ -2,10 +2,12 @@ import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
+import { formatBytes } from '../../src/support/format.ts';
 import { type Disk, DRAFT_PREFIX } from '../../src/system/disk.ts';
 import type { Holder } from '../../src/system/file-lock.ts';
 import { FileLock, LOCK_POLL_MS } from '../../src/system/file-lock.ts';
 import { makePrivateFolder, privateDisk } from '../../src/system/private-files.ts';
+import { requireSpace } from '../../src/system/reserved-space.ts';
 import { explainWriteError } from '../../src/system/write-errors.ts';
 import { type CheckpointStore, checkpointFile, stateError, withStateErrors } from './checkpoint-store.ts';
 
@@ -61,6 +63,14 @@ export class StateFolder {
     }
   }
 
+  /** Throws STATE_UNUSABLE if the folder has no room for the residual, which is part of every checkpoint. */
+  async requireSpace(parameters: number): Promise<void> {
+    const bytes = Float32Array.BYTES_PER_ELEMENT * parameters;
+    await requireSpace(this.#folder, bytes).catch((error: unknown) => {
+      throw unusable(this.#folder, error, `cannot hold a checkpoint of over ${formatBytes(bytes)}`);
+    });
+  }
+
   close(): Promise<void> {
     return this.#lock.release();
   }
@@ -73,9 +83,9 @@ export async function makeStateFolder(folder: string): Promise<void> {
   });
 }
 
-function unusable(folder: string, error: unknown): MurmurError {
+function unusable(folder: string, error: unknown, problem = 'cannot be used'): MurmurError {
   const { cause, hint } = explainWriteError(error, folder, 'use a different --state folder');
-  return stateError(folder, `cannot be used (${cause})`, hint);
+  return stateError(folder, `${problem} (${cause})`, hint);
 }
 
 async function acquireLock(folder: string, waitMs: number): Promise<FileLock> {

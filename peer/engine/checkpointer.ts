@@ -1,13 +1,18 @@
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
-import { isFailure } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost, AccumulatorInfo } from '../accumulator/accumulator-host.ts';
 import { type CheckpointHead, invalidCheckpoint, maxCheckpointBytes, type SavedRun } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../checkpoint/checkpoint-format.ts';
-import { type CheckpointStore, type EncodedCheckpoint, stateError } from '../checkpoint/checkpoint-store.ts';
+import {
+  type CheckpointStore,
+  type EncodedCheckpoint,
+  lastCheckpointError,
+  stateError,
+} from '../checkpoint/checkpoint-store.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { Counters } from '../progress/counters.ts';
@@ -53,8 +58,9 @@ export class Checkpointer {
   readonly #init: CheckpointerInit;
   #nextMs: number;
   #writing: Promise<void> | null = null;
-  /** Whether the latest checkpoint has been written. */
-  #isSaved = false;
+  /** The error of the latest write. */
+  #failure: MurmurError | null = null;
+  #dataDigest: string | undefined;
   #found: { readonly file: ReadableBytes; readonly head: CheckpointHead } | null = null;
 
   constructor(components: CheckpointerComponents, init: CheckpointerInit) {
@@ -76,7 +82,8 @@ export class Checkpointer {
 
   /**
    * Starts the accumulator from the loaded checkpoint, or from scratch if there is none. Throws STATE_UNUSABLE if the
-   * checkpoint is for a different model or the peer has restarted too often, and any error from `AccumulatorHost.start`.
+   * checkpoint is for a different model or other data, or the peer has restarted too often, and any error
+   * from `AccumulatorHost.start`.
    */
   async startAccumulator(): Promise<AccumulatorInfo> {
     const { accumulator, swarm, counters, reporter, store, clock } = this.#components;
@@ -86,7 +93,9 @@ export class Checkpointer {
     if (store === null) return accumulator.start(null);
     const info = await withCheckpointPath(store.place, accumulator.start(found?.file ?? null));
     this.#nextMs = clock.nowMs() + this.#init.everyMs;
+    this.#dataDigest = [info.dataDigest, info.privateDigest].join('') || undefined;
     if (found === null) return info;
+    requireSameData(found.head.dataDigest, this.#dataDigest, store.place);
     checkRestartLimit(info.vector, this.#init.peer, store.place);
     const { rounds, samples, samplesOfOthers } = found.head;
     counters.rounds = rounds;
@@ -109,7 +118,14 @@ export class Checkpointer {
     while (this.#writing !== null) await this.#writing;
     await this.#make(store);
     await this.#writing;
-    return this.#isSaved;
+    return this.#failure === null;
+  }
+
+  /** SAVE_FAILED if the latest checkpoint could not be written. A client fails with it if no other will follow. */
+  get saveFailure(): MurmurError | null {
+    if (this.#failure?.failure.code !== 'STATE_UNUSABLE') return this.#failure;
+    const { path, hint } = this.#failure.failure;
+    return lastCheckpointError(path, hint);
   }
 
   /** Waits until the latest checkpoint is written. */
@@ -122,9 +138,9 @@ export class Checkpointer {
     const file = await store.load();
     if (file === null) return;
     await runInSlices(verifyCheckpoint(file), this.#components.pause ?? (async () => {}));
-    const { head } = openCheckpoint(file, parameters);
+    const { head, methods } = openCheckpoint(file, parameters);
     await run.requireSame(head.run, store.place);
-    if (file.length > maxCheckpointBytes(parameters))
+    if (file.length - methods.strategy.length - methods.learner.length > maxCheckpointBytes(parameters))
       throw invalidCheckpoint('length', 'the file is too large for this model');
     shard.known ??= head.shard;
     if (head.shard !== shard.known) {
@@ -144,9 +160,9 @@ export class Checkpointer {
     const { run, shard, everyMs } = this.#init;
     const startMs = clock.nowMs();
     this.#nextMs = startMs + everyMs;
-    this.#isSaved = false;
     const progress = { rounds: counters.rounds, samples: swarm.own, samplesOfOthers: [...swarm.ofOthers()] };
-    const encoding = accumulator.checkpoint({ ...progress, run: run.describe(), shard: shard.number });
+    const head = { ...progress, run: run.describe(), shard: shard.number, dataDigest: this.#dataDigest };
+    const encoding = accumulator.checkpoint(head);
     const written = encoding.then(
       (checkpoint) => this.#write(store, checkpoint, progress.rounds, startMs),
       () => {},
@@ -162,11 +178,12 @@ export class Checkpointer {
     const heldSeconds = (clock.nowMs() - startMs) / 1000;
     try {
       const bytes = await store.save(checkpoint);
-      this.#isSaved = true;
+      this.#failure = null;
       reporter.emit({ type: 'checkpointed', rounds, bytes, heldSeconds });
     } catch (error) {
       // Only warn: the previous checkpoint is intact, and the next write may succeed.
       if (!isFailure(error)) throw error;
+      this.#failure = error;
       reporter.warnOfFailure(error);
     }
     if (checkpoint instanceof Uint8Array) return;
@@ -182,6 +199,12 @@ async function withCheckpointPath<T>(place: string, action: Promise<T>): Promise
     if (!isFailure(error, 'MESSAGE_INVALID')) throw error;
     throw stateError(place, error.message, 'use an empty --state folder to join as a new peer');
   }
+}
+
+function requireSameData(saved: string | undefined, current: string | undefined, place: string): void {
+  if (saved === undefined || saved === current) return;
+  const hint = 'restore that data to resume, or use an empty --state folder to train on the new data';
+  throw stateError(place, 'was written for other data than this peer has now', hint);
 }
 
 /**

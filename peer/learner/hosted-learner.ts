@@ -1,8 +1,9 @@
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { inlinePool } from '../../src/kernels/job-pool.ts';
+import { MethodStates } from '../../src/methods/method-states.ts';
 import { requireRange } from '../../src/sum/fixed-point.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
-import { isFailure } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { Mutex } from '../../src/support/mutex.ts';
 import { copyOfBytes } from '../../src/support/spool.ts';
@@ -25,14 +26,16 @@ export interface SavedModel {
   /** The path of the file, or null if no file was requested or writing failed. */
   readonly file: string | null;
   readonly replicaBytes: number;
-  /** The reason why writing failed. */
-  readonly problem?: string;
+  /** Set if the model is not in the requested file. */
+  readonly failure?: MurmurError;
 }
 
 export interface HostedLearnerComponents
   extends Pick<AccumulatorHostComponents, 'clock' | 'reader' | 'createAccumulator' | 'onPublished' | 'pause'>,
     Pick<AccumulatorClient, 'prepare'> {
   readonly send: SendCall;
+  /** Reserves space for the model file before training, once the shard is known. */
+  readonly reserveModel?: (bitsPerWeight: number | undefined) => Promise<void>;
   /** Stores the contents of a model file. If omitted, the model is not saved. */
   readonly storeModel?: (bytes: Uint8Array) => Promise<SavedModel>;
 }
@@ -47,6 +50,8 @@ export class HostedLearner {
   readonly pause: () => Promise<void>;
   /** While the peer fine-tunes in private, its residual counts as part of its model. */
   phase: { readonly isPrivate: boolean } = { isPrivate: false };
+  /** The state of the strategy, whose functions run on the network thread. */
+  readonly strategyStates = new MethodStates();
   readonly #components: HostedLearnerComponents;
   readonly #config: SwarmConfig;
   readonly #best: BestWeights;
@@ -158,8 +163,14 @@ export class HostedLearner {
 
   async #start(checkpoint: Checkpoint | null): Promise<LearnerInfo> {
     const { host } = this;
-    const saved = checkpoint && { optimizer: copyOfBytes(checkpoint.optimizer), drawn: checkpoint.progress.drawn };
+    const saved = checkpoint && {
+      optimizer: copyOfBytes(checkpoint.optimizer),
+      drawn: checkpoint.progress.drawn,
+      methods: copyOfBytes(checkpoint.methods.learner),
+    };
+    if (checkpoint !== null) this.strategyStates.restore(copyOfBytes(checkpoint.methods.strategy));
     const traits = await this.call('start', saved);
+    await this.#components.reserveModel?.(traits.replicaSize?.bitsPerWeight);
     const probe = traits.hasLossProbe ? this.#lossProbe() : null;
     this.#started = { traits, guard: new UpdateGuard(host.accumulator, probe) };
     if (this.#config.exchange.untrusted) host.detector = createPoisoningDetector(host.accumulator, probe);
@@ -169,8 +180,9 @@ export class HostedLearner {
   async #state(): Promise<ClientState> {
     // An unreadable checkpoint must never replace a good one.
     requireRange(this.host.accumulator.sum.values);
-    const { optimizer, drawn } = await this.call('state');
-    return { optimizer, progress: { round: 0, drawn, atMs: this.#components.clock.nowMs() } };
+    const { optimizer, drawn, methods: learner } = await this.call('state');
+    const methods = { learner, strategy: this.strategyStates.save() };
+    return { optimizer, methods, progress: { round: 0, drawn, atMs: this.#components.clock.nowMs() } };
   }
 
   /** Returns a proxy for `Learner.lossProbe`. */

@@ -90,6 +90,14 @@ export interface ReplicaScores extends Scores {
   readonly fingerprintHolds: boolean;
 }
 
+/** The learner's part of a checkpoint. */
+interface SavedLearner {
+  readonly optimizer: Uint8Array;
+  readonly drawn: number;
+  /** See `Learner.methodStates`. */
+  readonly methods?: Uint8Array;
+}
+
 export interface LossRequest {
   readonly kind: keyof LossProbe;
   /** Whether to draw new minibatches. Otherwise the previous ones of this kind are used again. */
@@ -130,7 +138,7 @@ export class LearnerRunner {
   }
 
   /** Restores the learner's part of a checkpoint, if there is one. Throws MESSAGE_INVALID. */
-  async start(saved: { readonly optimizer: Uint8Array; readonly drawn: number } | null): Promise<LearnerTraits> {
+  async start(saved: SavedLearner | null): Promise<LearnerTraits> {
     const {
       info = UNDESCRIBED_LEARNER,
       lossProbe,
@@ -140,6 +148,7 @@ export class LearnerRunner {
     } = this.#learner;
     if (saved !== null) {
       await this.#store.restoreState((vectors) => runAtOnce(readFloats('optimizer', saved.optimizer, vectors)));
+      if (saved.methods?.length) this.#learner.methodStates?.restore(saved.methods);
       this.#drawn = saved.drawn;
       this.#learner.skipSamples?.(saved.drawn);
     }
@@ -221,12 +230,17 @@ export class LearnerRunner {
   }
 
   /** Returns a copy of what a checkpoint stores about the learner. */
-  async state(): Promise<{ readonly optimizer: readonly Float32Array[]; readonly drawn: number }> {
+  async state(): Promise<{
+    readonly optimizer: readonly Float32Array[];
+    readonly drawn: number;
+    readonly methods: Uint8Array;
+  }> {
+    const rest = { drawn: this.#drawn, methods: this.#learner.methodStates?.save() ?? new Uint8Array() };
     const optimizer = await this.#store.readState();
-    if (optimizer.every(areFinite)) return { optimizer, drawn: this.#drawn };
+    if (optimizer.every(areFinite)) return { optimizer, ...rest };
     // An unreadable checkpoint must never replace a good one.
     this.reset();
-    return { optimizer: await this.#store.readState(), drawn: this.#drawn };
+    return { optimizer: await this.#store.readState(), ...rest };
   }
 
   async #read(range: Range | null, into?: Float32Array): Promise<Pick<StepsResult, 'stepSize' | 'upload'>> {

@@ -35,6 +35,8 @@ export interface Learner {
   readonly stepScaling?: StepScaling;
   /** The optimizer's buffers, such as momentum. Checkpoints save them, and resuming overwrites them in place. */
   readonly optimizerState?: readonly Float32Array[];
+  /** Any other state that checkpoints save, such as a pruner's scores. */
+  readonly methodStates?: { save(): Uint8Array; restore(bytes: Uint8Array): void } | undefined;
   /** With Muon, the momentum of all weights. Orthogonalized steps have no dominant directions, so it supplies them. */
   readonly orthogonalizedMomentum?: Float32Array | undefined;
   /**

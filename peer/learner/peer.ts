@@ -18,6 +18,7 @@ import { PinnedRounds } from './pinned-rounds.ts';
 import type { PeerComponents, Rounds, RoundsInit } from './rounds.ts';
 import { Scoreboard } from './scoreboard.ts';
 import { collectVotes } from './target-vote.ts';
+import { TimeLimit } from './time-limit.ts';
 import { TrainingLoop } from './training-loop.ts';
 
 export interface PeerInit
@@ -44,7 +45,7 @@ export class Peer {
   readonly #loop: TrainingLoop;
   readonly #plan: EvaluationPlan;
   readonly #scoreboard: Scoreboard;
-  readonly #overtime = new AbortController();
+  readonly #time: TimeLimit;
   readonly #rounds: Rounds;
 
   constructor(components: PeerComponents, init: PeerInit) {
@@ -52,23 +53,33 @@ export class Peer {
     const strategy = loadStrategy(config);
     const { exchange, manifest } = config;
     const compression = new CompressionSchedule(config);
+    const time = new TimeLimit(components.clock, config.limits.seconds);
     const common: RoundsInit = {
       ...init,
-      emit: config.code?.isStateful ? warningOfLostState(init.emit) : init.emit,
       compression,
       run: {
-        describe: () => ({ kind: 'manifest', digest: manifestDigest(manifest), json: JSON.stringify(manifest) }),
-        requireSame: (saved, place) => requireSameRun(saved, manifest, place),
+        describe: () => ({
+          kind: 'manifest',
+          digest: manifestDigest(manifest),
+          json: JSON.stringify(manifest),
+          elapsedMs: time.elapsedMs,
+        }),
+        requireSame: (saved, place) => {
+          requireSameRun(saved, manifest, place);
+          if (saved.kind === 'manifest') time.resume(saved.elapsedMs ?? 0);
+        },
       },
       status: () => ({
         confirmedAtSamples: this.#plan.confirmedAtSamples,
         compressionStart: compression.earlyStart ?? undefined,
+        isOvertime: time.signal.aborted,
       }),
     };
     const rounds = strategy.isPlanned
       ? new DefaultRounds(components, common)
       : new PinnedRounds(components, common, strategy);
     const { engine } = rounds;
+    this.#time = time;
     this.#rounds = rounds;
     this.#components = components;
     this.#init = init;
@@ -76,22 +87,21 @@ export class Peer {
     this.#plan = new EvaluationPlan(config, isSynchronous(strategy, exchange), compression);
     this.#scoreboard = new Scoreboard(engine.node.metrics, engine.node.reporter, config.target);
     this.#loop = new TrainingLoop(
-      { rounds, learner: components.learner, plan: this.#plan, compression },
-      { config, overtime: this.#overtime.signal, signal, onScores: (...args) => this.#scored(...args) },
+      { rounds, learner: components.learner, plan: this.#plan, compression, time },
+      { config, signal, onScores: (...args) => this.#scored(...args) },
     );
   }
 
   /**
    * Joins the swarm, trains until the run ends, and returns the final report. All components are stopped before this
-   * method returns or throws. Throws TRAINING_DIVERGED and the errors of `Engine.join`.
+   * method returns or throws. Throws TRAINING_DIVERGED, SAVE_FAILED and the errors of `Engine.join`.
    */
   async run(): Promise<PeerReport> {
-    const { clock } = this.#components;
-    const cancel = clock.after(this.#init.config.limits.seconds * 1000, () => this.#overtime.abort());
+    this.#time.start();
     try {
       return await this.engine.node.unlessDuplicate(this.#live());
     } finally {
-      cancel();
+      this.#time.stop();
       await this.engine.stop();
     }
   }
@@ -99,7 +109,7 @@ export class Peer {
   async #live(): Promise<PeerReport> {
     const { config, signal } = this.#init;
     const { metrics, reporter, tasks } = this.engine.node;
-    const end = AbortSignal.any([signal, this.#overtime.signal]);
+    const end = AbortSignal.any([signal, this.#time.joinSignal]);
     await this.#join(end);
     tasks.every(progressIntervalMs(config.peers), () => this.#scoreboard.progress());
     const { scores, saved, completeness } = await this.#train().catch((error) => this.#fail(error));
@@ -114,6 +124,7 @@ export class Peer {
       ...(isCompressed !== undefined && { isCompressed }),
     });
     reporter.emit({ type: 'finished', report });
+    if (saved.failure !== undefined) throw saved.failure;
     return report;
   }
 
@@ -140,7 +151,7 @@ export class Peer {
         // Save before evaluating, because the process may be killed soon after a stop request.
         return { completeness, saved: await this.#save(), scores: await this.#evaluateFinal() };
       }
-      const completeness = await this.#rounds.finish({ reason, signal, overtime: this.#overtime.signal });
+      const completeness = await this.#rounds.finish({ reason, signal, overtime: this.#time.signal });
       const scores = await this.#evaluateFinal();
       // Other peers may hold a different model, so this one cannot speak for the swarm.
       if (completeness.cutOff) return { scores, completeness, saved: await this.#save() };
@@ -207,9 +218,8 @@ export class Peer {
     const { node } = this.engine;
     node.leave();
     await this.engine.checkpoints.saveNow();
-    const saved = await this.#components.learner.saveModel();
-    if (saved.problem !== undefined) node.reporter.warn('REPLICA_NOT_WRITTEN', saved.problem);
-    return saved;
+    const failure = this.engine.checkpoints.saveFailure;
+    return { ...(failure && { failure }), ...(await this.#components.learner.saveModel()) };
   }
 
   #scored(scores: ReplicaScores, swarmSamples: number): void {
@@ -218,14 +228,4 @@ export class Peer {
     // Announce the result now, because other peers are waiting for confirmation of the target.
     if (scores.whole) this.engine.node.announce();
   }
-}
-
-/** Follows a restored checkpoint with a warning, for a run whose own methods keep state. */
-function warningOfLostState(emit: PeerInit['emit']): PeerInit['emit'] {
-  const message = "checkpoints do not include the state of the scenario's own methods, so createState is called again";
-  return (event) => {
-    emit(event);
-    if (event.type !== 'restored') return;
-    emit({ atMs: event.atMs, peer: event.peer, type: 'warning', code: 'METHOD_STATE_LOST', message });
-  };
 }

@@ -2,7 +2,6 @@ import { MAX_SPARSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import { contributionFactor, peerRandom } from '../../src/config/swarm-config.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
-import type { Warn } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { ResidualAge } from '../accumulator/residual-age.ts';
 import { ResidualSelector } from '../accumulator/residual-selector.ts';
@@ -13,6 +12,7 @@ import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import type { Coordinator } from '../strategies/coordinator.ts';
+import { ownOuterStep } from '../strategies/own-outer-step.ts';
 import { PlainRule } from '../strategies/plain-rule.ts';
 import { measuresLink, type PinnedStrategy } from '../strategies/strategy.ts';
 import { PartitionCursor } from '../sync/partition-cursor.ts';
@@ -29,6 +29,9 @@ interface RoundSteps {
   computeMs: number;
   mask: Upload['mask'];
 }
+
+/** An update, and what the strategy has taken from the residual for it. They differ by an outer optimizer's step. */
+type RoundUpdate = EncodedUpdate & { readonly taken: Delta };
 
 /** The rounds of a pinned plan or a baseline. Each applies the received updates, trains by the `PlainRule`, and publishes. */
 export class PinnedRounds implements Rounds {
@@ -60,7 +63,6 @@ export class PinnedRounds implements Rounds {
     this.#strategy = strategy;
     this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.accumulator);
     this.#cursor = measuresLink(strategy, config.exchange) ? new PartitionCursor(config.layout.size) : null;
-    const warn: Warn = (code, message) => this.engine.node.reporter.warn(code, message);
     this.engine = new Engine(
       { ...components, accumulator: host, reader: host, yieldThread: pause },
       {
@@ -75,7 +77,8 @@ export class PinnedRounds implements Rounds {
           mayWait: false,
         },
         createDelivery: (parts) =>
-          (this.#coordinator = strategy.createCoordinator?.({ ...parts, accumulator: host, warn }) ?? {}),
+          (this.#coordinator =
+            strategy.createCoordinator?.({ ...parts, accumulator: host, states: learner.strategyStates }) ?? {}),
         createSwarmClock: strategy.createSwarmClock,
       },
     );
@@ -85,9 +88,10 @@ export class PinnedRounds implements Rounds {
     return this.#coordinator.isLockstep ?? false;
   }
 
-  join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {
+  async join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {
     this.#learner.host.addListener({ onDiscarded: () => (this.#hasLostResidual = true) });
-    return this.engine.join(hooks, signal);
+    await this.engine.join(hooks, signal);
+    await this.#coordinator.begin?.();
   }
 
   async train(wait: Omit<WaitOptions, 'isBlocked'>): Promise<void> {
@@ -134,16 +138,16 @@ export class PinnedRounds implements Rounds {
     const samples = localSteps * this.#init.config.batchSize;
     const part = { partition: this.#nextPartition(partitions), partitions, samples: node.metrics.swarm.own + samples };
     const round: RoundSteps = { loss: 0, computeMs: 0, mask: null };
-    let outcome: { update: EncodedUpdate; discarded?: string };
+    let outcome: { update: RoundUpdate; discarded?: string };
     try {
       await this.#takeSteps(conditions.members, round);
-      outcome = { update: await this.#encode(part, round.mask, beganMs) };
+      outcome = { update: await this.#encode(part, round.mask, beganMs, conditions.members) };
       learner.guard.accepted();
     } catch (error) {
       const discarded = await learner.recover(error);
       this.#rule.reset();
       // The update is zero now, but the peers of a synchronous strategy wait for one frame per round.
-      outcome = { update: await this.#encode(part, round.mask, beganMs), discarded };
+      outcome = { update: await this.#encode(part, round.mask, beganMs, conditions.members), discarded };
     }
     const { update, ...discarded } = outcome;
     const harmful = await learner.findHarmful(round.loss, samples);
@@ -207,7 +211,7 @@ export class PinnedRounds implements Rounds {
   }
 
   /** Throws TRAINING_DIVERGED if the update must not be published. */
-  #encode(part: UpdatePart, mask: Uint8Array | null, beganMs: number): Promise<EncodedUpdate> {
+  #encode(part: UpdatePart, mask: Uint8Array | null, beganMs: number, members: number): Promise<RoundUpdate> {
     const {
       config,
       shard: { number: shard },
@@ -216,6 +220,7 @@ export class PinnedRounds implements Rounds {
     const {
       host: { accumulator },
       guard,
+      strategyStates: states,
     } = this.#learner;
     const range = partitionRange(part.partition, part.partitions, accumulator.size);
     this.#selector ??= new ResidualSelector(
@@ -223,9 +228,20 @@ export class PinnedRounds implements Rounds {
       peerRandom(config.seed, shard).fork('selection'),
       config.exchange,
     );
-    const planned = { config, accumulator, selector: this.#selector, shard, range, density: rounds.plan.density, mask };
+    const planned = {
+      config,
+      accumulator,
+      selector: this.#selector,
+      shard,
+      range,
+      density: rounds.plan.density,
+      mask,
+      states,
+    };
     return rounds.exclusively(async () => {
-      const update = { ...part, ...clipUpdate(this.#strategy.encode(planned), range, config) };
+      const own = clipUpdate(this.#strategy.encode(planned), range, config);
+      const step = this.#coordinator.ownOuterStep;
+      const update = { ...part, ...(step ? ownOuterStep(step, own, planned, members) : own), taken: own.delta };
       // An update that never reaches another peer needs no check.
       if (!this.#strategy.isIsolated) await guard.check(update.delta, part.partitions);
       return { ...update, ...this.#age.measure(accumulator, update, { beganMs, nowMs: this.#clock.nowMs() }, mask) };
@@ -233,11 +249,10 @@ export class PinnedRounds implements Rounds {
   }
 
   /** Moves an update from the residual to the shared sum, and sends it. */
-  async #publish(update: EncodedUpdate): Promise<void> {
+  async #publish({ taken: delta, ...update }: RoundUpdate): Promise<void> {
     const { host, traits } = this.#learner;
     const { rounds, uplink } = this.engine;
     const { isShared, isCollective } = this.#strategy;
-    const { delta } = update;
     await rounds.exclusively(async () => {
       if (!isShared) host.accumulator.publish(delta);
       const bytes = uplink.send(isShared ? (await host.publish([update], !isCollective))[0]! : null);

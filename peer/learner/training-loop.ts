@@ -6,18 +6,18 @@ import type { EvaluationPlan } from './evaluation-plan.ts';
 import type { HostedLearner } from './hosted-learner.ts';
 import type { ReplicaScores } from './learner-runner.ts';
 import type { Rounds } from './rounds.ts';
+import type { TimeLimit } from './time-limit.ts';
 
 export interface TrainingLoopComponents {
   readonly rounds: Rounds;
   readonly learner: HostedLearner;
   readonly plan: EvaluationPlan;
   readonly compression: CompressionSchedule;
+  readonly time: TimeLimit;
 }
 
 export interface TrainingLoopInit {
   readonly config: SwarmConfig;
-  /** Aborts when the run reaches its time limit. */
-  readonly overtime: AbortSignal;
   /** Aborts when the user requests an early stop. */
   readonly signal: AbortSignal;
   readonly onScores: (scores: ReplicaScores, swarmSamples: number) => void;
@@ -38,7 +38,7 @@ export class TrainingLoop {
     this.#init = init;
     this.#waitOptions = {
       isOver: () => this.#reasonToFinish() !== null,
-      signal: AbortSignal.any([init.overtime, init.signal]),
+      signal: AbortSignal.any([components.time.signal, init.signal]),
     };
   }
 
@@ -61,14 +61,16 @@ export class TrainingLoop {
   }
 
   #reasonToFinish(): FinishReason | null {
-    const { config, overtime, signal } = this.#init;
-    const { rounds, plan } = this.#components;
+    const { config, signal } = this.#init;
+    const { rounds, plan, time } = this.#components;
     const { members, swarm, counters } = rounds.engine.node.metrics;
     if (signal.aborted) return 'asked';
     const isReached = plan.converged(members, swarm.samples()) || this.#agreedAtRound === counters.rounds;
     if (counters.rounds !== this.#stoppedAtRound && isReached) return 'target';
     if (swarm.samples() >= config.limits.samples) return 'samples';
-    return overtime.aborted ? 'seconds' : null;
+    // An untrusted peer must not be able to end the run.
+    if (config.maxUpdateNorm === null) time.follow(members);
+    return time.signal.aborted ? 'seconds' : null;
   }
 
   async #evaluate(): Promise<void> {

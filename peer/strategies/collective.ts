@@ -12,6 +12,7 @@ import { extentOf } from '../../src/codecs/gaps.ts';
 import { invalidUpdate } from '../../src/codecs/update-codec.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { subtractFrom } from '../../src/kernels/elementwise.ts';
+import type { MethodStates } from '../../src/methods/method-states.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { fixedPointUnit, isWithin } from '../../src/sum/fixed-point.ts';
@@ -20,34 +21,36 @@ import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import type { Warn } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';
 import type { Member } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
-import type { CreateCoordinator } from './coordinator.ts';
+import type { CreateCoordinator, OuterStep } from './coordinator.ts';
 import { framesOfSum } from './local-frames.ts';
 
 /** The timeout for all peers to join the collective, and for the last reduction to finish. */
 const TIMEOUT_MS = 30_000;
 
-/** Transforms the sum of a round's updates to a range in place, in fixed point and identically on every peer. */
-export type OuterStep = (sum: Int32Array, range: Range) => void;
+/** Begins the keys of an outer optimizer in `MethodStates`. */
+export const OUTER_OPTIMIZER = 'outer optimizer';
 
 /** `gather` sends each peer's frame to all others, which keeps a compressed update small. */
 type Reduction = AllReduceAlgorithm | 'gather';
 
 /** Returns a coordinator that sums the updates of all peers after each round, with the algorithm `sum`. */
-export function reducingBy(sum: Reduction, createOuterStep?: (config: SwarmConfig) => OuterStep): CreateCoordinator {
-  return ({ config, createFeeds, admits, onInvalid, warn, ...components }) => {
+export function reducingBy(
+  sum: Reduction,
+  createOuterStep?: (config: SwarmConfig, states: MethodStates) => OuterStep,
+): CreateCoordinator {
+  return ({ config, createFeeds, admits, onInvalid, states, ...components }) => {
     const { layout, peers, exchange } = config;
     // This reader decodes each frame once, so caching would not help.
     const reader = new FrameReader(layout, fixedPointUnit(exchange.latticeBits));
-    const outerStep = createOuterStep?.(config) ?? null;
+    const outerStep = createOuterStep?.(config, states) ?? null;
     const feeds = new Collective(
       { ...components, reader, direct: createFeeds() },
-      { sum, planned: peers, layout, outerStep, admits, onInvalid, warn },
+      { sum, planned: peers, layout, outerStep, admits, onInvalid },
     );
     return {
       feeds,
@@ -59,6 +62,11 @@ export function reducingBy(sum: Reduction, createOuterStep?: (config: SwarmConfi
       get isLockstep() {
         return feeds.isActive;
       },
+      get ownOuterStep() {
+        return feeds.isActive ? null : outerStep;
+      },
+      // The peers' checkpoints may hold different states, with which they would get different results from one sum.
+      begin: async () => (states.hasPending(OUTER_OPTIMIZER) ? feeds.dissolve() : undefined),
       pause: () => feeds.dissolve(),
       throwIfFailed: () => feeds.throwIfFailed(),
     };
@@ -86,13 +94,12 @@ export interface CollectiveInit {
   readonly outerStep: OuterStep | null;
   readonly admits: (peer: PeerName) => Promise<boolean>;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
-  readonly warn: Warn;
 }
 
 /**
  * Conventional synchronous training: after each round, all peers sum their updates and apply the result. The collective
  * is dissolved permanently as soon as any peer leaves or finishes. Direct feeds then deliver the remaining updates, so
- * that all peers finish with the same weights.
+ * that all peers finish with the same weights. An outer optimizer goes on as `ownOuterStep`.
  */
 export class Collective implements Feeds {
   readonly #components: CollectiveComponents;
@@ -102,8 +109,6 @@ export class Collective implements Feeds {
   readonly #releaseDirect: () => void;
   #peers: readonly PeerName[] | null = null;
   #turn = 0;
-  /** The rounds since the collective was dissolved. */
-  #roundsAlone = 0;
   /** The error of the outer step. */
   #failure: MurmurError | null = null;
   #adding: Promise<void> = Promise.resolve();
@@ -157,14 +162,9 @@ export class Collective implements Feeds {
 
   /** Starts a reduction with the update that this peer has just published. */
   published(origin: OriginKey, bytes: Uint8Array): void {
-    if (this.isActive) {
-      this.isReducing = true;
-      this.#adding = this.#add(origin, bytes);
-    } else if (++this.#roundsAlone === 2 && this.#init.outerStep !== null) {
-      // One such round may only be the run's last.
-      const message = 'a peer has left or joined, so the updates are now averaged without the outer optimizer';
-      this.#init.warn('OUTER_OPTIMIZER_STOPPED', message);
-    }
+    if (!this.isActive) return;
+    this.isReducing = true;
+    this.#adding = this.#add(origin, bytes);
   }
 
   throwIfFailed(): void {
@@ -286,7 +286,7 @@ function validateSum(sum: Int32Array, shares: readonly Contribution[], peers: re
 }
 
 /** Adds a delta to the sum of a range, and returns that. Throws MESSAGE_INVALID if the delta is not within the range. */
-function addInRange(sum: Int32Array, delta: Delta, range: Range): Int32Array {
+export function addInRange(sum: Int32Array, delta: Delta, range: Range): Int32Array {
   const { positions, offset, values } = delta;
   const { low, high } = extentOf(delta);
   if (values.length > 0 && (low < range.low || high > range.high))

@@ -4,19 +4,16 @@ import { denseFp32Codec, denseInt32Codec } from '../../src/codecs/dense.ts';
 import { tensorValuesCodec } from '../../src/codecs/tensor-values.ts';
 import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { tensorContext, withState } from '../../src/methods/contexts.ts';
-import type {
-  SparseUpdate,
-  StatefulContext,
-  StrategyContext,
-  StrategyDefinition,
-} from '../../src/methods/definitions.ts';
+import type { SparseUpdate, StrategyContext, StrategyDefinition } from '../../src/methods/definitions.ts';
+import { MethodStates } from '../../src/methods/method-states.ts';
 import { addInUnits, type Range } from '../../src/sum/delta.ts';
 import { fixedPointUnit, fixedPointValues } from '../../src/sum/fixed-point.ts';
 import { type Placed, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { CodedDelta } from '../accumulator/update-frames.ts';
 import { allEntries } from './all-entries.ts';
-import { type OuterStep, reducingBy } from './collective.ts';
+import { OUTER_OPTIMIZER, reducingBy } from './collective.ts';
+import type { OuterStep } from './coordinator.ts';
 import type { PinnedStrategy, PlannedPart } from './strategy.ts';
 
 /** The result holds the state of `compress`, so each peer needs its own if the definition has that function. */
@@ -55,7 +52,7 @@ export function strategyFrom(definition: StrategyDefinition): PinnedStrategy {
     ...(isCollective && {
       createCoordinator: reducingBy(
         compress ? 'gather' : 'ring',
-        outerOptimizer && ((config) => outerStepOf(definition, config)),
+        outerOptimizer && ((config, states) => outerStepOf(definition, config, states)),
       ),
     }),
   };
@@ -75,9 +72,15 @@ class Compressor {
     this.#definition = definition;
   }
 
-  encode({ config, accumulator: { residual, unit }, shard, range, mask }: PlannedPart): CodedDelta {
+  encode({ config, accumulator: { residual, unit }, shard, range, mask, states }: PlannedPart): CodedDelta {
     const { layout, seed } = config;
-    this.#contexts ??= new SliceContexts(this.#definition, config, peerRandom(seed, shard).fork('compress'));
+    this.#contexts ??= new SliceContexts(
+      this.#definition,
+      config,
+      'compress',
+      peerRandom(seed, shard),
+      states ?? new MethodStates(),
+    );
     const values = (this.#values ??= new Float32Array(layout.size));
     const positions = (this.#positions ??= new Uint32Array(layout.size));
     let count = 0;
@@ -105,10 +108,10 @@ class Compressor {
   }
 }
 
-function outerStepOf(definition: StrategyDefinition, config: SwarmConfig): OuterStep {
-  const contexts = new SliceContexts(definition, config, seededRandom(config.seed).fork('outer optimizer'));
-  const unit = fixedPointUnit(config.exchange.latticeBits);
-  return (sum, range) => {
+function outerStepOf(definition: StrategyDefinition, config: SwarmConfig, states: MethodStates): OuterStep {
+  const contexts = new SliceContexts(definition, config, OUTER_OPTIMIZER, seededRandom(config.seed), states);
+  return (sum, range, parts = 1) => {
+    const unit = parts * fixedPointUnit(config.exchange.latticeBits);
     for (const slice of tensorSlices(config.layout, range)) {
       const values = sum.subarray(slice.low - range.low, slice.high - range.low);
       const update = new Float32Array(values.length);
@@ -122,22 +125,25 @@ function outerStepOf(definition: StrategyDefinition, config: SwarmConfig): Outer
 class SliceContexts {
   readonly #definition: StrategyDefinition;
   readonly #config: SwarmConfig;
+  readonly #name: string;
   readonly #random: Random;
-  readonly #byPosition = new Map<number, { readonly context: StatefulContext; round: number }>();
+  readonly #states: MethodStates;
 
-  constructor(definition: StrategyDefinition, config: SwarmConfig, random: Random) {
+  /** @param name Tells this function's states and random numbers from those of the other. */
+  constructor(definition: StrategyDefinition, config: SwarmConfig, name: string, random: Random, states: MethodStates) {
     this.#definition = definition;
     this.#config = config;
-    this.#random = random;
+    this.#name = name;
+    this.#random = random.fork(name);
+    this.#states = states;
   }
 
   next({ tensor, low, high }: Range & { readonly tensor: Placed }): StrategyContext {
     const { exchange, peers } = this.#config;
-    if (!this.#byPosition.has(low)) {
+    const slot = this.#states.slot(`${this.#name} ${low}`, () => {
       const context = tensorContext(this.#definition, exchange, tensor, this.#random.fork(low));
-      this.#byPosition.set(low, { context: withState(this.#definition, high - low, context), round: 0 });
-    }
-    const slice = this.#byPosition.get(low)!;
-    return { ...slice.context, offset: low - tensor.offset, round: slice.round++, peers };
+      return withState(this.#definition, high - low, context);
+    });
+    return { ...slot.context, offset: low - tensor.offset, round: slot.round++, peers };
   }
 }

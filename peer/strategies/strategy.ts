@@ -1,4 +1,5 @@
 import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.ts';
+import type { MethodStates } from '../../src/methods/method-states.ts';
 import type { DeclaredParameters } from '../../src/methods/parameters.ts';
 import type { Range } from '../../src/sum/delta.ts';
 import type { Accumulator } from '../accumulator/accumulator.ts';
@@ -20,6 +21,8 @@ export interface PlannedPart {
   readonly density: number;
   /** Contains 0 for each pruned entry, which is never sent. Null if nothing is pruned. */
   readonly mask: Uint8Array | null;
+  /** Where the strategy keeps what checkpoints must save. */
+  readonly states?: MethodStates;
 }
 
 /** The settings of a pinned plan. The default exchange chooses them itself. */

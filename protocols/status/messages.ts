@@ -136,6 +136,8 @@ export interface Status {
   readonly compressionStart?: number | undefined;
   /** The size of the peer's training set. Omitted unless sites count by their sizes. See `SiteWeights`. */
   readonly siteSamples?: number | undefined;
+  /** Whether the run has reached `limits.seconds`. Omitted if it has not. */
+  readonly isOvertime?: boolean | undefined;
   readonly loop?: LoopStatus | undefined;
 }
 
@@ -234,7 +236,8 @@ const schema = z.tuple([
     .nullable()
     .optional(),
   countField.nullable().optional(),
-  countField.optional(),
+  countField.nullable().optional(),
+  z.literal(1).optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
@@ -251,6 +254,7 @@ export function encodeStatus(status: Status): Uint8Array {
     replica ? [replica.bitsPerWeight, replicaStages.indexOf(replica.stage)] : null,
     status.compressionStart ?? null,
     status.siteSamples ?? null,
+    status.isOvertime ? 1 : null,
   ];
   const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);
@@ -306,7 +310,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
   const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], ...more] = rest;
-  const [loop, capacity, forwarder, conflict, replica, compressionStart, siteSamples] = more;
+  const [loop, capacity, forwarder, conflict, replica, compressionStart, siteSamples, overtime] = more;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
@@ -320,6 +324,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
     ...(replica && { replica: { bitsPerWeight: replica[0], stage: replicaStages[replica[1]]! } }),
     ...(compressionStart && { compressionStart }),
     ...(siteSamples && { siteSamples }),
+    ...(overtime && { isOvertime: true }),
   };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

@@ -63,6 +63,18 @@ def test_an_unwritable_checkpoint_and_log_are_warnings(tmp_path, monkeypatch, ca
     assert re.search(r"cannot write /dev/full \(ENOSPC: the disk is full\).*; free up disk space", caplog.text)
 
 
+@pytest.mark.parametrize("exits", [False, True], ids=["leave", "exit with 0"])
+def test_a_preempted_loop_fails_without_its_last_checkpoint(exits, tmp_path):
+    swarm, model, optimizer = join(state=tmp_path)
+    train(model, optimizer, 2)
+    (tmp_path / "checkpoint").mkdir()
+    with pytest.raises(murmuration.MurmurationError, match="the last checkpoint cannot be written") as raised, swarm:
+        if exits:
+            raise SystemExit(0)
+        swarm.leave()
+    assert raised.value.code == "SAVE_FAILED"
+
+
 def test_a_snapshot_that_cannot_be_written_or_stored(tmp_path, monkeypatch, caplog):
     first, second = places(2)
     swarm, model, optimizer = join(state=tmp_path)

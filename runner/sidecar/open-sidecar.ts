@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { lastCheckpointError } from '../../peer/checkpoint/checkpoint-store.ts';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
@@ -67,6 +68,7 @@ export async function openSidecar(
   const pool = await startSidecarPool(model.trainable.size, process.env);
   const state = options.state === undefined ? null : await StateFolder.open(nodeDisk, options.state, LOCK_WAIT_MS);
   try {
+    await state?.requireSpace(model.trainable.size);
     const privateKey = (await state?.key(identityKey)) ?? identityKey.read(await identityKey.draw());
     const lan = options.join.includes(LAN) ? (options.name ?? '') : null;
     const access = { privateKey, sharedKey, allowed, relays: options.relay, lan };
@@ -76,7 +78,10 @@ export async function openSidecar(
     const eventsFile = options.events ?? (options.state === undefined ? null : join(options.state, 'events.jsonl'));
     const digest = manifestDigest(config.manifest);
     const sinks = await ownLoopSinks({ run, digest, eventsFile, metrics: options.metrics });
+    let isSaved = true;
     const emit = (event: PeerEvent) => {
+      if (event.type === 'checkpointed') isSaved = true;
+      if (event.type === 'warning' && event.code === 'STATE_UNUSABLE') isSaved = false;
       sinks.event(event);
       log.event(event);
     };
@@ -120,9 +125,14 @@ export async function openSidecar(
       await sidecar.stop();
       await Promise.all([sinks.end(), state?.close()]);
     };
+    const requireSaved = () => {
+      if (!isSaved && options.state !== undefined)
+        throw lastCheckpointError(options.state, 'free up disk space there, or choose another state folder');
+    };
     const joinSwarm = () => unlessKeysDiffer(network, [...options.join, ...options.relay], warn, sidecar.join());
     return {
       sidecar,
+      requireSaved,
       options,
       eventsFile,
       peers,

@@ -54,8 +54,11 @@ async function respond(message: unknown): Promise<object> {
 async function exit(status: number, reason: string): Promise<void> {
   if (isExiting) return;
   isExiting = true;
-  // The client has the first error already, and a failure while leaving would only hide it.
-  await session?.close(reason).catch(() => {});
+  await session?.close(reason).catch(async (error: unknown) => {
+    // Any other failure while leaving loses nothing, or would only hide the error that the client has already.
+    if (status !== 0 || !isFailure(error, 'SAVE_FAILED')) return;
+    await new Promise((resolve) => process.stdout.write(failureLine(error), resolve));
+  });
   // The code cache is saved on exit.
   useStartupFlags();
   process.exit(status);

@@ -17,6 +17,8 @@ import type { ChunkSlots } from './transfer-buffer.ts';
 
 /** A sidecar together with the network and the files that it runs on. */
 export interface OpenedSidecar {
+  /** Throws SAVE_FAILED if the latest checkpoint could not be written. */
+  readonly requireSaved?: () => void;
   readonly sidecar: Sidecar;
   readonly options: Pick<LoopOptions, 'name' | 'state'>;
   readonly peers: number;
@@ -174,11 +176,13 @@ export class Session {
     return this.#phase === 'training' && (await sidecar.rescue()) ? options.state! : null;
   }
 
-  /** Leaves the swarm for this reason if the loop has not finished, and releases everything. */
+  /** Leaves the swarm for this reason if the loop has not finished, and releases everything. Throws SAVE_FAILED. */
   async close(reason: string): Promise<void> {
     this.#buffer.unlink();
     try {
-      if (this.#phase === 'training') this.#log.ended(await this.#opened.sidecar.leave(reason));
+      if (this.#phase !== 'training') return;
+      this.#log.ended(await this.#opened.sidecar.leave(reason));
+      this.#opened.requireSaved?.();
     } finally {
       await this.#opened.close();
     }

@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { drawSharedKey, formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { isMethodFailure } from '../../src/methods/checked-method.ts';
@@ -7,6 +7,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { MurmurError } from '../../src/support/errors.ts';
 import { formatList } from '../../src/support/format.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import type { RunEvent } from '../events/event-sink.ts';
 import { freePort } from '../local/free-port.ts';
@@ -19,6 +20,7 @@ import {
   type SupervisedProgram,
   Supervisor,
 } from '../local/supervisor.ts';
+import { releaseModelFolder, reserveModelFolder } from './model-output.ts';
 import { RunDeadline } from './run-deadline.ts';
 
 /** The time to acknowledge a stop request, which may require finishing a round. It grows with the number of processes. */
@@ -48,6 +50,8 @@ export interface SwarmComponents {
   readonly peerCommand: PeerCommand;
   /** Aborts when the user wants the run to stop. */
   readonly interrupt: AbortSignal;
+  /** Called if a peer has finished, but could not write its model or its last checkpoint. */
+  readonly onUnsaved: (error: MurmurError) => void;
   /** The host of each process, indexed by its first peer. By default, all run on this host. */
   readonly places?: readonly PeerPlace[];
 }
@@ -69,6 +73,10 @@ export interface SwarmInit {
   readonly ownFolders: readonly string[] | null;
   /** The number of processes that the peers share, or null for one per peer. */
   readonly processes: number | null;
+  /** The folder for the models. */
+  readonly models: string;
+  /** The folder in which each peer has its state folder, or null for no checkpoints. */
+  readonly state: string | null;
 }
 
 /**
@@ -77,13 +85,15 @@ export interface SwarmInit {
  * interrupted.
  */
 export async function runSwarm(components: SwarmComponents, init: SwarmInit): Promise<SwarmEnding> {
+  await reserveModelFolder(init.models, init.manifest.peers, swarmConfigOf(init.manifest).totalParameters);
   const swarm = new LocalSwarm(components, init);
   let ending = await swarm.run();
   // The other peers could never join the first one, and no training is lost, so restart the whole swarm once.
   if (swarm.lostFirstPeer && !components.interrupt.aborted) {
     if (ending.kind === 'failed') reportRestart(components, ending.error, 'all peers were');
-    ending = await new LocalSwarm(components, init).run();
+    ending = await new LocalSwarm(components, { ...init, state: swarm.state }).run();
   }
+  await releaseModelFolder(init.models);
   components.emit({ atMs: components.clock.nowMs(), peer: 'runner', type: 'run-ended', ending: ending.kind });
   return ending;
 }
@@ -93,6 +103,8 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
   readonly stopSteps: readonly StopStep[];
   /** Whether the first peer died before any peer started training. */
   lostFirstPeer = false;
+  /** See `SwarmInit`. It becomes null if a peer cannot use it, so that the run still trains and saves its models. */
+  state: string | null;
   readonly #components: SwarmComponents;
   readonly #init: SwarmInit;
   readonly #supervisor: Supervisor<PeerExit>;
@@ -113,6 +125,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     const { peers } = init.manifest;
     this.#components = components;
     this.#init = init;
+    this.state = init.state;
     this.processes = assignPeers(peers, init.processes ?? peers);
     const acknowledgeMs = Math.min(
       FINISH_TIMEOUT_MS,
@@ -161,7 +174,11 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     this.#deadline.restart();
     for (const shard of attempt.shards) this.#running.add(shard);
     const variables = { ...attempt.variables, MURMUR_KEY: this.#key };
-    return startPeerProcess({ ...command, variables }, this.#argumentsOf(attempt), { onEvent, onInvalidLine });
+    const child = startPeerProcess({ ...command, variables }, this.#argumentsOf(attempt), { onEvent, onInvalidLine });
+    void child.exited.then((exit) => {
+      if (exit.failure?.code === 'SAVE_FAILED') this.#components.onUnsaved(exitError(`${first}`, exit));
+    });
+    return child;
   }
 
   /** A process that dies before its peers have trained is restarted once, because the others wait for them. */
@@ -174,6 +191,10 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     if (lost === undefined) return false;
     const error = exitError(`${lost}`, exit);
     this.#loss ??= error;
+    if (error.code === 'STATE_UNUSABLE' && this.state !== null) {
+      this.#components.print(`peers that start from now on write no checkpoints: ${error.message}`);
+      this.state = null;
+    }
     const hasTrained = this.#supervisor.count('started', shards) > 0;
     // An error does not affect the others if this peer has already trained on the shared input, or if it is in private data.
     const isOwnData = ownFolders !== null && (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING');
@@ -201,14 +222,16 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
   }
 
   #argumentsOf({ shards, restarts }: Attempt): string[] {
-    const { manifest, manifestFile, ownFolders } = this.#init;
+    const { manifest, manifestFile, ownFolders, models } = this.#init;
+    const { state } = this;
     const first = shards[0]!;
     const addressOf = (shard: number, port: number) =>
       `/ip4/${this.#components.places?.[shard]?.address ?? LOOPBACK}/tcp/${port}`;
     const [joined = addressOf(0, this.#firstPort)] = restarts > 0 ? this.#addresses.values() : [];
     const threads = Math.max(1, Math.floor(availableParallelism() / this.processes.length));
     return [
-      ...['peer', '--json', '--run', manifestFile, '--replicas', join(dirname(manifestFile), 'replicas')],
+      ...['peer', '--json', '--run', manifestFile, '--replicas', models],
+      ...(state === null ? [] : ['--state', shards.length === 1 ? join(state, `${first}`) : state]),
       ...(ownFolders === null || manifest.data.paths !== undefined ? [] : ['--data', ownFolders[first]!]),
       ...shards.flatMap((shard) => ['--shard', `${shard}`]),
       ...['--threads', `${threads}`, '--local-rank', `${this.processes.indexOf(shards)}`],

@@ -176,7 +176,7 @@ function withLocalOverrides(manifest: Manifest, { data: path, backend, shards }:
 }
 
 /** Throws CONFIG_INVALID if a shard is out of range, or a single-peer setting is combined with several shards. */
-function checkShards({ shards = [], state, announce }: PeerSettings, manifest: Manifest): void {
+function checkShards({ shards = [], announce }: PeerSettings, manifest: Manifest): void {
   const unknown = shards.find((shard) => shard >= manifest.peers);
   if (unknown !== undefined) {
     throw invalid(
@@ -185,9 +185,8 @@ function checkShards({ shards = [], state, announce }: PeerSettings, manifest: M
       'choose one in that range',
     );
   }
-  if (shards.length > 1 && (state !== undefined || announce !== undefined)) {
-    const field = state === undefined ? '--announce' : '--state';
-    throw invalid(field, 'this option cannot be combined with several shards', 'start one process per shard');
+  if (shards.length > 1 && announce !== undefined) {
+    throw invalid('--announce', 'this option cannot be combined with several shards', 'start one process per shard');
   }
 }
 

@@ -1,10 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { access, constants, mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { HostedLearner, type SavedModel } from '../../peer/learner/hosted-learner.ts';
+import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
@@ -17,7 +16,7 @@ import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import type { Warn } from '../../src/support/warnings.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
@@ -33,7 +32,7 @@ import { requireHostMemory } from '../../trainer/machine/memory-needs.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { unlessKeysDiffer } from '../keys/key-watch.ts';
-import { backUpIfChanged } from '../local/output-files.ts';
+import { ModelOutput, prepareModelFolder } from './model-output.ts';
 import { readRunFile } from './run-files.ts';
 
 export interface PeersOptions {
@@ -58,7 +57,7 @@ export interface PeersOptions {
   readonly shards: readonly (number | null)[];
   /** Total number of compute threads. */
   readonly threads: number;
-  /** Directory for the key and checkpoint, if the process has only one peer. If null, no state is saved. */
+  /** Directory for the key and checkpoint. Several peers each use the subfolder `<shard>`. If null, no state is saved. */
   readonly state: string | null;
   /** Directory for the model files, named `<shard>.mur`. If null, no model is saved. */
   readonly replicas: string | null;
@@ -72,12 +71,12 @@ export interface PeersOptions {
 
 /**
  * Runs this process's peers over TCP, with their learners in a shared pool of worker threads. An error in one peer
- * stops all of them, except that divergence stops only the affected peer. Throws STATE_UNUSABLE and any error from
+ * stops all of them, except that divergence or a failed save stops only the affected peer. Throws STATE_UNUSABLE and any error from
  * `Peer.run`.
  */
 export async function runPeers(options: PeersOptions): Promise<void> {
   requireHostMemory(options.manifest, options.shards.length);
-  if (options.replicas !== null) await prepareFolder(options.replicas);
+  if (options.replicas !== null) await prepareModelFolder(options.replicas);
   const folders = { cacheFolder: dataCacheFolder(), tensorflowFolder: tensorflowFolder() };
   const { manifest } = options;
   const peers = options.shards.length;
@@ -94,38 +93,34 @@ export async function runPeers(options: PeersOptions): Promise<void> {
     emit({ atMs: systemClock.nowMs(), peer: first!, type: 'warning', ...warning }),
   );
   threads.load();
-  const state = options.state === null ? null : await StateFolder.open(nodeDisk, options.state);
+  const states: StateFolder[] = [];
   try {
-    await runAll({ ...options, emit }, threads, state);
+    for (const folder of stateFoldersOf(options)) {
+      states.push(await StateFolder.open(nodeDisk, folder));
+      await states.at(-1)!.requireSpace(swarmConfigOf(manifest).layout.size);
+    }
+    await runAll({ ...options, emit }, threads, states);
   } finally {
     await threads.stop();
-    await state?.close();
+    for (const state of states) await state.close();
   }
+}
+
+function stateFoldersOf({ state, shards }: PeersOptions): string[] {
+  if (state === null) return [];
+  return shards.length === 1 ? [state] : shards.map((shard) => resolve(state, `${shard}`));
 }
 
 /** Up to this many peers in one process may join concurrently. */
 const MAX_CONCURRENT_JOINS = 4;
 
-/** Creates the output folder and checks that it is writable, so that a problem is reported before training starts. */
-async function prepareFolder(folder: string): Promise<void> {
-  try {
-    await mkdir(folder, { recursive: true });
-    await access(folder, constants.W_OK);
-  } catch (error) {
-    const problem = `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`;
-    const hint = 'choose a writable folder';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--replicas', problem, hint });
-  }
-}
-
-async function runAll(options: PeersOptions, threads: LearnerThreads, state: StateFolder | null): Promise<void> {
+async function runAll(options: PeersOptions, threads: LearnerThreads, states: readonly StateFolder[]): Promise<void> {
   const stop = linkedAbort(options.signal);
   const { signal } = stop;
   // Each peer adds several listeners, and Node warns about more than ten.
   setMaxListeners(0, signal);
   const reader = options.shards.length > 1 ? sharedReader(swarmConfigOf(options.manifest)) : null;
   const start = await readTrainableStart(options.manifest);
-  const first: ProcessResources = { threads, start, reader, state, memory: memoryOfProcess };
   const runs: Promise<void>[] = [];
   let { join } = options;
   // With many peers, join one at a time, because concurrent handshakes compete for the CPU and all finish late.
@@ -140,11 +135,12 @@ async function runAll(options: PeersOptions, threads: LearnerThreads, state: Sta
         if (event.type === 'listening') join = [...event.addresses, ...options.join];
         if (event.type === awaited) ready();
       };
-      const resources = isFirst ? first : { ...first, state: null, memory: null };
+      const state = states[runs.length] ?? null;
+      const resources = { threads, start, reader, state, memory: isFirst ? memoryOfProcess : null };
       const listen = isFirst ? options.listen : options.listen.map(onAnyPort);
       const run = runPeer({ ...options, listen, join, signal, emit }, shard, resources);
       runs.push(run.finally(ready));
-      run.catch((error) => isFailure(error, 'TRAINING_DIVERGED') || stop.abort());
+      run.catch((error) => isFailure(error, 'TRAINING_DIVERGED') || isFailure(error, 'SAVE_FAILED') || stop.abort());
     });
   }
   const failed = (await Promise.allSettled(runs)).find((end) => end.status === 'rejected');
@@ -184,14 +180,20 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());
   const config = swarmConfigOf(manifest);
   const clock = systemClock;
+  let output = null as ModelOutput | null;
   const learner = new HostedLearner(
     {
       ...threads.add(shard),
       clock,
       reader: reader ?? undefined,
       pause: yieldWhenDue,
-      storeModel: (bytes) =>
-        storeModel(replicas && resolve(replicas, `${shard.number}.mur`), bytes, isResumed ? null : warn),
+      ...(replicas !== null && {
+        reserveModel: (bitsPerWeight) => {
+          output = new ModelOutput(replicas, shard.number, options.state);
+          return output.reserve(config.totalParameters, bitsPerWeight);
+        },
+        storeModel: (bytes) => output!.write(bytes, isResumed ? null : warn),
+      }),
     },
     { config, start, origin: identity.origin },
   );
@@ -203,7 +205,7 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
     { network, clock, learner, arePeersStarting, watchJoin, ...optional },
     { config, shard, identity, join, job, emit, signal, logBytes, checkpointSeconds },
   );
-  await peer.run();
+  await peer.run().finally(() => output?.release());
 }
 
 /** Creates the libp2p network. The private key comes from the state folder, so a restarted peer keeps its name. */
@@ -227,25 +229,4 @@ async function createNetwork(
     ...(state && { privateKey: await state.key(identityKey) }),
   });
   return network;
-}
-
-/**
- * Writes a model, unless `file` is null. A write error is returned, so that the run's results are not lost.
- *
- * @param warn Null if this peer has resumed, so that the model continues the one in the file.
- */
-async function storeModel(file: string | null, bytes: Uint8Array, warn: Warn | null): Promise<SavedModel> {
-  const replicaBytes = bytes.length;
-  if (file === null) return { file, replicaBytes };
-  try {
-    // A supervisor has a folder for this run alone.
-    const kept = warn === null || isSupervised() ? null : await backUpIfChanged(file, bytes);
-    if (kept !== null)
-      warn?.('MODEL_KEPT', `this peer has not resumed the run that saved ${file}, so that model is kept as ${kept}`);
-    await nodeDisk.replace(file, bytes);
-    return { file, replicaBytes };
-  } catch (error) {
-    if (!isFailure(error)) throw error;
-    return { file: null, replicaBytes, problem: `cannot write ${file}` };
-  }
 }

@@ -76,6 +76,8 @@ export interface RunInit {
   readonly name?: string;
   /** When the preparation began, from which the startup time counts. Defaults to now. */
   readonly startedAtMs?: number;
+  /** Whether real peers write checkpoints. Defaults to true. */
+  readonly checkpoints?: boolean;
   /** Returns the control run that follows a finished run, or null for none. */
   readonly controlAfter?: (summary: Summary) => Promise<PreparedRun | null>;
 }
@@ -102,7 +104,7 @@ export async function runScenario(
 export async function runPrepared(
   components: ScenarioComponents,
   run: PreparedRun,
-  { out, name, startedAtMs = components.clock.nowMs(), controlAfter }: RunInit,
+  { out, name, startedAtMs = components.clock.nowMs(), checkpoints = true, controlAfter }: RunInit,
 ): Promise<ScenarioOutcome> {
   const { manifest, startFile, ignored } = run;
   requireHostMemory(manifest, manifest.peers);
@@ -118,7 +120,7 @@ export async function runPrepared(
     ['EXCHANGE_UNSTABLE', exchangeWarning(manifest)],
   ];
   const folder = await RunFolder.create(out, name ?? folderName(manifest, startedAtMs));
-  const { ending, summary, metrics } = await runInto(folder, components, run, startedAtMs, warnings);
+  const { ending, summary, metrics } = await runInto(folder, components, run, { startedAtMs, checkpoints, warnings });
   const alone = ending.kind === 'finished' ? await controlAfter?.(summary) : null;
   const control = alone ? await runControl(components, alone, folder) : null;
   const controlSummary = control?.ending.kind === 'finished' ? control.summary : null;
@@ -150,8 +152,7 @@ async function runInto(
   folder: RunFolder,
   components: ScenarioComponents,
   run: PreparedRun,
-  startedAtMs: number,
-  warnings: readonly Warning[] = [],
+  { startedAtMs, checkpoints, warnings }: { startedAtMs: number; checkpoints: boolean; warnings: readonly Warning[] },
 ): Promise<Ended> {
   const { progress, clock } = components;
   const { manifest, simulation, processes } = run;
@@ -174,8 +175,15 @@ async function runInto(
     for (const [code, message] of warnings)
       if (message !== null) emit({ ...source, type: 'run-warning', code, message });
     const ownFolders = await privateDataFolders(manifest);
+    const folders = { models: folder.file('replicas'), state: checkpoints ? folder.file('state') : null };
+    const onUnsaved = (error: MurmurError) => {
+      folder.missing = error;
+    };
     ending = await (time === null
-      ? runSwarm({ ...components, emit, print }, { manifest, manifestFile, processes, ownFolders })
+      ? runSwarm(
+          { ...components, emit, print, onUnsaved },
+          { manifest, manifestFile, processes, ownFolders, ...folders },
+        )
       : simulate({ ...components, emit, folder, time, print }, run, ownFolders));
   } finally {
     await sinks.end();
@@ -218,7 +226,8 @@ async function runControl(components: ScenarioComponents, run: PreparedRun, pare
   components.progress.write('\nControl run for comparison: each peer now trains alone on its own shard.\n');
   try {
     const folder = await RunFolder.create(parent.path, 'control');
-    return await runInto(folder, { ...components, onEvent: undefined }, run, components.clock.nowMs());
+    const init = { startedAtMs: components.clock.nowMs(), checkpoints: false, warnings: [] };
+    return await runInto(folder, { ...components, onEvent: undefined }, run, init);
   } catch (error) {
     // A failed control run must not discard the results of the main run.
     if (!isFailure(error)) throw error;

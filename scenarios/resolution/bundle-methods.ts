@@ -38,8 +38,7 @@ export async function withMethodCode(manifest: Manifest): Promise<Manifest> {
   const methods = methodsOf(manifest);
   if (methods.length === 0) return manifest;
   const source = await bundleOf(methods);
-  const isStateful = methods.some(({ definition }) => 'createState' in definition);
-  const code = { sha256: codeChecksum(source), isStateful, source };
+  const code = { sha256: codeChecksum(source), source };
   for (const { kind, definition } of methods) loadMethod(kind, definition.name, code);
   const marked = (kind: MethodKind, name: string) => (definedMethod(kind, name) ? customName(name) : name);
   const parametersOf = (section: 'exchange' | 'compression') => {

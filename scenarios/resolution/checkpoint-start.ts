@@ -1,4 +1,4 @@
-import { type Checkpoint, invalidCheckpoint, maxCheckpointBytes } from '../../peer/checkpoint/checkpoint.ts';
+import { type Checkpoint, invalidCheckpoint } from '../../peer/checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
 import { parseSavedManifest } from '../../peer/checkpoint/saved-manifest.ts';
 import { isTrainable, trainableLayout } from '../../src/config/variable-layout.ts';
@@ -6,6 +6,7 @@ import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
+import { contentOfFile } from '../../src/support/spool.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { loadDataset } from '../../trainer/data/load.ts';
@@ -27,7 +28,8 @@ const NAMING = { name: 'its manifest', hint: () => 'it was not written by the bu
 export async function readCheckpointAsStart(path: string, assumed: InitialWeights): Promise<Container> {
   try {
     const parameters = modelSpecOf(assumed.model.topology).layout.size;
-    const bytes = (await nodeDisk.read(path, maxCheckpointBytes(parameters))) ?? new Uint8Array();
+    const file = await nodeDisk.open(path);
+    const bytes = file === null ? new Uint8Array() : contentOfFile(file);
     runAtOnce(verifyCheckpoint(bytes));
     const checkpoint = openCheckpoint(bytes, parameters);
     const { run } = checkpoint.head;
@@ -52,8 +54,7 @@ export async function readCheckpointAsStart(path: string, assumed: InitialWeight
 export async function readCheckpointUsage(path: string): Promise<Pick<Container, 'model' | 'usage'> | null> {
   const file = await nodeDisk.open(path);
   // Only the oldest formats need the number of parameters.
-  const run =
-    file && openCheckpoint({ length: file.size, subarray: (from, to) => file.read(from, to - from) }, 0).head.run;
+  const run = file && openCheckpoint(contentOfFile(file), 0).head.run;
   if (run?.kind !== 'manifest' || run.json === null) return null;
   const origin = check(manifestSchema, parseSavedManifest(run.json), NAMING);
   const model = { name: origin.model.name, topology: modelSpecOf(origin.model.topology).topology };

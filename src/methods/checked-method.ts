@@ -9,6 +9,7 @@ import {
   type SparseUpdate,
   type TensorContext,
 } from './definitions.ts';
+import { isStorable } from './method-states.ts';
 
 /** Finds places such as `scenario.ts:12` in the user's files. */
 export interface SourceLines {
@@ -25,7 +26,10 @@ class InvalidResult extends Error {}
 type Check = (result: unknown, input: Float32Array, levels: number) => unknown;
 
 const checks: Readonly<Record<string, Check>> = {
-  createState: (state) => state,
+  createState(state) {
+    if (isStorable(state)) return state;
+    throw new InvalidResult('a function or an instance of a class, but checkpoints hold only arrays and plain data');
+  },
   update: () => undefined,
   compress(result, residual) {
     if (result === null) return null;

@@ -44,7 +44,7 @@ export interface MethodDefinition<Parameter extends string = string> {
 
 export interface StatefulDefinition<Parameter extends string = string, State = unknown>
   extends MethodDefinition<Parameter> {
-  /** Returns the state of a tensor with `size` entries on one peer. Checkpoints do not include it. */
+  /** Returns the state of a tensor with `size` entries on one peer. Checkpoints include it, so it must be plain data. */
   createState?(size: number, context: TensorContext<Parameter>): State;
 }
 

@@ -13,8 +13,6 @@ import { METHOD_FIELDS, type MethodDefinitions, type MethodKind } from './defini
 export interface MethodCode {
   /** See `codeChecksum`. */
   readonly sha256: string;
-  /** Whether one of the methods in use has `createState`. */
-  readonly isStateful: boolean;
   /** A CommonJS bundle with an inline source map. It comes only from a local file, and is never serialized. */
   readonly source?: string | undefined;
 }

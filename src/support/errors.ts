@@ -15,6 +15,8 @@ export type Failure =
   | { code: 'FILE_INVALID'; file: string; field: string; problem: string; hint: string }
   /** A file in a peer's state directory (lock, key or checkpoint) cannot be used. */
   | { code: 'STATE_UNUSABLE'; path: string; problem: string; hint: string }
+  /** The model or the last checkpoint could not be written. */
+  | { code: 'SAVE_FAILED'; path: string; problem: string; hint: string }
   /** The selected compute backend cannot run on this machine. */
   | { code: 'BACKEND_UNAVAILABLE'; backend: string; problem: string; hint: string }
   /** A GPU reported an error during a step, so its results cannot be trusted. */
@@ -71,6 +73,7 @@ export function describeFailure(failure: Failure): string {
     case 'FILE_INVALID':
       return `${failure.file}: ${failure.field}: ${failure.problem}; ${failure.hint}`;
     case 'STATE_UNUSABLE':
+    case 'SAVE_FAILED':
       return `${failure.path}: ${failure.problem}; ${failure.hint}`;
     case 'BACKEND_UNAVAILABLE':
     case 'DEVICE_FAILED':

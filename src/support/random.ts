@@ -25,10 +25,18 @@ class SeededRandom implements Random {
   readonly #path: string;
   readonly #generator: ReturnType<typeof xoroshiro128plusFromState>;
 
-  constructor(path: string) {
+  constructor(path: string, position?: readonly number[]) {
     this.#path = path;
     const state = createHash('sha256').update(path).digest();
-    this.#generator = xoroshiro128plusFromState([0, 4, 8, 12].map((at) => state.readInt32LE(at)));
+    this.#generator = xoroshiro128plusFromState(position ?? [0, 4, 8, 12].map((at) => state.readInt32LE(at)));
+  }
+
+  get position(): number[] {
+    return [...this.#generator.getState()];
+  }
+
+  at(position: readonly number[]): Random {
+    return new SeededRandom(this.#path, position);
   }
 
   fork(name: string | number): Random {
@@ -67,6 +75,16 @@ class SeededRandom implements Random {
 /** Returns the root generator for a seed. Its output is the same on every platform and Node version. */
 export function seededRandom(seed: number | bigint | string): Random {
   return new SeededRandom(`murmuration/${seed}`);
+}
+
+/** Returns how far a generator of `seededRandom` has advanced, as four integers. */
+export function positionOf(random: Random): number[] {
+  return (random as SeededRandom).position;
+}
+
+/** Returns a generator with the seed of `random` that goes on from a result of `positionOf`. */
+export function resumedAt(random: Random, position: readonly number[]): Random {
+  return (random as SeededRandom).at(position);
 }
 
 /**

@@ -40,13 +40,6 @@ export const PEER_WARNINGS = {
     meaning:
       "One of the scenario's own methods has thrown or returned something invalid, so the peer has stopped. On one machine, the run then fails.",
   },
-  METHOD_STATE_LOST: {
-    meaning:
-      "The peer has resumed, and [the scenario's own methods](../guides/own-methods.md#mistakes-and-faults) start with new state.",
-  },
-  OUTER_OPTIMIZER_STOPPED: {
-    meaning: 'A peer has left or joined, so `diloco` or your own strategy goes on with the plain average.',
-  },
   MODEL_KEPT: {
     meaning:
       'The `--models` folder had a model from a run that this peer did not resume. That model was kept under another name.',
@@ -229,8 +222,7 @@ export const PEER_WARNINGS = {
     meaning:
       'This peer timed out while waiting for outstanding updates to be delivered. Some peers may lack the last updates.',
   },
-  STATE_UNUSABLE: { meaning: 'A checkpoint could not be written. Check the disk.' },
-  REPLICA_NOT_WRITTEN: { meaning: 'The model file could not be written. Check the disk.' },
+  STATE_UNUSABLE: { meaning: 'A checkpoint could not be written, and the previous one is kept. Check the disk.' },
 } as const satisfies Record<string, WarningKind>;
 
 export type RunWarningCode = keyof typeof RUN_WARNINGS;

@@ -1,5 +1,5 @@
 /** @module-tag slow */
-import { cp, readFile, rm } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -30,6 +30,29 @@ test('a finished run continues with higher limits or another target', async () =
   expect(status).toBe(3);
   expect(peer.event('restored')).toMatchObject({ samples: 3072 });
   expect(peer.event('finished')).toMatchObject({ report: { samples: 6016 } });
+});
+
+test('a peer that cannot write its last checkpoint saves its model, and fails', async () => {
+  await plan('small.mjs');
+  await mkdir(workplace.path('blocked/checkpoint'), { recursive: true });
+  const { status, stderr } = await train('blocked');
+  expect(status).toBe(1);
+  expect(stderr).toContain('the last checkpoint cannot be written');
+  expect(await readdir(workplace.path('blocked-models'))).toEqual(['0.mur']);
+});
+
+test('a local run continues from the checkpoints in its folder', async () => {
+  await workplace.run('run', 'small.mjs', '--peers=2', '--processes=1', '--set=limits.samples=1000', '--out=local');
+  const folder = `local/${(await readdir(workplace.path('local')))[0]}`;
+  const manifest = JSON.parse(await readFile(workplace.path(`${folder}/manifest.json`), 'utf8'));
+  await workplace.write(
+    `${folder}/manifest.json`,
+    JSON.stringify({ ...manifest, limits: { samples: 4000, seconds: 600 } }),
+  );
+  const files = [`--run=${folder}/manifest.json`, `--state=${folder}/state`, `--models=${folder}/replicas`];
+  const { stdout } = await workplace.run('peer', ...files, '--listen=127.0.0.1:0', '--shard=0', '--shard=1', '--json');
+  expect(stdout.match(/"type":"restored"/g)).toHaveLength(2);
+  expect(await readdir(workplace.path(`${folder}/replicas`))).toEqual(['0.mur', '1.mur']);
 });
 
 test('any other change is refused with the field and both values', async () => {
@@ -98,6 +121,17 @@ test.each(['checkpoint-3/state', 'checkpoint-4/learner'])('the stored sample %s 
   await cp(released(folder), workplace.path(state), { recursive: true });
   const { peer } = await train(state, released('7f0b7f7/alone.json'));
   expect(peer.event('restored')).toMatchObject({ samples: 2000 });
+});
+
+test('a stored checkpoint with the state of methods resumes on its own data, and on no other', async () => {
+  await cp(released('checkpoint-5'), workplace.path('five'), { recursive: true });
+  const table = await readFile(workplace.path('five/table.csv'), 'utf8');
+  await workplace.write('table.csv', table.replace('low', 'high'));
+  const changed = await train('five/state', 'five/manifest.json');
+  expect([changed.status, changed.stderr]).toEqual([2, expect.stringContaining('was written for other data')]);
+  await workplace.write('table.csv', table);
+  const { peer } = await train('five/state', 'five/manifest.json');
+  expect(peer.event('finished')).toMatchObject({ report: { samples: 640, accuracy: 1 } });
 });
 
 test('two peers finish a run of the default exchange that 177162f stopped halfway', async () => {

@@ -117,8 +117,7 @@ test('real peers need the same code from their own disk, and end with equal weig
   const third = peer('--state=third', join);
   const ends = await Promise.all([first, second, third].map(({ ended }) => ended));
   expect(ends.map(({ status }) => status)).toEqual([0, 0, 0]);
-  expect(first.stdout).toContain('OUTER_OPTIMIZER_STOPPED');
-  expect(third.stdout).toContain('METHOD_STATE_LOST');
+  expect(third.event('restored')).toBeDefined();
   const models = await Promise.all([0, 1, 2].map((shard) => readFile(workplace.path(`out/${shard}.mur`), 'base64')));
   expect(new Set(models).size).toBe(1);
 });

@@ -112,7 +112,16 @@ describe('three real peers', () => {
     expect(wireRatio).toBeGreaterThan(10);
 
     const curves = expect.stringMatching(/^events\.out\.tfevents\./);
-    const files = ['events.jsonl', curves, 'inputs.json', 'manifest.json', 'replicas', 'report.html', 'summary.json'];
+    const files = [
+      'events.jsonl',
+      curves,
+      'inputs.json',
+      'manifest.json',
+      'replicas',
+      'report.html',
+      'state',
+      'summary.json',
+    ];
     expect((await readdir(folder)).sort()).toEqual(files);
     const read = (name: string) => readFile(join(folder, name), 'utf8');
     expect(JSON.parse(await read('summary.json'))).toEqual(summary);

@@ -114,7 +114,7 @@ test("a manifest holds the code's checksum, and never takes or gives the code", 
     JSON.stringify(swarmConfigOf(manifest).manifest),
   ]) {
     const read = parseManifest('manifest.json', text);
-    expect(read.code).toEqual({ sha256: manifest.code!.sha256, isStateful: false });
+    expect(read.code).toEqual({ sha256: manifest.code!.sha256 });
     expect(manifestDigest(read)).toBe(manifestDigest(manifest));
   }
   expect(manifestDigest({ ...manifest, code: { sha256: '0'.repeat(64) } })).not.toBe(manifestDigest(manifest));

@@ -36,6 +36,17 @@ test.each(exchanges)('an outer optimizer with %s trains in lockstep, and repeats
   for (const replica of [...replicas, ...(await swarm(exchange, [])).replicas]) expect(replica).toEqual(replicas[0]);
 });
 
+test('DiLoCo keeps its outer optimizer after a peer has restarted', async () => {
+  const diloco = { strategy: 'diloco', localSteps: 2, parameters: { outerLearningRate: 0.05 } };
+  const restart: Fault[] = [
+    { kind: 'crash', peer: 2, atMs: 200 },
+    { kind: 'start', peer: 2, atMs: 250 },
+  ];
+  // With this rate, the outer optimizer takes half the step of a plain average, whose loss is 16% lower.
+  const [whole, restarted] = [await swarm(diloco, []), await swarm(diloco, restart)];
+  expect(Math.abs(restarted.reports[0]!.loss! / whole.reports[0]!.loss! - 1)).toBeLessThan(0.1);
+});
+
 test.each(exchanges)('with %s, peers end with equal weights wherever in a round one crashes', async (_, exchange) => {
   // A peer that crashes just after a checkpoint has lost none of its own updates, and lacks only one outer step.
   const { events } = await swarm(exchange, [{ kind: 'crash', peer: 0, atMs: 3_000 }]);

@@ -38,6 +38,8 @@ export interface Dataset extends DatasetLosses {
   readonly preparation: Preparation | null;
   /** A hash that lets peers detect that they hold different data. Null if the data is generated or private. */
   readonly digest: string | null;
+  /** The hash of a peer's private data. It is never sent, and tells whether the data has changed since a checkpoint. */
+  readonly privateDigest?: string;
   /** One-line notes about what the reader guessed, for the user to check. */
   readonly notes?: readonly string[];
   /** Values that do not fit the training data, one message each. Shown to the user before training starts. */

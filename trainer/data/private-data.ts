@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { DatasetLosses } from './data-loss.ts';
 import {
@@ -76,9 +77,13 @@ export async function openPrivateData(
 /** Joins the private data of several sites. They share their preprocessing, and their test set if the run has one. */
 function pooled(sites: readonly Dataset[], hasSharedTest: boolean): Dataset {
   const [first] = sites as [Dataset];
-  if (sites.length === 1) return first;
+  const privateDigest = sites
+    .reduce((hash, { digest }) => hash.update(`${digest}`), createHash('sha256'))
+    .digest('hex');
+  if (sites.length === 1) return { ...first, privateDigest };
   return {
     ...first,
+    privateDigest,
     warnings: [...new Set(sites.flatMap(({ warnings = [] }) => warnings))],
     ...lossesOf(sites),
     train: concatenated(sites.map(({ train }) => train)),

@@ -28,6 +28,7 @@ export function describeTrainer(
     ...(countsBySize(manifest) && { countsBySize: true }),
     testSamples: dataset.test.count,
     dataDigest: dataset.digest,
+    ...(dataset.privateDigest && { privateDigest: dataset.privateDigest }),
     warnings: [
       ...messages.map((message): Warning => ({ code: 'DATA_VALUES', message })),
       ...lossWarnings(dataset.losses),

@@ -150,6 +150,10 @@ class Trainer implements Learner {
     return this.#compressor.replicaSize;
   }
 
+  get methodStates(): Learner['methodStates'] {
+    return this.#compressor.methodStates;
+  }
+
   get optimizerState(): readonly Float32Array[] {
     return this.#optimizer.state;
   }

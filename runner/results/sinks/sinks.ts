@@ -43,7 +43,6 @@ export class EventsFile implements EventSink {
 
   event(event: RunEvent): void {
     this.#folder.log(event);
-    if (event.type === 'warning' && event.code === 'REPLICA_NOT_WRITTEN') this.#folder.lacks(event.message);
   }
 
   end(): Promise<void> {

@@ -23,7 +23,11 @@ export async function measuredRun(
   { run, out, name }: Cell,
   sentBy: SentBy | null,
 ): Promise<MeasuredRun | null> {
-  const outcome = await runPrepared({ ...components, progress: { write() {} } }, run, { out, name });
+  const outcome = await runPrepared({ ...components, progress: { write() {} } }, run, {
+    out,
+    name,
+    checkpoints: false,
+  });
   const { ending, folder } = outcome;
   if (ending.kind === 'interrupted') return null;
   // A diverged run counts as a miss, not as an error.

@@ -24,7 +24,7 @@ function checkpointsOf(clock: VirtualClock, kept: Uint8Array | null = null, vect
     {
       clock,
       accumulator: {
-        start: async () => ({ backend: 'cpu', shardSamples: 1, testSamples: 1, vector }),
+        start: async () => ({ backend: 'cpu', shardSamples: 1, testSamples: 1, dataDigest: 'ab', vector }),
         checkpoint: async () => new Uint8Array(8),
       } as unknown as AccumulatorHost,
       store: { place: 'a slow disk', load: async () => kept, save },
@@ -71,6 +71,23 @@ test('a forced checkpoint waits for the previous write, and resolves once it is 
       expect(saved).toEqual([1_500, 2_000]);
     })(),
   );
+});
+
+test('a checkpoint of other data is refused, and one from before data had a digest is not', async () => {
+  const zeros = new Int32Array(2);
+  const start = async (dataDigest: string | undefined) => {
+    const kept = checkpointOf(new ReplicatedSum(zeros, 1).snapshot(), zeros, {
+      ...checkpointHead,
+      shard: 0,
+      dataDigest,
+    });
+    const { checkpoints } = checkpointsOf(new VirtualClock(), kept);
+    await checkpoints.load();
+    return checkpoints.startAccumulator();
+  };
+  await start('ab');
+  await start(undefined);
+  await expect(start('cd')).rejects.toThrow('was written for other data');
 });
 
 test('a peer refuses to resume after MAX_INCARNATIONS processes have published under its name', async () => {

@@ -31,6 +31,7 @@ const statuses: fc.Arbitrary<Status> = originKeys.chain((origin) =>
     applied: fc.option(fc.record({ updates: counts, digest: fc.stringMatching(/^[0-9a-f]{32}$/) }), { nil: null }),
     vector: fc.option(fc.array(fc.tuple(originKeys, counts), { maxLength: 20 }), { nil: null }),
     dataDigest: fc.option(fc.stringMatching(/^[0-9a-f]{16}$/), { nil: null }),
+    isOvertime: fc.constantFrom(true, undefined),
     accused: fc.option(fc.array(originKeys.map(peerOf), { minLength: 1, maxLength: 3 }), { nil: undefined }),
   }),
 );

@@ -19,6 +19,7 @@ const { values } = parseArgs({
     'local-rank': { type: 'string' },
     'local-size': { type: 'string' },
     threads: { type: 'string' },
+    state: { type: 'string' },
     shard: { type: 'string', multiple: true },
     listen: { type: 'string', multiple: true },
     join: { type: 'string', multiple: true },

@@ -8,6 +8,7 @@ const failures: { [C in Failure['code']]: Extract<Failure, { code: C }> } = {
   DATA_CORRUPT: { code: 'DATA_CORRUPT', file: 'one', field: 'two', problem: 'three', hint: 'four' },
   FILE_INVALID: { code: 'FILE_INVALID', file: 'one', field: 'two', problem: 'three', hint: 'four' },
   STATE_UNUSABLE: { code: 'STATE_UNUSABLE', path: 'one', problem: 'two', hint: 'three' },
+  SAVE_FAILED: { code: 'SAVE_FAILED', path: 'one', problem: 'two', hint: 'three' },
   DEVICE_FAILED: { code: 'DEVICE_FAILED', backend: 'one', problem: 'two', hint: 'three' },
   BACKEND_UNAVAILABLE: { code: 'BACKEND_UNAVAILABLE', backend: 'one', problem: 'two', hint: 'three' },
   ADDRESS_UNAVAILABLE: { code: 'ADDRESS_UNAVAILABLE', address: 'one', problem: 'two', hint: 'three' },

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { openCheckpoint } from '../../../peer/checkpoint/checkpoint-format.ts';
+import { copyOfBytes } from '../../../src/support/spool.ts';
 import { testManifest } from '../../support/manifest.ts';
 import type { SteppedTrainer } from '../../support/stepped-trainer.ts';
 import { compute, trainerOf } from './trainers.ts';
@@ -30,4 +32,16 @@ test('a checkpoint of the default exchange restores the optimizer state and the 
   const next = await step(trainer, weights);
   expect(await step(resumed, weights)).toEqual(next);
   expect(await step(await trainerOf(0, manifest), weights)).not.toEqual(next);
+});
+
+test("a checkpoint restores a pruner's scores", async () => {
+  const pruned = testManifest({ compression: { enabled: true, density: 0.5, pruner: 'movement' } });
+  const scoresOf = async (trainer: SteppedTrainer) =>
+    Buffer.from(copyOfBytes(openCheckpoint(await trainer.checkpoint(), 0).methods.learner));
+  const trainer = await trainerOf(0, pruned);
+  const initial = await scoresOf(trainer);
+  await step(trainer, null);
+  const resumed = await scoresOf(await trainerOf(0, pruned, { checkpoint: await trainer.checkpoint() }));
+  expect(resumed.equals(initial)).toBe(false);
+  expect(resumed.equals(await scoresOf(trainer))).toBe(true);
 });

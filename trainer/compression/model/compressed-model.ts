@@ -17,6 +17,7 @@ import {
 } from '../../../src/compression/schedule.ts';
 import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
 import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
+import type { MethodStates } from '../../../src/methods/method-states.ts';
 import type { StepCompression } from '../../compute/device/device-compression.ts';
 import { nativeLoop } from '../../compute/native-loop.ts';
 import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
@@ -118,6 +119,10 @@ export class CompressedModel implements ModelCompressor {
   get replicaSize(): ReplicaSize {
     const { density, levels } = this.#budget;
     return { density, bitsPerWeight: density * (this.#quantizer.round ? 16 : Math.log2(levels ?? 2 ** 32)) };
+  }
+
+  get methodStates(): MethodStates | undefined {
+    return this.#scorer?.states;
   }
 
   get isPending(): boolean {

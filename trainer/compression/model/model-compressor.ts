@@ -2,6 +2,7 @@ import type { ReplicaPhase, ReplicaSize } from '../../../peer/sync/replica-sched
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
 import type { MethodSettings } from '../../../src/methods/contexts.ts';
+import type { MethodStates } from '../../../src/methods/method-states.ts';
 import type { StepCompression } from '../../compute/device/device-compression.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';
 
@@ -46,6 +47,8 @@ export interface ModelCompressor {
   readonly student?: Student | undefined;
   /** See `Learner`. Omitted if the model is not compressed during training. */
   readonly replicaSize?: ReplicaSize;
+  /** See `ImportanceScorer.states`. */
+  readonly methodStates?: MethodStates | undefined;
   /** Whether the model will be pruned or quantized during training, and that has not begun yet. */
   readonly isPending: boolean;
   /** Whether the model has codebooks, but has not trained with them for long enough to recover. */

@@ -1,5 +1,6 @@
 import type { MagnitudePruner } from '../../../src/compression/pruners/magnitude.ts';
 import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
+import type { MethodStates } from '../../../src/methods/method-states.ts';
 import type { LayerInputs } from '../../compute/compute.ts';
 
 /**
@@ -20,6 +21,8 @@ export type GetLayerInputs = (kernel: TensorSlot) => Promise<LayerInputs>;
 
 /** Computes the importance scores that a pruner compares with its thresholds. */
 export interface ImportanceScorer {
+  /** What checkpoints save of the scores. */
+  readonly states?: MethodStates;
   /** Adds noise to the weights before the forward pass. */
   addNoise?(weights: Float32Array): void;
   /** Called with each local gradient and the weights it was computed at. */

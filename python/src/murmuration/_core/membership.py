@@ -162,10 +162,14 @@ class Membership:
         return summary
 
     def leave(self) -> None:
-        """Leaves the swarm without waiting for the others, which keep training. The model stays as it is."""
+        """Leaves the swarm without waiting for the others, which keep training. The model stays as it is.
+
+        Raises ``SAVE_FAILED`` if the last checkpoint cannot be written.
+        """
         self._leave("the script called leave")
         assert self._departure is not None
         self._departure.is_acknowledged = True
+        self._raise_if_unsaved()
 
     def __enter__(self: Self) -> Self:
         return self
@@ -220,6 +224,13 @@ class Membership:
     def _leave_after(self, error: BaseException, is_acknowledged: bool) -> None:
         message = str(error).partition("\n")[0]
         self._leave(f"of {type(error).__name__}" + (f" ({message})" if message else ""), is_acknowledged)
+        if isinstance(error, SystemExit) and not error.code:
+            self._raise_if_unsaved()
+
+    def _raise_if_unsaved(self) -> None:
+        peer = self._syncs.peer
+        if peer is not None and peer.sidecar.save_failure is not None:
+            raise peer.sidecar.save_failure
 
     def _join(self, parameters: Iterable[object], options: dict[str, Any], broadcast_buffers: bool) -> None:
         live_swarms.replace(self, parameters, options)

@@ -34,6 +34,7 @@ class Sidecar:
         self._responses = cast(IO[bytes], self._process.stdout)
         self._last_lines: collections.deque[str] = collections.deque(maxlen=QUOTED_LINES)
         self._heartbeats: dict[int, Callable[[], None]] = {}
+        self.save_failure: MurmurationError | None = None
         self._closing = threading.RLock()
         self._forwarder = threading.Thread(target=self._forward_log, name="murmuration", daemon=True)
         self._forwarder.start()
@@ -55,9 +56,7 @@ class Sidecar:
         while "waiting" in (response := self._read()):
             self.heartbeat()
         if "error" in response:
-            raise MurmurationError(
-                response["error"]["failure"]["code"], with_python_names(response["error"]["message"])
-            )
+            raise _error_of(response)
         return response
 
     def request(self, op: str, **fields: Any) -> dict[str, Any]:
@@ -100,7 +99,15 @@ class Sidecar:
             self._process.kill()
             self._process.wait()
             self._forwarder.join()
+            self._read_save_failure()
             self._responses.close()
+
+    def _read_save_failure(self) -> None:
+        """The last response of a peer that has left says if it could not write its last checkpoint."""
+        if self._process.returncode == 0:
+            for response in map(json.loads, self._responses.readlines()[-1:]):
+                if "error" in response and response["error"]["failure"]["code"] == "SAVE_FAILED":
+                    self.save_failure = _error_of(response)
 
     def disown(self) -> None:
         """Releases the peer's input in a forked process, such as a data loader, which would otherwise keep it alive."""
@@ -136,6 +143,10 @@ class Sidecar:
         if self._last_lines:
             message += ". Its last output was:\n" + "\n".join(self._last_lines)
         return MurmurationError("PEER_FAILED", message)
+
+
+def _error_of(response: dict[str, Any]) -> MurmurationError:
+    return MurmurationError(response["error"]["failure"]["code"], with_python_names(response["error"]["message"]))
 
 
 def _disown_all() -> None:
