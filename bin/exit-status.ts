@@ -2,6 +2,7 @@ import { CommanderError } from 'commander';
 import pc from 'picocolors';
 import { redactInvitations } from '../runner/keys/invitation.ts';
 import type { ReportedRun } from '../runner/results/report-run.ts';
+import { isPartial, representativePeers } from '../runner/results/summary/summary.ts';
 import type { SummaryLine } from '../runner/results/summary/summary-line.ts';
 import { finalLines } from '../runner/results/summary/summary-lines.ts';
 import type { PreparedPeers } from '../runner/trainer/prepare-peers.ts';
@@ -11,10 +12,10 @@ import type { Manifest } from '../trainer/manifest.ts';
 import { printNotice } from './output.ts';
 
 /** The exit statuses of all commands. */
-export const exitStatus = { reached: 0, failed: 1, badInput: 2, notReached: 3, cutOff: 4 } as const;
+export const exitStatus = { reached: 0, failed: 1, badInput: 2, notReached: 3, incomplete: 4 } as const;
 
-/** Maps each error code to an exit status: invalid input, or a failure at run time. */
-const statusOf: Record<FailureCode, 1 | 2> = {
+/** Maps each error code to an exit status: invalid input, a failure at run time, or an incomplete result. */
+const statusOf: Record<FailureCode, 1 | 2 | 4> = {
   CONFIG_INVALID: exitStatus.badInput,
   DATA_MISSING: exitStatus.badInput,
   DATA_CORRUPT: exitStatus.badInput,
@@ -33,6 +34,7 @@ const statusOf: Record<FailureCode, 1 | 2> = {
   PEER_FAILED: exitStatus.failed,
   TRAINING_DIVERGED: exitStatus.failed,
   REPLICA_DRIFTED: exitStatus.failed,
+  SWARM_INCOMPLETE: exitStatus.incomplete,
 };
 
 /** Returns an error's one-line message and its exit status. */
@@ -61,7 +63,7 @@ export function statusOfPeers(
   { converged, reports }: Awaited<ReturnType<PreparedPeers['run']>>,
   stop: AbortSignal,
 ): number {
-  if (reports.some(({ cutOff }) => cutOff)) return exitStatus.cutOff;
+  if (reports.some(isPartial)) return exitStatus.incomplete;
   const hasSucceeded = manifest.target.value === null ? !stop.aborted : converged;
   return hasSucceeded ? exitStatus.reached : exitStatus.notReached;
 }
@@ -70,6 +72,8 @@ export function statusOfPeers(
 export function printSummary(run: Pick<ReportedRun, 'workload' | 'summary' | 'reportFile'>, json: boolean): number {
   if (json) process.stdout.write(`${JSON.stringify(run.summary)}\n`);
   else printLines(finalLines(run, run.reportFile));
+  const finished = representativePeers(run.summary.peers).filter(({ ending }) => ending === 'finished');
+  if (finished.some(isPartial)) return exitStatus.incomplete;
   return run.workload.hasSucceeded(run.summary) ? exitStatus.reached : exitStatus.notReached;
 }
 

@@ -12,7 +12,7 @@ import { saveWeights } from './model-file.ts';
 import type { OverwriteCheck } from './overwrite-check.ts';
 import { appendResult } from './result-log.ts';
 import type { SidecarLink } from './sidecar-client.ts';
-import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
+import { type ShardOf, type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
 import { hasUncountedSteps } from './uncounted-steps.ts';
 import { sampleOf } from './weight-sample.ts';
@@ -75,15 +75,19 @@ export class Swarm {
   #isDone: boolean;
   #isMain: boolean;
   #isSyncing = false;
+  /** This peer's place among those that divide the data. */
+  readonly #share: ShardOf;
+  #sharesData = false;
   #finished: Promise<LoopSummary> | null = null;
   #result: Responses['finish'] | null = null;
   #closed: Promise<void> | null = null;
   #departure: string | null = null;
 
-  constructor(parts: SwarmParts, { shard, peers, addresses, step, next, done, progress }: Responses['join']) {
+  constructor(parts: SwarmParts, { shard, peers, share, addresses, step, next, done, progress }: Responses['join']) {
     this.shard = shard;
     this.peers = peers;
     this.addresses = addresses;
+    this.#share = { shard: share.index, peers: share.count };
     this.#parts = parts;
     this.#steps = step;
     this.#next = next;
@@ -125,9 +129,10 @@ export class Swarm {
   split<T>(data: Iterable<T>): Iterable<T>;
   split<T>(data: AsyncIterable<T>): AsyncIterable<T>;
   split<T>(data: ArrayLike<T> | Iterable<T> | AsyncIterable<T>, seed = 0): Iterable<T> | AsyncIterable<T> {
-    if ('length' in data && (data.length === 0 || 0 in data)) return splitArray(data, this, seed);
-    if (Symbol.iterator in data) return splitStream(data, this);
-    if (Symbol.asyncIterator in data) return splitAsyncStream(data, this);
+    this.#sharesData = true;
+    if ('length' in data && (data.length === 0 || 0 in data)) return splitArray(data, this.#share, seed);
+    if (Symbol.iterator in data) return splitStream(data, this.#share);
+    if (Symbol.asyncIterator in data) return splitAsyncStream(data, this.#share);
     throw invalid('data', 'is neither an array nor an iterable', 'select the samples with swarm.shard and swarm.peers');
   }
 
@@ -208,7 +213,11 @@ export class Swarm {
     return { onBatchEnd, onEpochEnd: (_epoch, logs) => this.log(logs ?? {}) };
   }
 
-  /** Waits until all peers have finished, and overwrites the weights with the final ones, which are equal on all. */
+  /**
+   * Waits until all peers have finished, and overwrites the weights with the final ones, which are equal on all.
+   *
+   * @throws MurmurError with the code SWARM_INCOMPLETE, after which the weights can still be saved
+   */
   finish({ timeout }: FinishOptions = {}): Promise<LoopSummary> {
     if (timeout !== undefined && !(timeout >= 0)) {
       return Promise.reject(invalid('timeout', `must not be negative, got ${timeout}`, 'pass a number of seconds'));
@@ -226,12 +235,17 @@ export class Swarm {
       await transfer.upload('weights', weights);
       await transfer.download('best', model.named(offer.best));
       await transfer.upload('buffers', model.named(offer.buffers));
-      const result = await client.request({ op: 'finish', timeout: Number.isFinite(timeout) ? timeout! : null });
+      const result = await client.request({
+        op: 'finish',
+        timeout: Number.isFinite(timeout) ? timeout! : null,
+        sharesData: this.#sharesData,
+      });
       if (result.hasShared) await transfer.download('shared', weights);
       await transfer.download('buffers', model.named(result.buffers));
       this.#isMain = result.isMain;
       this.#result = result;
       await this.#leaveBecause('the run has finished');
+      if (result.incomplete !== null) throw new MurmurError(result.incomplete.failure, result.incomplete.message);
       return { ...result.summary, warnings: [...this.#warnings, ...result.summary.warnings] };
     });
     return this.#finished;

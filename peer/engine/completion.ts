@@ -62,10 +62,17 @@ export class Completion {
       : this.#stopAfterOthers(signal, afterTraining));
     // The updates of a peer that joins from now on would reach only some of the finishing peers.
     rounds.stop();
-    const completeness = this.#conclude(isCovered);
+    const { complete, cutOff } = this.#conclude(isCovered);
+    const departed = this.#departedEarly(companions);
+    const unseen = this.#endedUnseen();
+    if (complete) this.#warnOfOtherModels(departed, unseen);
+    // A learner's peer does not say whether it has finished or merely left.
+    const finishedApart = departed.filter(({ status }) => status?.loop);
+    const behind =
+      isCovered || signal.aborted ? [] : node.members.live().filter((each) => this.#agrees(each) === false);
     return {
-      ...completeness,
-      complete: completeness.complete && this.#agreesWithDeparted(companions) && this.#hasSeenAllEnd(),
+      complete: complete && departed.length === 0 && unseen.length === 0,
+      cutOff: cutOff || this.#isOutnumberedBy([...finishedApart, ...unseen, ...behind]),
     };
   }
 
@@ -205,7 +212,7 @@ export class Completion {
     const { reporter, split } = this.#components.node;
     if (!isCovered) {
       reporter.warn(
-        'NOT_COVERED',
+        'INCOMPLETE',
         'timed out waiting for all live peers to receive all updates; their final models may differ',
       );
     }
@@ -213,36 +220,50 @@ export class Completion {
     return { complete: complete && isCovered, cutOff };
   }
 
-  /** Warns and returns false if a peer may have finished with another model while this one was paused or cut off. */
-  #hasSeenAllEnd(): boolean {
-    const { split, exchange, reporter } = this.#components.node;
-    const mayDiffer = ({ status }: Member) =>
-      status?.loop ? status.applied?.digest !== exchange.inbox.taken.digest() : !status?.applied;
-    const unseen = split.unaccountedFor().find(mayDiffer);
-    if (unseen === undefined) return true;
-    const problem = `peer ${unseen.name} ended while this one could not reach it`;
-    reporter.warn('INCOMPLETE', `${problem}, so their final models may differ`);
-    return false;
+  /** Returns whether a peer has stopped with the same updates as this one, or null if it has not stopped. */
+  #agrees({ status }: Member): boolean | null {
+    return status?.applied ? status.applied.digest === this.#components.node.exchange.inbox.taken.digest() : null;
+  }
+
+  /** Whether the peers with this one's model are no strict majority, if those that are `apart` have another. */
+  #isOutnumberedBy(apart: readonly Member[]): boolean {
+    if (apart.length === 0) return false;
+    const { members, split } = this.#components.node;
+    const together = [...members.all()].filter((member) => this.#agrees(member));
+    return together.length + 1 <= new Set([...apart, ...split.unreachable()]).size;
+  }
+
+  /** Returns the peers that may have finished with another model while this one was paused or cut off. */
+  #endedUnseen(): Member[] {
+    const mayDiffer = (member: Member) => (member.status?.loop ? !this.#agrees(member) : !member.status?.applied);
+    return this.#components.node.split.unaccountedFor().filter(mayDiffer);
   }
 
   /**
-   * Warns and returns false if a peer has ended the run with other updates than this one, because it gave up waiting.
-   * Only an own loop announces whether it has finished or merely left.
+   * Returns the peers that have ended the run with other updates than this one, because they gave up waiting. Only an
+   * own loop announces whether it has finished or merely left.
    *
    * @param companions The peers that were live when this one began to finish.
    */
-  #agreesWithDeparted(companions: readonly Member[]): boolean {
-    const { members, exchange, reporter } = this.#components.node;
-    const departed = [...members.all()].find((member) => {
+  #departedEarly(companions: readonly Member[]): Member[] {
+    const { members, exchange } = this.#components.node;
+    return [...members.all()].filter((member) => {
       const { status } = member;
       if (status?.state !== 'left') return false;
       if (status.loop === undefined)
         return companions.includes(member) && exchange.lacks(status.origin, status.published);
-      return status.loop.final !== null && status.applied?.digest !== exchange.inbox.taken.digest();
+      return status.loop.final !== null && !this.#agrees(member);
     });
-    if (departed === undefined) return true;
-    const problem = `peer ${departed.name} ended the run before it had exchanged all updates with this one`;
-    reporter.warn('INCOMPLETE', `${problem}, so their final models differ`);
-    return false;
+  }
+
+  #warnOfOtherModels([departed]: readonly Member[], [unseen]: readonly Member[]): void {
+    const { reporter } = this.#components.node;
+    if (departed !== undefined) {
+      const problem = `peer ${departed.name} ended the run before it had exchanged all updates with this one`;
+      reporter.warn('INCOMPLETE', `${problem}, so their final models differ`);
+    } else if (unseen !== undefined) {
+      const problem = `peer ${unseen.name} ended while this one could not reach it`;
+      reporter.warn('INCOMPLETE', `${problem}, so their final models may differ`);
+    }
   }
 }

@@ -7,6 +7,7 @@ import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
 import type { OwnLoopRun } from '../events/events.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
 import { ForwarderChoice } from '../forwarding/forwarder-choice.ts';
+import { ShardCoverage } from '../membership/shard-coverage.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { RoundPlanner, type RoundPlannerInit } from '../planner/round-planner.ts';
 import { SendAllowance } from '../planner/send-allowance.ts';
@@ -47,6 +48,7 @@ export class Engine {
   readonly planner: RoundPlanner;
   readonly uplink: Uplink;
   readonly checkpoints: Checkpointer;
+  readonly coverage: ShardCoverage;
   readonly #components: EngineComponents;
   readonly #init: EngineInit;
   readonly #completion: Completion;
@@ -105,6 +107,11 @@ export class Engine {
     this.#components = components;
     this.#init = init;
     this.checkpoints = checkpoints;
+    this.coverage = new ShardCoverage({
+      members: node.members,
+      shard,
+      samplesOfOthers: () => metrics.swarm.ofOthers(),
+    });
     this.#completion = new Completion({ node, clock, rounds: this.rounds }, config.peers);
     this.#forwarder = forwarder;
     const onChange = () => {
@@ -137,6 +144,7 @@ export class Engine {
       { ...this.#components, node, checkpoints: this.checkpoints },
       { ...this.#init, ...hooks, sumsSteps: !this.planner.isPinned, absorb: () => this.rounds.absorb(), signal },
     );
+    this.coverage.begin(this.#init.config.peers);
     // An untrusted forwarder could withhold updates, and in gossip every peer forwards already.
     const mayForward = this.#init.config.maxUpdateNorm === null && node.exchange.fingerTable === null;
     if (mayForward && !this.planner.isPinned) void this.#choice.run();

@@ -141,6 +141,7 @@ export function reportOf(
     | 'invalidMessages'
     | 'complete'
     | 'cutOff'
+    | 'missingShards'
     | 'model'
     | 'departure'
   >,

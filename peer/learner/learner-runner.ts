@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { LowRankFactors } from '../../protocols/variates/messages.ts';
 import type { Scores } from '../../src/config/metrics.ts';
 import { peerRandom } from '../../src/config/swarm-config.ts';
@@ -32,6 +33,7 @@ export interface LearnerTraits {
   readonly info: LearnerInfo;
   readonly hasLossProbe: boolean;
   readonly hasOnPublished: boolean;
+  readonly coversShards: boolean;
   readonly labelSkew: number;
   readonly replicaSize: ReplicaSize | null;
   /** See `Learner`. Null stands for every call. */
@@ -43,6 +45,8 @@ export interface StepsRequest
     WeightChanges {
   /** The factor on the learning rate, or the peer's share of the swarm, from which the default exchange derives it. */
   readonly scale: number | SiteShare;
+  /** See `Learner.coverShards`. */
+  readonly missingShards?: readonly number[];
   /** A copy of the shared sum, if the learner needs a fresh one. */
   readonly shared: SharedCopy | null;
   /** The correction of the gradients, if it has changed. */
@@ -120,6 +124,7 @@ export class LearnerRunner {
   /** The latest copy of the shared sum that the peer has sent. */
   #shared: SharedCopy;
   #drawn = 0;
+  #missingShards: readonly number[] = [];
 
   constructor(
     { config, start, createLearner, hasWeightStore }: LearnerSetup,
@@ -153,11 +158,20 @@ export class LearnerRunner {
       this.#learner.skipSamples?.(saved.drawn);
     }
     const hasOnPublished = this.#learner.onPublished !== undefined;
-    return { info, hasLossProbe: lossProbe !== undefined, hasOnPublished, labelSkew, sharedRefreshes, replicaSize };
+    const coversShards = this.#learner.coverShards !== undefined;
+    return {
+      info,
+      hasLossProbe: lossProbe !== undefined,
+      hasOnPublished,
+      coversShards,
+      labelSkew,
+      sharedRefreshes,
+      replicaSize,
+    };
   }
 
   async train(request: StepsRequest): Promise<StepsResult> {
-    const { replaced, added, scale, shared, correction, synced, into, masked, ...round } = request;
+    const { replaced, added, scale, shared, correction, synced, into, masked, missingShards = [], ...round } = request;
     const learner = this.#learner;
     const startMs = this.#clock.nowMs();
     await this.#store.change({ replaced, added });
@@ -166,6 +180,8 @@ export class LearnerRunner {
       this.#variates.setCorrection(correction);
       await this.#store.setCorrection?.(this.#variates.correction);
     }
+    if (!isDeepStrictEqual(missingShards, this.#missingShards)) learner.coverShards?.(missingShards);
+    this.#missingShards = missingShards;
     if (masked !== undefined) learner.maskMomentum?.(masked);
     await learner.deviceResidual?.syncToDevice();
     const loss = await learner.train({ ...round, ...learningRateScalesOf(learner.stepScaling ?? 'linear', scale) });

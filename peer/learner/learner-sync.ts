@@ -111,6 +111,7 @@ export class LearnerSync {
         steps,
         swarmSamples,
         compressionProgress,
+        missingShards: engine.coverage.missing(),
         scale: engine.node.sites.share(members),
         shared,
         synced,

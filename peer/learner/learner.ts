@@ -48,6 +48,11 @@ export interface Learner {
   readonly replicaSize?: ReplicaSize | undefined;
   /** Called on resume to skip the `count` samples that this peer has already trained on. */
   skipSamples?(count: number): void;
+  /**
+   * Define this if every peer has all the data. The learner should then also train on its part of the `missing` shards,
+   * which have no peer. It is called whenever they change. Without it, the report lists them as `missingShards`.
+   */
+  readonly coverShards?: ((missing: readonly number[]) => void) | undefined;
   /** Clears the optimizer state. Called after the peer discards unpublished steps, for example if they diverged. */
   resetOptimizer?(): void;
 

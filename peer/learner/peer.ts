@@ -116,12 +116,14 @@ export class Peer {
     const { file, replicaBytes } = saved;
     const denseBytes = 4 * config.totalParameters;
     const rest = { ...completeness, file, replicaBytes, denseBytes, invalidMessages: reporter.invalidMessages };
+    const missingShards = this.#components.learner.traits.coversShards ? [] : this.engine.coverage.missing();
     const { isCompressed } = scores;
     if (isCompressed === false) this.#warnOfUnfinishedCompression();
     const sumState = await this.#components.learner.host.sumState();
     const report = reportOf(metrics, scores, sumState, {
       ...rest,
       ...(isCompressed !== undefined && { isCompressed }),
+      ...(missingShards.length > 0 && !signal.aborted && { missingShards }),
     });
     reporter.emit({ type: 'finished', report });
     if (saved.failure !== undefined) throw saved.failure;

@@ -195,6 +195,7 @@ export class PinnedRounds implements Rounds {
         steps,
         swarmSamples,
         compressionProgress,
+        missingShards: this.engine.coverage.missing(),
         scale: contribution * rule.stepScale,
         correction: null,
         synced: { low: 0, high: config.layout.size },

@@ -1,16 +1,11 @@
 import type { LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { BatchSketch } from './guards/batch-sketch.ts';
 import type { SplitData } from './guards/data-check.ts';
 import { differenceOf } from './guards/data-check.ts';
 import type { StepMonitor } from './guards/step-monitor.ts';
 import type { LoopSchedule } from './loop-schedule.ts';
-
-/** A peer is told once it has trained alone for this many steps, and for this fraction of all its steps. */
-const LONE_STEPS = 50;
-const LONE_SHARE = 0.1;
 
 /** The part of the status message that only own loops send, and this peer's reaction to that of the others. */
 export class LoopStatusBoard {
@@ -30,8 +25,6 @@ export class LoopStatusBoard {
   #hasWarned = false;
   #data: SplitData | undefined;
   #hasWarnedOfData = false;
-  /** The steps since all other peers began to wait for this one. Null after the warning about it. */
-  #loneSteps: number | null = 0;
 
   constructor(node: SwarmNode, monitor: StepMonitor, loop: Pick<LoopStatusBoard, 'batchSize' | 'schedule'>) {
     this.batchSize = loop.batchSize;
@@ -76,8 +69,8 @@ export class LoopStatusBoard {
   /** Call after the steps of a sync have been counted. It ends the run once the swarm has done its work. */
   advance(steps: number): void {
     this.schedule?.advance(steps);
-    if (this.schedule?.isComplete || this.#monitor.restarted?.isOver) this.stop();
-    if (this.schedule === null && !this.isDone) this.#warnIfAlone(steps);
+    const { restarted, finishedSite } = this.#monitor;
+    if (this.schedule?.isComplete || restarted?.isOver || finishedSite.isOver) this.stop();
   }
 
   /** See `BatchSketch.endSync`. A new sketch is announced at once, because a short run may not send another status. */
@@ -113,18 +106,5 @@ export class LoopStatusBoard {
     if (this.#hasWarned || theirs.sketch === null || !this.sketch.matches(theirs.sketch)) return;
     this.#hasWarned = true;
     this.#node.reporter.sameBatches(member);
-  }
-
-  #warnIfAlone(steps: number): void {
-    const { members, metrics, reporter } = this.#node;
-    if (this.#loneSteps === null) return;
-    this.#loneSteps = members.contributing() > 1 && members.everyLive(isFinishing) ? this.#loneSteps + steps : 0;
-    if (this.#loneSteps < Math.max(LONE_STEPS, LONE_SHARE * metrics.swarm.own)) return;
-    const problem = `the other peers finished ${this.#loneSteps} steps ago, so the model now learns only this peer's data`;
-    reporter.warn(
-      'TRAINING_ALONE',
-      `${problem}; pass max_steps on all peers, so that they share the work and end together`,
-    );
-    this.#loneSteps = null;
   }
 }

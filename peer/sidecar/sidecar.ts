@@ -6,6 +6,7 @@ import { POOLED_PREFIX, SITE_PREFIX } from '../../src/support/score-names.ts';
 import type { Engine } from '../engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../engine/metrics.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
+import { type DataShare, shareAmongPresent } from '../membership/shard-coverage.ts';
 import type { ExchangeEstimate } from '../planner/estimate.ts';
 import type { LoopWeights } from '../sync/loop-weights.ts';
 import type { ControlVariates } from '../sync/variates/control-variates.ts';
@@ -109,6 +110,16 @@ export class Sidecar {
       peersInReach: members.contributing(),
       estimate,
     };
+  }
+
+  /** This peer's part of data that all peers have. The shards that are missing get none. */
+  get dataShare(): DataShare {
+    return shareAmongPresent(this.#node.shard.number, this.#init.config.peers, this.#engine.coverage.missing());
+  }
+
+  /** See `FinishedSite`. */
+  get hasOutlastedSite(): boolean {
+    return this.#parts.monitor.finishedSite.isOver;
   }
 
   get name(): PeerName {
@@ -272,8 +283,10 @@ export class Sidecar {
   /**
    * Ends the run together with the other peers. The shared weights and the buffers are final afterward. After
    * `timeoutMs`, it leaves instead.
+   *
+   * @param sharesData Whether the loop has drawn its samples from data that all peers have.
    */
-  async finish(timeoutMs: number | null): Promise<SidecarResult> {
+  async finish(timeoutMs: number | null, sharesData = false): Promise<SidecarResult> {
     const { clock } = this.#components;
     const wait = linkedAbort(this.#stop.signal);
     const cancel = timeoutMs === null ? null : clock.after(timeoutMs, () => wait.abort());
@@ -292,7 +305,9 @@ export class Sidecar {
       cancel?.();
     }
     if (outcome.bestLoss === null) this.#parts.best?.warnIfEmpty();
-    return this.#parts.ending.report(outcome, this.#scores);
+    const missingShards = sharesData || this.#node.metrics.swarm.samples() === 0 ? [] : this.#engine.coverage.missing();
+    const lacks = missingShards.length > 0 ? { missingShards } : {};
+    return this.#parts.ending.report({ ...outcome, ...lacks, isMain: outcome.isMain && !outcome.cutOff }, this.#scores);
   }
 
   /** Leaves while the other peers keep training. `departure` is the reason, for the report. */

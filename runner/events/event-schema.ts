@@ -93,6 +93,7 @@ const report = z.object({
   vector: counts,
   complete: z.boolean().optional(),
   cutOff: z.boolean().optional(),
+  missingShards: z.array(total).optional(),
   model: z.enum(finalModels).optional(),
   deliveries: z.object({ received: total, relayed: total }).optional(),
   unpublished: share.optional(),

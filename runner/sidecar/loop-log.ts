@@ -84,6 +84,12 @@ export class LoopLog {
   }
 
   /** Writes the last line. */
+  /** Says why the training has ended early. See `FinishedSite`. */
+  outlastedSite(): void {
+    const problem = 'a site with other data finished first, so the model omits the steps that this peer took afterward';
+    this.#write('info', `${problem}; pass max_steps on all peers, so that they end together`);
+  }
+
   ended({ report, isComplete, compressed }: SidecarResult): void {
     this.#cancelProgress();
     const seconds = (this.#clock.nowMs() - this.#joinedMs) / 1000;

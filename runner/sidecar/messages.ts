@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
+import type { DataShare } from '../../peer/membership/shard-coverage.ts';
 import type { Pooled } from '../../peer/sidecar/evaluation/loop-evaluation.ts';
 import type { ProbeRequest } from '../../peer/sidecar/guards/loop-probe.ts';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
@@ -172,7 +173,7 @@ export const requestSchema = z.discriminatedUnion('op', [
     /** See `BestModel`. */
     best: z.strictObject({ loss: z.number(), hasWeights: z.boolean() }).nullable().optional(),
   }),
-  z.strictObject({ op: z.literal('finish'), timeout: z.number().min(0).nullable() }),
+  z.strictObject({ op: z.literal('finish'), timeout: z.number().min(0).nullable(), sharesData: z.boolean() }),
 ]);
 export type Request = z.input<typeof requestSchema>;
 export type RequestOf<Op> = Extract<Request, { op: Op }>;
@@ -231,6 +232,8 @@ export interface Responses {
     readonly peers: number;
     readonly step: number;
     readonly addresses: readonly string[];
+    /** See `Sidecar.dataShare`. */
+    readonly share: DataShare;
     /** See `LoopStart`. */
     readonly earlierSteps: number;
     readonly hasNewConstants: boolean;
@@ -276,6 +279,8 @@ export interface Responses {
   readonly end: { readonly buffers: readonly string[]; readonly best: readonly string[] };
   readonly finish: {
     readonly summary: LoopSummary;
+    /** The client throws this once it has downloaded the model. See `partialResult`. */
+    readonly incomplete: FailureResponse['error'] | null;
     readonly isMain: boolean;
     /** The loss of the best model that the peers have offered, or null if none has. */
     readonly bestLoss: number | null;

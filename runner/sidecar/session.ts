@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import { partialResult } from '../../peer/sidecar/finishing/partial-result.ts';
 import type { StartSource } from '../../peer/sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../../peer/sidecar/model-layout.ts';
 import type { Sidecar } from '../../peer/sidecar/sidecar.ts';
@@ -7,6 +8,7 @@ import { normalizedScaleOf, sgdScaleOf } from '../../peer/sync/learning-rate-sca
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
+import { describeFailure } from '../../src/support/errors.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
 import type { LoopLog } from './loop-log.ts';
 import type { LoopOptions } from './loop-options.ts';
@@ -161,7 +163,7 @@ export class Session {
         sidecar.blocked(request.blockedMs ?? 0);
         return sidecar.end(request.steps, request, request.best) satisfies Promise<Responses['end']>;
       case 'finish':
-        return this.#finish(request.timeout);
+        return this.#finish(request.timeout, request.sharesData);
     }
   }
 
@@ -214,16 +216,18 @@ export class Session {
     const shard = this.#opened.shard.number;
     this.#phase = 'training';
     this.#log.joined({ name: options.name, state: options.state, shard, peers, source }, () => sidecar.activity);
-    const { step, earlierSteps, tensors } = sidecar;
+    const { step, earlierSteps, tensors, dataShare: share } = sidecar;
     const { hasNewConstants } = tensors;
-    return { shard, peers, step, earlierSteps, addresses: addresses(), hasNewConstants, ...this.#outlook };
+    return { shard, peers, share, step, earlierSteps, addresses: addresses(), hasNewConstants, ...this.#outlook };
   }
 
-  async #finish(timeoutSeconds: number | null): Promise<Responses['finish']> {
-    const { sidecar, eventsFile } = this.#opened;
-    const result = await sidecar.finish(timerMs(timeoutSeconds));
+  async #finish(timeoutSeconds: number | null, sharesData: boolean): Promise<Responses['finish']> {
+    const { sidecar, options, eventsFile } = this.#opened;
+    const result = await sidecar.finish(timerMs(timeoutSeconds), sharesData);
     this.#phase = 'finished';
+    if (sidecar.hasOutlastedSite) this.#log.outlastedSite();
     this.#log.ended(result);
+    const failure = partialResult(result.report, options.state ?? null);
     const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds, model } = result.report;
     const summary = {
       fingerprint,
@@ -243,6 +247,7 @@ export class Session {
     const grids = tensors.flatMap(({ name, groupSize }) => (groupSize === null ? [] : [[name, { bits, groupSize }]]));
     return {
       summary,
+      incomplete: failure && { failure, message: describeFailure(failure) },
       isMain: result.isMain,
       bestLoss: result.bestLoss,
       results: hasShared && eventsFile ? { file: resolve(eventsFile), peer: sidecar.name } : null,

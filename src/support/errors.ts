@@ -37,6 +37,8 @@ export type Failure =
   | { code: 'TIMED_OUT'; waitedFor: string; timeoutMs: number; hint: string }
   /** A peer process exited before the run finished. */
   | { code: 'PEER_FAILED'; peer: string; problem: string; hint: string }
+  /** The final model is that of a part of the swarm: this peer was cut off, or a site never trained. The model is kept. */
+  | { code: 'SWARM_INCOMPLETE'; problem: string; hint: string }
   /** The loss, a gradient or a weight is NaN, infinite or out of range. */
   | { code: 'TRAINING_DIVERGED'; field: string; problem: string; hint: string }
   /** The shared sum does not match the updates applied to it, which indicates a bug or corrupted memory. */
@@ -97,6 +99,8 @@ export function describeFailure(failure: Failure): string {
       return `timed out after ${failure.timeoutMs} ms waiting for ${failure.waitedFor}; ${failure.hint}`;
     case 'PEER_FAILED':
       return `peer ${failure.peer}: ${failure.problem}; ${failure.hint}`;
+    case 'SWARM_INCOMPLETE':
+      return `${failure.problem}; ${failure.hint}`;
     case 'REPLICA_DRIFTED':
       return `origin ${failure.origin} at sequence ${failure.sequence}: ${failure.problem}`;
   }

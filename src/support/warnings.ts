@@ -35,7 +35,9 @@ export const PEER_WARNINGS = {
       'The peer at one of several addresses has [another key](../concepts/security.md). The others are still tried.',
   },
   BACKEND_FALLBACK: { meaning: 'A backend failed its trial step, so the next backend is used.', level: 'urgent' },
-  PEERS_MISSING: { meaning: 'Training started without all planned peers.' },
+  PEERS_MISSING: {
+    meaning: 'Training started without all planned peers. Those that are present divide any data that all peers have.',
+  },
   METHOD_FAILED: {
     meaning:
       "One of the scenario's own methods has thrown or returned something invalid, so the peer has stopped. On one machine, the run then fails.",
@@ -54,7 +56,10 @@ export const PEER_WARNINGS = {
     level: 'urgent',
   },
   RECONNECTED: { meaning: 'The peer has regained contact with the majority of its swarm.', level: 'routine' },
-  INCOMPLETE: { meaning: 'The final model lacks the later updates of peers that could not be reached.' },
+  INCOMPLETE: {
+    meaning:
+      'Some peers did not exchange their last updates with this one. Only the majority of the swarm has a shared result.',
+  },
   RELAY_UNREACHABLE: { meaning: "A relay cannot be used. Check the relay's port and key." },
   RELAY_REACHED: { meaning: 'A relay works again.' },
   STUN_UNAVAILABLE: { meaning: 'A relay cannot use its UDP port, so peers behind NATs may stay relayed.' },
@@ -109,10 +114,6 @@ export const PEER_WARNINGS = {
   GROUP_ALONE: {
     meaning:
       'A DDP job has called `join`, so the whole job counts as a single peer. Call [`join_ddp`](../guides/ddp.md) instead.',
-  },
-  TRAINING_ALONE: {
-    meaning:
-      'The other peers have finished, and this peer is still training. Pass [`max_steps`](../guides/own-loop.md#unequal-machines) on all peers.',
   },
   MAX_STEPS_DIFFER: {
     meaning: 'Another peer has a different `max_steps`, or none. The run ends at the lowest `max_steps`.',
@@ -217,10 +218,6 @@ export const PEER_WARNINGS = {
   TARGET_LOST: {
     meaning: 'The score no longer meets the target after the last updates, so training resumes.',
     level: 'routine',
-  },
-  NOT_COVERED: {
-    meaning:
-      'This peer timed out while waiting for outstanding updates to be delivered. Some peers may lack the last updates.',
   },
   STATE_UNUSABLE: { meaning: 'A checkpoint could not be written, and the previous one is kept. Check the disk.' },
 } as const satisfies Record<string, WarningKind>;

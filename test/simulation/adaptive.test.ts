@@ -101,7 +101,7 @@ test('peers whose steps outlast the drain timeout end with one model', async () 
   const faults = [{ kind: 'slow', atMs: 0, peer: 2, slowness: 1.7 }] as const;
   const outcome = await swarm({ faults, model: { stepMs: 60_000, evaluationMs: 5 } }, { limits: lasting(1) });
   expectOneModel(outcome, PEERS);
-  expect(outcome.events).not.toContainEqual(expect.objectContaining({ code: 'NOT_COVERED' }));
+  expect(outcome.events).not.toContainEqual(expect.objectContaining({ code: 'INCOMPLETE' }));
 });
 
 test('a peer that crashes and restarts, and one that joins late, end with the same model as the others', async () => {

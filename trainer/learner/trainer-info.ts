@@ -7,6 +7,7 @@ import type { Dataset } from '../data/dataset.ts';
 import { maxMicroBatchSize } from '../machine/memory-needs.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
+import { isEvenSplit } from './covered-shards.ts';
 import { countsBySize } from './peer-shard.ts';
 import { hostCopyWarnings } from './weight-placement.ts';
 
@@ -48,8 +49,7 @@ function classCountsOf(
   { data }: Manifest,
   indices: Uint32Array,
 ): Record<string, number> | undefined {
-  const isEven = data.shards !== 'own' && !(data.labelsPerPeer ?? data.dirichlet ?? data.sizes);
-  if (labels === null || isEven) return undefined;
+  if (labels === null || isEvenSplit(data)) return undefined;
   const counts = new Map<number, number>();
   for (const index of indices) counts.set(labels[index]!, (counts.get(labels[index]!) ?? 0) + 1);
   const frequent = [...counts].sort(([, a], [, b]) => b - a).slice(0, MAX_COUNTED_CLASSES);

@@ -20,6 +20,7 @@ import { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
+import { coveredSamples, isEvenSplit } from './covered-shards.ts';
 import { DeviceModelSteps } from './device-model-steps.ts';
 import { Evaluator } from './evaluator.ts';
 import { Schedule } from './learning-rate.ts';
@@ -77,6 +78,7 @@ class Trainer implements Learner {
   readonly labelSkew: number;
   readonly lossProbe: LossProbe;
   readonly sharedRefreshes: number;
+  readonly coverShards: Learner['coverShards'];
   readonly orthogonalizedMomentum: Float32Array | undefined;
   readonly weightStore: DeviceModel | undefined;
   readonly #manifest: Manifest;
@@ -109,6 +111,9 @@ class Trainer implements Learner {
     const stepParts = { limit, model, compressor, optimizer, minibatches, local: parts.weights };
     this.info = describeTrainer(parts, manifest, shard, indices);
     this.labelSkew = skew;
+    this.coverShards = isEvenSplit(manifest.data)
+      ? (missing) => minibatches.drawFrom(coveredSamples(dataset, manifest, shard, missing))
+      : undefined;
     this.sharedRefreshes = compresses(budget) ? REFRESHES : 0;
     this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
     this.lossProbe = lossProbe({ ...parts, indices }, manifest, shard);

@@ -21,6 +21,7 @@ import type { LoopState } from '../storage/loop-state.ts';
 import type { CompressedReplica, LoopCompression } from '../syncing/loop-compression.ts';
 import type { FinalAverage } from './final-average.ts';
 import { FinalModel, type Outcome } from './final-model.ts';
+import { partialResult } from './partial-result.ts';
 import type { TailAverage } from './tail-average.ts';
 
 /** The closing passes may take this fraction of a timeout. The rest is left for the drain and the buffers. */
@@ -145,7 +146,7 @@ export class LoopEnding {
 
   /** Announces the departure, writes the last checkpoint, and emits the final report. */
   async report(
-    { isMain, bestLoss, ...outcome }: Outcome & Pick<PeerReport, 'departure'>,
+    { isMain, bestLoss, ...outcome }: Outcome & Pick<PeerReport, 'departure' | 'missingShards'>,
     scores: Parameters<typeof reportOf>[1],
   ): Promise<SidecarResult> {
     const { engine, accumulator, tensors, closing, compression, state } = this.#components;
@@ -153,7 +154,8 @@ export class LoopEnding {
     engine.node.leave();
     const sumState = await accumulator.check();
     const compressed = outcome.model === 'own' ? null : ((await compression?.conclude()) ?? null);
-    if (state !== null && outcome.model !== 'own') state.isFinished = true;
+    // A part of the swarm can still resume together with the rest.
+    if (state !== null && outcome.model !== 'own') state.isFinished = partialResult(outcome, null) === null;
     if (sumState.fingerprintHolds) await engine.checkpoints.saveNow();
     else engine.heal(sumState);
     // The shared sum holds only the change, so the model's fingerprint also covers the initial weights.

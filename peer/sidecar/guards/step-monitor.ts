@@ -7,6 +7,7 @@ import { UpdateGuard } from '../../accumulator/guards/update-guard.ts';
 import { bytesOf } from '../../accumulator/region.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import type { Member } from '../../membership/member.ts';
+import { FinishedSite } from './finished-site.ts';
 import type { RestartedLoop } from './restarted-loop.ts';
 
 /** How a chunk of the weights has changed: the largest change of an entry, and the root mean square before and after. */
@@ -45,6 +46,7 @@ export class StepMonitor {
   isLate = false;
   /** Set if the loop may be repeating its epochs. */
   restarted: RestartedLoop | null = null;
+  readonly finishedSite: FinishedSite;
   readonly #node: SwarmNode;
   /** Measured steps are relative to the weights and the others are absolute, so each kind is compared with its own. */
   readonly #guards: { readonly measured: UpdateGuard; readonly unmeasured: UpdateGuard };
@@ -72,6 +74,7 @@ export class StepMonitor {
 
   constructor(node: SwarmNode, accumulator: Accumulator) {
     this.#node = node;
+    this.finishedSite = new FinishedSite(node.members);
     this.#guards = { measured: new UpdateGuard(accumulator, null), unmeasured: new UpdateGuard(accumulator, null) };
   }
 
@@ -92,6 +95,7 @@ export class StepMonitor {
     if (measured !== null && this.#rejection === null) this.#check(measured);
     this.#scale = measured === null || this.#rejection !== null ? 1 : this.#scaleFor(measured);
     if (this.restarted !== null) this.#scale = Math.min(this.#scale, this.restarted.scaleFor(measured));
+    if (this.finishedSite.isOver) this.#scale = 0;
   }
 
   /** Returns whether a chunk needs no correction. `before` is the chunk as it was handed out, `steps` steps ago. */

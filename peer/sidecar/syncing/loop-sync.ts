@@ -225,6 +225,9 @@ export class LoopSync {
     this.timer.published(committed.encodingMs);
     this.#endSync(synced, committed.passEnergy);
     probe?.onSync(synced.steps, this.loss, committed);
+    // A private replica publishes nothing, so it cannot take over the model.
+    if (!this.#partitions.schedule.isPrivate)
+      monitor.finishedSite.advance(synced.steps, this.skew, this.plan.passSteps);
     status.advance(synced.steps);
     warnings.check(synced.steps);
     if (compression !== null) supervise(compression.refreshIfDue());

@@ -175,7 +175,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if source is not None and (self._split or batches.holds_arrays(source)):
             is_stateful = any(getattr(each, "stateful", False) for each in self.model._flatten_layers())
             deal = batches.rotate if is_stateful else batches.deal
-            deal(source, swarm.shard, swarm.peers)
+            deal(source, *swarm._deal_data())
         else:
             with swarm._requesting():
                 raise unsplit_error(is_splittable=source is not None)

@@ -195,7 +195,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
     def _finish(self, trainer: Any, swarm: Swarm) -> None:
         self.summary = swarm._finish(None)
         _rewrite_last_checkpoints(trainer)
-        swarm._leave("the run has finished")
+        swarm.finish()
         for folder in self._folders.values():
             folder.wait_for_owner()
 

@@ -81,7 +81,7 @@ class SwarmCallback(JoiningCallback):
         # The trainer builds another loader if it runs out of memory.
         if self._split and trainer.train_loader is not self._loader:
             self._loader = trainer.train_loader
-            cycle_loader(self._loader, swarm.shard, swarm.peers, trainer.args.seed, 0)
+            cycle_loader(self._loader, *swarm._deal_data(), trainer.args.seed, 0)
             trainer.train_loader.reset()
         self._close_mosaic = trainer.args.close_mosaic
         if (epoch := self._swarm_epoch()) is not None:

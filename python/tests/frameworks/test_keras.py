@@ -116,7 +116,8 @@ def test_the_optimizers_schedule_continues_on_several_devices(tmp_path):
 def test_with_max_steps_the_optimizers_schedule_follows_the_swarm():
     """The other peer takes no step, so this one takes two for each of the swarm."""
     models = [with_rising_rate(), with_rising_rate()]
-    callbacks = [murmuration.keras.SwarmCallback(max_steps=100, split=False, **each) for each in places(2)]
+    options = [{**place, "split": split} for place, split in zip(places(2), [True, False])]
+    callbacks = [murmuration.keras.SwarmCallback(max_steps=100, **each) for each in options]
 
     def idle():
         callbacks[1].set_model(models[1])

@@ -1,6 +1,7 @@
 import { describeTransfer } from '../../../peer/events/describe-transfer.ts';
 import { describePeer } from '../../../peer/events/event-reporter.ts';
 import type { PeerEvent } from '../../../peer/events/events.ts';
+import { formatShards } from '../../../peer/membership/shard-coverage.ts';
 import type { MetricName } from '../../../src/config/metrics.ts';
 import {
   formatBytes,
@@ -140,7 +141,8 @@ function textOf(event: PeerEvent, metric: MetricName): string {
       const { report } = event;
       const lack = report.cutOff ? '; cut off, so this is not a shared result' : '; some updates are missing';
       const result = `${scoreText(report[metric])}, sent ${formatBytes(report.bytesSent)}`;
-      return `finished: ${result}${report.complete === false ? lack : ''}`;
+      const missing = report.missingShards ? `; the model lacks the data of ${formatShards(report.missingShards)}` : '';
+      return `finished: ${result}${report.complete === false ? lack : ''}${missing}`;
     }
   }
 }

@@ -1,3 +1,4 @@
+import { formatShards } from '../../../peer/membership/shard-coverage.ts';
 import {
   formatBytes,
   formatCount,
@@ -10,7 +11,7 @@ import {
 import type { ProcessEnd } from '../../events/run-metrics.ts';
 import type { Workload } from '../workload.ts';
 import type { PeerEnding } from './endings.ts';
-import type { PeerSummary, RunSummary } from './summary.ts';
+import { type PeerSummary, type RunSummary, representativePeers } from './summary.ts';
 import type { SummaryLine } from './summary-line.ts';
 import { warningLines } from './warning-lines.ts';
 
@@ -34,7 +35,14 @@ export function finalLines(run: SummarizedRun, reportFile: string): SummaryLine[
 export function resultLines(run: SummarizedRun): SummaryLine[] {
   const { summary } = run;
   const { scores, outputs } = run.workload.linesOf(summary);
-  return [...scores, ...timeLines(run), ...trafficLines(summary), ...outputs, ...cutOffLines(summary.peers)];
+  return [
+    ...scores,
+    ...timeLines(run),
+    ...trafficLines(summary),
+    ...outputs,
+    ...cutOffLines(summary.peers),
+    ...missingLines(summary.peers),
+  ];
 }
 
 /** The time to target, and the times that it excludes. */
@@ -101,6 +109,11 @@ function cutOffLines(peers: readonly PeerSummary[]): SummaryLine[] {
   if (names.length === 0) return [];
   const models = names.length === 1 ? 'its model is' : 'their models are';
   return [['cut off', `${formatList(names)} ended without the majority in reach, so ${models} not a shared result`]];
+}
+
+function missingLines(peers: readonly PeerSummary[]): SummaryLine[] {
+  const shards = representativePeers(peers).find(({ missingShards }) => missingShards)?.missingShards;
+  return shards ? [['missing', `no peer has trained on ${formatShards(shards)}, so the model lacks that data`]] : [];
 }
 
 function earlyExitLines({ peers, vectorsEqual }: RunSummary): SummaryLine[] {

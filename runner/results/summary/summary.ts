@@ -1,4 +1,4 @@
-import type { Footprint, Limit, Quantiles } from '../../../peer/events/events.ts';
+import type { Footprint, Limit, PeerReport, Quantiles } from '../../../peer/events/events.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { MemoryUse } from '../../../src/system/process-memory.ts';
 import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../../events/run-metrics.ts';
@@ -30,6 +30,8 @@ export interface PeerSummary {
   readonly complete: boolean | null;
   /** Set if the peer ended without a majority of the swarm in reach, so that its model is not a shared result. */
   readonly cutOff?: true;
+  /** The shards with data of their own that the peer's model lacks. Omitted if there are none. */
+  readonly missingShards?: readonly number[];
   /** The exit code or signal of the process, if the runner observed it. */
   readonly exit: ProcessEnd | null;
   /** The number of updates applied by the end of the run, over all origins. */
@@ -190,6 +192,11 @@ export function representativePeers(peers: readonly PeerSummary[]): readonly Pee
   return [finished.filter(({ cutOff }) => !cutOff), finished].find(({ length }) => length > 0) ?? peers;
 }
 
+/** Whether a peer's model is that of only a part of the swarm. */
+export function isPartial({ cutOff, missingShards }: Pick<PeerReport, 'cutOff' | 'missingShards'>): boolean {
+  return cutOff === true || missingShards !== undefined;
+}
+
 function relayedShare({ peers }: RunMetrics): number | null {
   const deliveries = peers.flatMap(({ report }) => report?.deliveries ?? []);
   const received = sum(deliveries.map((each) => each.received));
@@ -230,6 +237,7 @@ function peerSummary(peer: PeerMetrics, metrics: RunMetrics): PeerSummary {
     ending: endingOf(peer),
     complete: report?.complete ?? null,
     ...(report?.cutOff && { cutOff: true }),
+    ...(report?.missingShards && { missingShards: report.missingShards }),
     exit: peer.exit,
     updates: report && updatesIn(report),
     rounds: report?.rounds ?? progress?.round ?? null,

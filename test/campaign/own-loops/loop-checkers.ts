@@ -60,7 +60,6 @@ const EXPECTED_WARNINGS = [
   'SCORES_LEFT_OUT',
   'SITES_MISSING',
   'TOO_FAR_BEHIND',
-  'TRAINING_ALONE',
 ];
 
 /** The invariants of a swarm of own loops. Each yields its violations. */
@@ -160,12 +159,7 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
     if (!(accuracy >= referenceAccuracy - MAX_ACCURACY_LOSS[drawn.loop.streaming === 'never' ? 'whole' : 'streamed'])) {
       yield `the accuracy is ${accuracy}, but ${referenceAccuracy} without the faulty peers`;
     }
-    const hasPause = drawn.faults.some(({ kind }) => kind === 'pause');
-    for (const { name, warnings, events } of loops) {
-      // A peer that is preempted cannot wait for a paused one.
-      const hasLeft = events.some((event) => event.type === 'finished' && event.report.departure !== undefined);
-      const allowed = [...expected, ...(hasPause && hasLeft ? ['NOT_COVERED'] : [])];
-      for (const code of warnings) if (!allowed.includes(code)) yield `${name} warns: ${code}`;
-    }
+    for (const { name, warnings } of loops)
+      for (const code of warnings) if (!expected.includes(code)) yield `${name} warns: ${code}`;
   },
 };

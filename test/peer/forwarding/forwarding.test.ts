@@ -122,7 +122,7 @@ scenario('a peer that leaves delivers its last updates itself', { relay: FAST },
   const [leaving, ...others] = await join();
   await trainAll([leaving!, ...others], 20);
   const { report } = await leaving!.sidecar.leave('the test says so');
-  expect(leaving!.warnings).not.toContain('NOT_COVERED');
+  expect(leaving!.warnings).not.toContain('INCOMPLETE');
   for (const { applied } of await expectOneModel(others)) expect(applied['p0']).toBe(report.published);
 });
 

@@ -53,7 +53,7 @@ test('a peer whose partners have finished and exited unseen is not complete', ()
     world.hub.partition('p0');
     await Promise.all(others.map((loop) => loop.finish(10)));
     world.hub.partition();
-    expect((await first!.finish(10)).isComplete).toBe(false);
+    expect(await first!.finish(10)).toMatchObject({ isComplete: false, isMain: false, report: { cutOff: true } });
     expect(first!.warnings).toContain('INCOMPLETE');
   });
 });

@@ -55,6 +55,7 @@ test('a peer that trains on after the others have given it up reports that their
     const result = await unheard!.finish(5);
     expect(modelsOf([...results, result])).toBe(2);
     expect([...results, result].map(({ isComplete }) => isComplete)).toEqual([false, false, false]);
+    expect([...results, result].map(({ report }) => report.cutOff)).toEqual([false, false, true]);
     expect(unheard!.warnings).toContain('INCOMPLETE');
   }));
 

@@ -108,9 +108,3 @@ scenario('a different max_steps is reported, and the lowest ends the run', async
   expect(Math.max(...(await Promise.all(loops.map(trainUntilDone))))).toBeLessThan(25);
   for (const loop of loops) expect(loop.warnings).toContain('MAX_STEPS_DIFFER');
 });
-
-scenario('without max_steps, a peer that trains on alone is told once', async (world) => {
-  const loops = await world.joinAll(2, (shard) => ({ stepMs: [100, 400][shard]! }));
-  await Promise.all(loops.map((loop) => loop.finish(200)));
-  expect(loops.map(({ warnings }) => warnings.filter((code) => code === 'TRAINING_ALONE').length)).toEqual([0, 1]);
-});

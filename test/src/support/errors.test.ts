@@ -19,6 +19,7 @@ const failures: { [C in Failure['code']]: Extract<Failure, { code: C }> } = {
   STREAM_CLOSED: { code: 'STREAM_CLOSED', peer: 'one', problem: 'two' },
   TIMED_OUT: { code: 'TIMED_OUT', waitedFor: 'one', timeoutMs: 17, hint: 'three' },
   PEER_FAILED: { code: 'PEER_FAILED', peer: 'one', problem: 'two', hint: 'three' },
+  SWARM_INCOMPLETE: { code: 'SWARM_INCOMPLETE', problem: 'one', hint: 'two' },
   TRAINING_DIVERGED: { code: 'TRAINING_DIVERGED', field: 'one', problem: 'two', hint: 'three' },
   REPLICA_DRIFTED: { code: 'REPLICA_DRIFTED', origin: 'one', sequence: 17, problem: 'three' },
 };

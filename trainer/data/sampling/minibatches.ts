@@ -12,7 +12,7 @@ export type Source = Pick<Dataset, 'train' | 'sampleShape' | 'targetSize'>;
 export class Minibatches {
   readonly #source: Source;
   readonly #sampleSize: number;
-  readonly #order: Uint32Array;
+  #order: Uint32Array;
   readonly #random: Random;
   /** The seed for augmentation and dropout. */
   readonly #seed: number;
@@ -60,6 +60,12 @@ export class Minibatches {
       readTargets(train, index, targets, row * targetSize, draw);
     }
     return { count, inputs, targets, seed };
+  }
+
+  /** Begins a new epoch with other samples. The array is not modified. */
+  drawFrom(shard: Uint32Array): void {
+    this.#order = shard.slice();
+    this.#position = shard.length;
   }
 
   /** Skips the given number of samples, as if they had been drawn. */

@@ -58,8 +58,9 @@ class ArraySwarm(Membership):
         super().__init__(self._weights, SingleProcess(), probe, options)
         self._join(held, options, has_buffers)
         self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"
-        self._splitter = Splitter(split, self.shard, self.peers)
+        self._splitter = Splitter(split, *self._share)
         if seed is not None:
+            self._shares_data = True
             seed = own_seed(seed, self.shard, 0, self.steps)
             seed_python(seed)
             model.seed(seed)
@@ -73,6 +74,7 @@ class ArraySwarm(Membership):
             *more: Arrays of the same length. `x, y = swarm.split(x, y)` returns one fixed share of each, in its type.
             seed: The seed of the shuffle, which must be the same on all peers.
         """
+        self._shares_data = True
         return self._splitter.split(data, more, seed)
 
     def save(self, path: str | os.PathLike[str]) -> None:

@@ -82,6 +82,10 @@ class Membership:
         self._keep_best: str | None = options.get("keepBest")
         self._evaluation = Evaluation(weights, self._syncs, self._schedule, self._keep_best)
         self._summary: Summary | None = None
+        # What `finish` raises. A trainer that finishes earlier can still save its model.
+        self._error: MurmurationError | None = None
+        # Whether the loop draws its samples from data that all peers have, so that a missing peer takes none with it.
+        self._shares_data = False
         self._grids: dict[str, Any] = {}
         self._results: ResultLog | None = None
         self._compresses = bool(options.get("sparsity") or options.get("bits"))
@@ -156,9 +160,15 @@ class Membership:
 
         Args:
             timeout: Seconds to wait. After that, the peer leaves, the model stays as it is, and `complete` is false.
+
+        Raises:
+            MurmurationError: With the code `SWARM_INCOMPLETE`, if this peer was cut off, or if a site with its own data
+                never trained. The model can still be saved.
         """
         summary = self._finish(None if timeout is None else checked("timeout", timeout))
         self._leave("the run has finished")
+        if self._error is not None:
+            raise self._error
         return summary
 
     def leave(self) -> None:
@@ -237,11 +247,17 @@ class Membership:
         with self._requesting():
             joined = self._syncs.join(options, broadcast_buffers)
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
+        self._share: tuple[int, int] = (joined["share"]["index"], joined["share"]["count"])
         self._earlier_steps: int = joined["earlierSteps"]
         self.addresses, self.done = joined["addresses"], joined["done"]
         self.is_main = self.shard == 0 and self._site.is_leader
         self._schedule.synced(joined["progress"])
         self._schedule.advance(self.steps, 0)
+
+    def _deal_data(self) -> tuple[int, int]:
+        """Records that all peers have the data. Returns this peer's index among those present, and their number."""
+        self._shares_data = True
+        return self._share
 
     @deferred_interrupt()
     def _count(self, steps: int) -> None:
@@ -311,10 +327,12 @@ class Membership:
         with self._requesting():
             self._evaluation.end()
             self._end_training()
-            result = self._syncs.finish(timeout, best)
+            result = self._syncs.finish(timeout, best, self._shares_data)
         self.is_main = result["isMain"] and self._site.is_leader
         summary, self._grids = result["summary"], result["grids"]
         self._best_loss = result["bestLoss"]
+        if (error := result["incomplete"]) is not None:
+            self._error = MurmurationError(error["failure"]["code"], error["message"])
         if result["results"] is not None and self._site.is_leader:
             self._results = ResultLog(**result["results"])
         self._summary = Summary(

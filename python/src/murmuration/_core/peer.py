@@ -143,7 +143,13 @@ class Peer:
             self.sidecar.close(reason)
 
     def finish(
-        self, steps: int, timeout: float | None, step_size: float | None, blocked_seconds: float, best: BestModel | None
+        self,
+        steps: int,
+        timeout: float | None,
+        step_size: float | None,
+        blocked_seconds: float,
+        best: BestModel | None,
+        shares_data: bool,
     ) -> dict[str, Any]:
         """Waits for the other peers and overwrites the model with the final weights and buffers."""
         weights = self._weights
@@ -158,7 +164,7 @@ class Peer:
         elif best is not None and best.load is not None:
             best.load()
         self._transfer.upload("buffers", weights.region(offered))
-        result = self.sidecar.request("finish", timeout=timeout)
+        result = self.sidecar.request("finish", timeout=timeout, sharesData=shares_data)
         if result["hasShared"]:
             Peer._finished_runs += 1
             self._transfer.download("shared", self.trainable())

@@ -77,7 +77,7 @@ class Syncs:
         """Waits until the shared weights reflect those that the loop has loaded before its last step."""
         self._follow_load(waits=True)
 
-    def finish(self, timeout: float | None, best: BestModel | None) -> dict[str, Any]:
+    def finish(self, timeout: float | None, best: BestModel | None, shares_data: bool) -> dict[str, Any]:
         weights = self._weights
         # The loop may have loaded its final weights, which the stream must not change.
         self._decline()
@@ -87,7 +87,7 @@ class Syncs:
         weights.stopwatch.catch_up()
         steps, step_size, blocked = self.unsynced_steps, weights.take_step_size(), weights.stopwatch.take()
         with weights.changing(is_last=True):
-            result = self.lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best))
+            result = self.lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best, shares_data))
             weights.spread(result["buffers"])
         self.unsynced_steps = 0
         return result

@@ -178,13 +178,15 @@ def join(
     if loader is not None:
         if not is_split_by_hand(loader):
             swarm._refuse_shared_records("loader", "omit loader")
+            swarm._shares_data = True
         batches = length_of(loader)
-        split_loader(loader, swarm.shard, swarm.peers, seed or 0)
+        split_loader(loader, *swarm._share, seed or 0)
         swarm._check_data(loader, loader)
         if 0 < length_of(loader) < batches and max_steps is None:
             found = schedulers_of(optimizers) if scheduler is None else schedulers
             swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm._warn)
     if seed is not None:
+        swarm._shares_data |= loader is None and not swarm._privacy.is_active
         seed = own_seed(seed, swarm.shard, group.rank, swarm.steps)
         seed_host_generators(seed)
         torch.manual_seed(seed)

@@ -79,7 +79,7 @@ class Swarm(Membership):
             self._join(parameters, options, broadcast_buffers)
         self._privacy.reseed()
         self._privacy.account_for(self._earlier_steps)
-        self._splitter = Splitter(split, self.shard, self.peers)
+        self._splitter = Splitter(split, *self._share)
         departures.forget(parameters)
         self._counter.start()
         if self._weights.variates is not None:
@@ -103,6 +103,7 @@ class Swarm(Membership):
         if self._privacy.covers(data):
             self._refuse_shared_records("split", "do not split them again")
         share = self._splitter.split(data, more, seed)
+        self._shares_data |= not self._privacy.is_active
         self._check_data(Rows([data, *more]) if isinstance(share, tuple) else data, share)
         return share
 

@@ -70,11 +70,11 @@ class JoiningCallback:
             return
         is_supported = isinstance(loader, DataLoader) and is_splittable(loader)
         if is_supported and not is_stream(loader) and length_of(loader) > 0:
-            cycle_loader(loader, swarm.shard, swarm.peers, seed, skipped_batches)
+            cycle_loader(loader, *swarm._deal_data(), seed, skipped_batches)
         elif is_supported and is_stream(loader) and self._split:
-            split_stream(loader, swarm.shard, swarm.peers, stream_unit)
+            split_stream(loader, *swarm._deal_data(), stream_unit)
         elif is_supported and self._split:
-            split_loader(loader, swarm.shard, swarm.peers, seed)
+            split_loader(loader, *swarm._deal_data(), seed)
         elif swarm.peers > 1:
             with swarm._requesting():
                 raise unsplit_error(is_splittable=is_supported)

@@ -1,0 +1,33 @@
+import type { Members } from '../../membership/members.ts';
+
+/** From this skew on, a model that trains on without a site forgets what it has learned from that site. */
+const MIN_SKEW = 0.5;
+/** Loops of equal length end within this many steps of each other, or within a pass if that is longer. */
+const GRACE_STEPS = 8;
+
+/** Ends the training on non-IID shards once one of them has finished, so that the others cannot take over the model. */
+export class FinishedSite {
+  /** Whether the loop's further steps are ignored. */
+  isOver = false;
+  readonly #members: Members;
+  /** The skew can be measured only while all sites train. */
+  #skew = 0;
+  /** The steps since a site was first seen to have finished. */
+  #laterSteps: number | null = null;
+
+  constructor(members: Members) {
+    this.#members = members;
+  }
+
+  /** Call after each sync. See `LoopFairness.skew`. */
+  advance(steps: number, skew: number, passSteps: number): void {
+    if (this.#laterSteps !== null) {
+      this.#laterSteps += steps;
+      this.isOver ||= this.#skew >= MIN_SKEW && this.#laterSteps >= Math.max(GRACE_STEPS, passSteps);
+    } else if (this.#members.everyLive(({ status, samples }) => !status?.loop?.final || samples === 0)) {
+      this.#skew = skew;
+    } else {
+      this.#laterSteps = 0;
+    }
+  }
+}
