@@ -73,7 +73,15 @@ async function evaluateUntil(
   }
   await transfer.download('replica', tensors);
   const scores = Object.fromEntries(own.filter(([, value]) => Number.isFinite(value)));
-  const pooled = await client.request({ op: 'pool', scores, weight, steps, progress, isInterrupted: signal.aborted });
+  const pooled = await client.request({
+    op: 'pool',
+    scores,
+    names: own.map(([name]) => name),
+    weight,
+    steps,
+    progress,
+    isInterrupted: signal.aborted,
+  });
   const unknown = Object.fromEntries(own.map(([name]) => [name, Number.NaN]));
   return {
     shards: pooled.shards,

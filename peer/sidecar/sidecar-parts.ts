@@ -270,7 +270,7 @@ export function createSidecarParts(
   const best =
     init.keepBest && new BestModelKeeper({ ...components, pause, reporter: node.reporter }, init.keepBest, init.state);
   const evaluation = new LoopEvaluation(
-    { ...components, engine, accumulator: host, weights, pause, best },
+    { ...components, engine, accumulator: host, weights, pause, best, constants: () => tensors.regions.constants },
     config,
     model,
   );

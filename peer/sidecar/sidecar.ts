@@ -238,10 +238,10 @@ export class Sidecar {
   async pool(
     scores: Scores,
     weight: number,
-    { steps, progress }: { steps: number; progress: number },
+    { steps, progress, names }: { steps: number; progress: number; names: readonly string[] },
   ): Promise<Pooled> {
     const result = await this.#guarded(
-      this.evaluation.pool(scores, weight, this.status.schedule === null ? 0 : progress),
+      this.evaluation.pool(scores, weight, this.status.schedule === null ? 0 : progress, names),
     );
     this.status.schedule?.catchUp(result.progress);
     const named = (prefix: string, values: Scores) =>
@@ -263,9 +263,10 @@ export class Sidecar {
     untrained: UntrainedTensors,
     checkpoint: Omit<BestModel, 'sites'> | null = null,
   ): Promise<Record<'best' | 'buffers', readonly string[]>> {
+    const restored = await this.evaluation.restore(untrained);
     const kept = this.#parts.best?.kept ?? null;
     const usesKept = kept !== null && !(checkpoint?.hasWeights && checkpoint.loss < meanLoss(kept.sites));
-    const best = usesKept ? await this.evaluation.restore(kept, untrained, this.tensors.regions.constants) : [];
+    const best = usesKept ? restored : [];
     const shared = untrained.tensors.filter(({ role }) => role !== 'local');
     const changed = new Set([...untrained.changed, ...best]);
     const frozen = shared.find(({ name, role }) => role === 'frozen' && changed.has(name));
@@ -304,7 +305,6 @@ export class Sidecar {
     } finally {
       cancel?.();
     }
-    if (outcome.bestLoss === null) this.#parts.best?.warnIfEmpty();
     const missingShards = sharesData || this.#node.metrics.swarm.samples() === 0 ? [] : this.#engine.coverage.missing();
     const lacks = missingShards.length > 0 ? { missingShards } : {};
     return this.#parts.ending.report({ ...outcome, ...lacks, isMain: outcome.isMain && !outcome.cutOff }, this.#scores);

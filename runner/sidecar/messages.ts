@@ -144,6 +144,8 @@ export const requestSchema = z.discriminatedUnion('op', [
     scores: z
       .record(z.string().max(MAX_SCORE_NAME_LENGTH), z.number())
       .refine((scores) => Object.keys(scores).length <= MAX_SCORES, `at most ${MAX_SCORES} scores`),
+    /** The names of all scores, including those that are not finite. */
+    names: z.array(z.string().max(MAX_SCORE_NAME_LENGTH)).max(MAX_SCORES),
   }),
   z.strictObject({ op: z.literal('stop') }),
   z.strictObject({ op: z.literal('warn'), code: z.string().regex(/^[A-Z_]{1,64}$/), message: z.string() }),

@@ -96,7 +96,7 @@ export const PEER_WARNINGS = {
   },
   TRAINING_UNPUBLISHED: {
     meaning:
-      'The final model lacks much of what this peer has learned, because [delivering it](../guides/own-loop.md#finishing) would have taken too long.',
+      'The final model lacks much of what this peer has learned, because a timeout or the `untrusted` option has limited [the last upload](../guides/own-loop.md#finishing).',
   },
   SAME_BATCHES: {
     meaning:
@@ -120,7 +120,7 @@ export const PEER_WARNINGS = {
   },
   COMPRESSION_UNFINISHED: {
     meaning:
-      'The run ended before the [compression schedule](../guides/compression.md#in-your-own-loop) did. In your own loop, the remaining compression was applied without training, so the batch norm statistics may not match the compressed weights. The built-in trainer skips the remaining compression and saves a larger file.',
+      'The run ended before the [compression schedule](../guides/compression.md#in-your-own-loop) did. The model keeps only the compression that it has trained with, so its file is larger.',
     level: 'urgent',
   },
   COMPRESSION_ON_HOST: {
@@ -163,16 +163,6 @@ export const PEER_WARNINGS = {
   SCORES_LEFT_OUT: {
     meaning:
       "The pooled scores of an [evaluation](../guides/private-data.md#sites-in-your-own-loop) do not include this peer's scores, because this peer was too slow.",
-  },
-  BEST_MODEL_MISSING: {
-    meaning: 'No evaluation has returned the score that `keep_best` names, or the best model could not be saved.',
-  },
-  SITES_MISSING: {
-    meaning:
-      'An evaluation covers fewer sites than the [best evaluation so far](../guides/private-data.md#the-best-model), so its model cannot become the best model.',
-  },
-  BEST_MODEL_PARTIAL: {
-    meaning: 'Some tensors keep their latest values, because they were not part of the best evaluation.',
   },
   BEST_CHECKPOINT_DIFFERS: {
     meaning:

@@ -281,7 +281,11 @@ export class SimulatedLoop {
     if (await this.sidecar.beginEvaluation(timeoutMs)) this.#readModel(evaluation.region('evaluated'));
     const scores = await score();
     this.#readModel(evaluation.region('replica'));
-    return this.sidecar.pool(scores, weight, { steps: this.#unsyncedSteps, progress: Math.floor(this.progress) });
+    return this.sidecar.pool(scores, weight, {
+      steps: this.#unsyncedSteps,
+      progress: Math.floor(this.progress),
+      names: Object.keys(scores),
+    });
   }
 
   async crash(): Promise<void> {

@@ -1,10 +1,10 @@
 import { type Criterion, MAX_SCORES, type Scores, type Site } from '../../../protocols/evaluation/messages.ts';
-import { isFailure } from '../../../src/support/errors.ts';
+import { configError, isFailure } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { EventReporter } from '../../events/event-reporter.ts';
 import { type KeptModel, loadBestModel, saveBestModel } from './best-model-file.ts';
-import { isBetter, lossOf, meanLoss, scoredShards } from './pooling.ts';
+import { isBetter, lossOf, meanLoss, scoredShards, withMissingSites } from './pooling.ts';
 
 export interface BestModelComponents {
   readonly disk?: Disk;
@@ -20,9 +20,7 @@ export class BestModelKeeper {
   readonly criterion: Criterion;
   readonly #folder: string | null;
   readonly #names = new Set<string>();
-  readonly #reportedShards = new Set<number>();
   #purpose = '';
-  #hasWarned = false;
 
   constructor(components: BestModelComponents, criterion: Criterion, folder: string | null) {
     this.#components = components;
@@ -42,50 +40,42 @@ export class BestModelKeeper {
   /** Keeps a model if it is the best so far. Returns whether it has replaced one that other sites had scored. */
   async consider(model: Omit<KeptModel, 'purpose'>): Promise<boolean> {
     const best: readonly Site[] = this.kept?.sites ?? [];
-    const [shards, formerShards] = [scoredShards(model.sites), scoredShards(best)];
-    if (shards.length === 0) return false;
-    if (shards.length < formerShards.length) this.#warnOfMissing(formerShards.filter((each) => !shards.includes(each)));
-    if (!isBetter(model.sites, best)) return false;
-    this.kept = { ...model, purpose: this.#purpose };
+    if (scoredShards(model.sites).length === 0 || !isBetter(model.sites, best)) return false;
+    this.kept = { ...model, sites: withMissingSites(model.sites, best), purpose: this.#purpose };
+    const hasOtherSites = scoredShards(this.kept.sites).some((shard) => !scoredShards(best).includes(shard));
     try {
       if (this.#folder !== null) await saveBestModel(this.#components.disk!, this.#folder, this.kept);
     } catch (error) {
       if (!isFailure(error)) throw error;
-      this.#components.reporter.warn('BEST_MODEL_MISSING', `a restart would lose the best model: ${error.message}`);
+      this.#components.reporter.warn('STATE_UNUSABLE', `a restart would lose the best model: ${error.message}`);
     }
-    return best.length > 0 && `${shards}` !== `${formerShards}`;
+    return best.length > 0 && hasOtherSites;
   }
 
-  /** Returns the deciding score of an evaluation, but none that is better than that of the kept model. */
-  cappedScore(scores: Scores): number | null {
+  /** Forgets the kept model, so that the next evaluation replaces it. */
+  forget(): void {
+    this.kept = null;
+  }
+
+  /** Returns the deciding score of an evaluation. It is that of the kept model if `isKept`, and otherwise no better. */
+  cappedScore(scores: Scores, isKept: boolean): number | null {
     if (this.kept === null) return null;
-    const loss = Math.max(meanLoss(this.kept.sites), lossOf(scores, this.criterion) ?? Number.NEGATIVE_INFINITY);
+    const own = isKept ? null : lossOf(scores, this.criterion);
+    const loss = Math.max(meanLoss(this.kept.sites), own ?? Number.NEGATIVE_INFINITY);
     return this.criterion.isGreaterBetter ? -loss : loss;
   }
 
-  /** Takes the names of an evaluation's scores. A loop may score several data sets in turn, so only a repetition warns. */
+  /**
+   * Takes the names of the scores that this loop has returned, finite or not. A loop may score several data sets in
+   * turn, so it throws CONFIG_INVALID only once an evaluation repeats without the criterion having been among them.
+   */
   checkNames(names: readonly string[]): void {
-    if (names.length > 0 && names.every((name) => this.#names.has(name))) this.warnIfEmpty();
-    if (this.#names.size < MAX_SCORES) for (const name of names) this.#names.add(name);
-  }
-
-  /** Warns once that nothing has been kept. */
-  warnIfEmpty(): void {
-    if (this.kept !== null || this.#hasWarned) return;
-    this.#hasWarned = true;
-    const problem = `no evaluation has returned ${JSON.stringify(this.criterion.name)}, so there is no best model to keep`;
-    const hint =
-      this.#names.size > 0 ? `choose one of ${[...this.#names].join(', ')}` : 'call swarm.evaluate during training';
-    this.#components.reporter.warn('BEST_MODEL_MISSING', `${problem}; ${hint}`);
-  }
-
-  #warnOfMissing(shards: readonly number[]): void {
-    if (shards.every((shard) => this.#reportedShards.has(shard))) return;
-    for (const shard of shards) this.#reportedShards.add(shard);
-    const problem = `this evaluation lacks shard ${shards.join(', ')}, so its model cannot replace the best one`;
-    this.#components.reporter.warn(
-      'SITES_MISSING',
-      `${problem}; unless that site returns, the run ends with an earlier model`,
-    );
+    const { name } = this.criterion;
+    if (this.kept !== null || this.#names.has(name) || names.length === 0) return;
+    if (names.every((each) => this.#names.has(each))) {
+      const hint = `choose one of ${[...this.#names].join(', ')}, or return it too, as NaN while it is unknown`;
+      throw configError('keep_best', `no evaluation has returned ${JSON.stringify(name)}`, hint);
+    }
+    for (const each of names) if (this.#names.size < MAX_SCORES || each === name) this.#names.add(each);
   }
 }

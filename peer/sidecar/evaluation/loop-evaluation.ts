@@ -16,10 +16,15 @@ import type { Engine } from '../../engine/engine.ts';
 import type { LoopWeights } from '../../sync/loop-weights.ts';
 import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import type { BestModelKeeper } from './best-model.ts';
-import type { KeptModel } from './best-model-file.ts';
 import { lossOf } from './pooling.ts';
 import { type Meeting, type Patience, Rendezvous } from './rendezvous.ts';
-import { restorationOf, type ScoredTensors, scoredTensorsOf, type UntrainedTensors } from './scored-tensors.ts';
+import {
+  type Restoration,
+  restorationOf,
+  type ScoredTensors,
+  scoredTensorsOf,
+  type UntrainedTensors,
+} from './scored-tensors.ts';
 import {
   byteLengthOf,
   copyParts,
@@ -46,6 +51,8 @@ export interface LoopEvaluationComponents {
   readonly weights: LoopWeights;
   readonly pause: () => Promise<void>;
   readonly best: BestModelKeeper | null;
+  /** Returns the initial values of the frozen tensors, unless they are too large to keep. */
+  readonly constants: () => Region | undefined;
 }
 
 /** What a loop learns from an evaluation. */
@@ -53,7 +60,7 @@ export interface Pooled extends Pick<Result, 'progress' | 'sites' | 'scores'> {
   readonly isInterrupted: boolean;
   /** See `BestModelKeeper.cappedScore`. A trainer chooses its checkpoints by it. */
   readonly cappedScore: number | null;
-  /** Whether the sites have changed, so that a trainer has to forget its best score. */
+  /** Whether the sites or the scored tensors have changed, so that a trainer has to forget its best score. */
   readonly resetsBest: boolean;
 }
 
@@ -78,6 +85,8 @@ export class LoopEvaluation {
   #interruption = new AbortController();
   #current: Current | null = null;
   #resumedMs = 0;
+  /** Whether the best model has been forgotten since the last one was kept. */
+  #hasForgottenBest = false;
 
   constructor(components: LoopEvaluationComponents, config: SwarmConfig, model: ModelLayout) {
     const topic = evaluationTopic(manifestDigest(config.manifest));
@@ -109,6 +118,7 @@ export class LoopEvaluation {
 
   /** Returns the names of the tensors to exchange for the evaluated ones, and of the `local` ones to upload after those. */
   prepare(untrained: UntrainedTensors): { names: string[]; local: string[] } {
+    this.#restoration(untrained);
     const { shared, local } = scoredTensorsOf(untrained, this.#model);
     const namesOf = (tensors: readonly ModelTensor[]) => tensors.map(({ name }) => name);
     this.#scored = { shared, local };
@@ -121,22 +131,26 @@ export class LoopEvaluation {
     this.#interruption.abort();
   }
 
-  /** Fills the `best` region with a kept model, and returns the names of its tensors. See `restorationOf`. */
-  async restore(
-    kept: KeptModel,
-    untrained: UntrainedTensors,
-    constants: Region | undefined,
-  ): Promise<readonly string[]> {
-    const { engine, pause } = this.#components;
-    const { names, parts, unknown } = restorationOf(kept, untrained, this.#model, constants);
+  /** Fills the `best` region with the kept model, and returns the names of its tensors, or none. */
+  async restore(untrained: UntrainedTensors): Promise<readonly string[]> {
+    const restoration = this.#restoration(untrained);
+    if (restoration === null) return [];
     // Reusing the replica's file saves the disk space of one model.
     this.#spools.best = this.#spools.replica;
-    await runInSlices(copyParts(parts, this.region('best')), pause);
-    if (unknown.length > 0) {
-      const problem = `tensors such as ${unknown[0]} were not part of the best evaluation, and keep their latest values`;
-      engine.node.reporter.warn('BEST_MODEL_PARTIAL', `${problem}; evaluate the final model again`);
+    await runInSlices(copyParts(restoration.parts, this.region('best')), this.#components.pause);
+    return restoration.names;
+  }
+
+  /** Forgets a kept model that cannot be restored whole, because a mixture with later tensors was never scored. */
+  #restoration(untrained: UntrainedTensors): Restoration | null {
+    const { best, constants } = this.#components;
+    if (!best?.kept) return null;
+    const restoration = restorationOf(best.kept, untrained, this.#model, constants());
+    if (restoration === null) {
+      best.forget();
+      this.#hasForgottenBest = true;
     }
-    return names;
+    return restoration;
   }
 
   /** Returns the shared tensors for the other participants, if they have this digest. */
@@ -156,8 +170,12 @@ export class LoopEvaluation {
     return this.#current !== null;
   }
 
-  /** Takes the loop's finite scores, and returns those of all participants. */
-  async pool(own: Scores, weight: number, ownProgress: number): Promise<Pooled> {
+  /**
+   * Takes the loop's finite scores, and returns those of all participants. Throws CONFIG_INVALID.
+   *
+   * @param names The names of all its scores. See `BestModelKeeper.checkNames`.
+   */
+  async pool(own: Scores, weight: number, ownProgress: number, names: readonly string[]): Promise<Pooled> {
     const { clock, engine, best } = this.#components;
     const { patience, isAgreed = false } = this.#current ?? {};
     const { criterion } = this.#rendezvous;
@@ -174,14 +192,16 @@ export class LoopEvaluation {
       const hint = 'pass a longer timeout on all peers';
       engine.node.reporter.warn('SCORES_LEFT_OUT', `the pooled scores lack this peer's, because ${cause}; ${hint}`);
     }
-    const resetsBest = best !== null && isAgreed && (await this.#offerTo(best, sites, scores));
+    const before = best?.kept;
+    const resetsBest = best !== null && isAgreed && (await this.#offerTo(best, sites));
+    best?.checkNames(names);
     this.#resumedMs = clock.nowMs();
     return {
       progress,
       sites,
       scores,
       isInterrupted: !result,
-      cappedScore: best?.cappedScore(scores) ?? null,
+      cappedScore: best?.cappedScore(scores, best.kept !== before) ?? null,
       resetsBest,
     };
   }
@@ -219,13 +239,15 @@ export class LoopEvaluation {
   }
 
   /** See `BestModelKeeper.consider`. */
-  async #offerTo(best: BestModelKeeper, sites: readonly Site[], scores: Scores): Promise<boolean> {
+  async #offerTo(best: BestModelKeeper, sites: readonly Site[]): Promise<boolean> {
     const before = best.kept;
     const untrained = specsOf([...this.#scored.shared, ...this.#scored.local]);
     const hasOtherSites = await best.consider({ sites, untrained, content: this.region('evaluated') });
-    if (best.kept !== before) this.#spools.evaluated = before?.content;
-    best.checkNames(Object.keys(scores));
-    return hasOtherSites;
+    if (best.kept === before) return false;
+    this.#spools.evaluated = before?.content;
+    const resetsBest = hasOtherSites || this.#hasForgottenBest;
+    this.#hasForgottenBest = false;
+    return resetsBest;
   }
 
   #unlessInterrupted<T>(wait: Promise<T>): Promise<T | null> {

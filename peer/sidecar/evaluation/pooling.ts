@@ -45,12 +45,22 @@ export function scoredShards(sites: readonly Site[]): number[] {
 }
 
 /**
- * An evaluation with more sites always wins, because a model may have forgotten those that did not score it. With equally
- * many, the sites that both have decide, because the data of one may be easier than that of another.
+ * Fills in the last losses of the missing sites, if an evaluation has fewer than the best one. The mean loss then stays
+ * comparable, and an evaluation does not win merely because a site has returned.
+ */
+export function withMissingSites(latest: readonly Site[], best: readonly Site[]): readonly Site[] {
+  const shards = scoredShards(latest);
+  if (shards.length >= scoredShards(best).length) return latest;
+  return [...latest, ...best.filter(({ shard, loss }) => loss !== null && !shards.includes(shard))];
+}
+
+/**
+ * An evaluation with more sites always wins, because a model may not have learned from those that did not score it.
+ * Otherwise, the sites that both have decide, because the data of one may be easier than that of another.
  */
 export function isBetter(latest: readonly Site[], best: readonly Site[]): boolean {
   const [ofLatest, ofBest] = [scoredShards(latest), scoredShards(best)];
-  if (ofLatest.length !== ofBest.length) return ofLatest.length > ofBest.length;
+  if (ofLatest.length > ofBest.length) return true;
   const common = ofLatest.filter((shard) => ofBest.includes(shard));
   const commonLoss = (sites: readonly Site[]) =>
     meanLoss(sites.filter(({ shard }) => common.length === 0 || common.includes(shard)));

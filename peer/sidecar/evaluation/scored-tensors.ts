@@ -37,17 +37,20 @@ export interface Restoration {
   /** The tensors to overwrite, and the bytes of each. */
   readonly names: readonly string[];
   readonly parts: readonly ReadableBytes[];
-  /** The tensors that have changed, but whose values at the time of the evaluation are unknown. */
-  readonly unknown: readonly string[];
 }
 
-/** @param constants The initial values, which a tensor still had if it changed only after the evaluation. */
+/**
+ * Returns null if a shared tensor has changed whose value at the time of the evaluation is unknown. A local tensor that
+ * has been added or resized since, such as a cache, stays as it is.
+ *
+ * @param constants The initial values, which a tensor still had if it changed only after the evaluation.
+ */
 export function restorationOf(
   kept: KeptModel,
   untrained: UntrainedTensors,
   model: ModelLayout,
   constants: Region | undefined,
-): Restoration {
+): Restoration | null {
   const { shared, local } = scoredTensorsOf(untrained, model);
   const trainable = model.trainable.tensors;
   const smallBuffers = shared.filter(({ name }) => model.smallBuffers.has(name));
@@ -57,10 +60,10 @@ export function restorationOf(
   const initial = hasInitial ? lookupIn({ tensors: model.constants.tensors, content: constants.content }) : lookupIn();
   const changing = new Set([...shared, ...local]);
   const partOf = (tensor: ModelTensor) => inKept(tensor) ?? (changing.has(tensor) ? initial(tensor) : undefined);
+  if (!shared.every(partOf)) return null;
   const known = [...trainable, ...untrained.tensors].filter(partOf);
   return {
     names: known.map(({ name }) => name),
     parts: known.map((tensor) => partOf(tensor)!),
-    unknown: [...changing].filter((tensor) => !partOf(tensor)).map(({ name }) => name),
   };
 }

@@ -229,16 +229,15 @@ def with_a_visitor(send, place):
 
 
 @pytest.mark.parametrize(("client", "name"), [(with_trainer, "eval_loss"), (with_lightning, "val_loss")])
-def test_a_trainers_best_checkpoint_is_one_that_all_sites_have_scored(client, name, tmp_path):
+def test_a_trainers_best_checkpoint_is_compared_on_the_sites_that_remain(client, name, tmp_path):
     first, second = places(2)
     with (
         in_process(with_a_visitor, first) as (_, receive_visitor),
         in_process(run_peer, client, second, tmp_path) as (_, receive),
     ):
-        pooled, (summary, _, weights) = receive_visitor(), receive()
+        pooled, (_, _, weights) = receive_visitor(), receive()
     (weight,) = set(weights)
-    assert (9 + np.sum((weight - TARGETS[1]) ** 2)) / 7 == pytest.approx(min(each[name] for each in pooled[4:]))
-    assert "SITES_MISSING" in summary["warnings"]
+    assert (9 + np.sum((weight - TARGETS[1]) ** 2)) / 7 < min(each[name] for each in pooled[4:]) - 0.01
 
 
 def train_by_distance(folder, **options):

@@ -58,7 +58,6 @@ const EXPECTED_WARNINGS = [
   'PEER_UNREACHABLE',
   'RECONNECTED',
   'SCORES_LEFT_OUT',
-  'SITES_MISSING',
   'TOO_FAR_BEHIND',
 ];
 
@@ -130,19 +129,24 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
     }
   },
 
-  /** All peers end with exactly a model that was scored, and no surviving one has more sites or a lower loss on the same. */
+  /** All peers end with exactly a model that was scored, and no surviving one of the same sites, or of all, has a lower loss. */
   *'best model'({ drawn, evaluations, finished }) {
     if (!drawn.keepsBest) return;
     const shardsOf = ({ result }: Evaluated) => result.sites.map(({ shard }) => shard);
     const counted = evaluations.filter((each) => shardsOf(each).includes(each.shard));
     const surviving = counted.filter(({ loop }) => loop.hasState || finished.some((each) => each.loop === loop));
     for (const { loop, checksum, result } of finished) {
-      const kept = counted.find((each) => each.checksum === checksum && each.result.scores['loss'] === result.bestLoss);
+      // The loss of a model that lacks sites includes their earlier losses.
+      const lacksSites = (each: Evaluated) => counted.some(({ shard }) => !shardsOf(each).includes(shard));
+      const scored = counted.filter((each) => each.checksum === checksum);
+      const exact = scored.find((each) => each.result.scores['loss'] === result.bestLoss);
+      const kept = exact ?? scored.find(lacksSites);
       if (kept === undefined) return yield `${loop.name} ends with a model that lacks the score it claims`;
       if (checksum !== finished[0]!.checksum) yield `${loop.name} ends with another best model than the first peer`;
       for (const other of surviving) {
-        const isLower = `${shardsOf(other)}` === `${shardsOf(kept)}` && other.result.scores['loss']! < result.bestLoss!;
-        if (isLower || shardsOf(other).length > shardsOf(kept).length)
+        const isComparable = !lacksSites(other) || (kept === exact && `${shardsOf(other)}` === `${shardsOf(kept)}`);
+        const isLower = isComparable && other.result.scores['loss']! < result.bestLoss! - 1e-12;
+        if (isLower)
           yield `${loop.name} ends with a model of the sites ${shardsOf(kept)}, but ${shardsOf(other)} scored a better one`;
       }
     }

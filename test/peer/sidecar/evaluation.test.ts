@@ -3,6 +3,8 @@ import { expect, test } from 'vitest';
 import { bytesOf } from '../../../peer/accumulator/region.ts';
 import { loadBestModel } from '../../../peer/sidecar/evaluation/best-model-file.ts';
 import type { Pooled } from '../../../peer/sidecar/evaluation/loop-evaluation.ts';
+import { restorationOf } from '../../../peer/sidecar/evaluation/scored-tensors.ts';
+import { modelLayoutOf, tensorsSchema } from '../../../peer/sidecar/model-layout.ts';
 import { criterionOf } from '../../../runner/sidecar/loop-options.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
@@ -104,10 +106,28 @@ scenario(
   },
 );
 
-scenario('a run without the chosen score warns, and ends with its final model', { keepsBest: true }, async (loops) => {
-  await Promise.all(loops.map((loop) => loop.evaluate(() => ({ val_loss: 1 })).then(() => loop.finish(60))));
-  expect(loops[0].warnings).toEqual(['SAME_BATCHES', 'BEST_MODEL_MISSING']);
+scenario('an evaluation that repeats without the chosen score is refused', { keepsBest: true }, async (loops) => {
+  const evaluate = (scores: Record<string, number>) => loops.map((loop) => loop.evaluate(() => scores));
+  for (const name of ['val_loss', 'test_loss']) await Promise.all(evaluate({ [name]: 1 }));
+  const refusal = 'keep_best: no evaluation has returned "loss"; choose one of val_loss, test_loss';
+  await Promise.all(evaluate({ val_loss: 1 }).map((each) => expect(each).rejects.toThrow(refusal)));
+});
+
+scenario('a run that ends before its first evaluation has its final model', { keepsBest: true }, async (loops) => {
+  await Promise.all(loops.map((loop) => loop.finish(60)));
   expect(loops[0].error).toBeLessThan(0.05);
+});
+
+test('a best model is not mixed with a tensor that it lacks, unless that is local', () => {
+  const tensor = (name: string, role: string) =>
+    tensorsSchema.parse([{ name, role, shape: [1], precision: 'float32', probe: [] }])[0]!;
+  const model = modelLayoutOf([tensor('w', 'trainable')]);
+  const content = new MemorySpool();
+  content.set(bytesOf(Float32Array.of(1)), 0);
+  const kept = { purpose: '', sites: [], untrained: [], content };
+  const namesWith = (role: string) =>
+    restorationOf(kept, { tensors: [tensor('late', role)], changed: ['late'] }, model, undefined)?.names;
+  expect([namesWith('frozen'), namesWith('local')]).toEqual([undefined, ['w']]);
 });
 
 test('a lone peer evaluates its latest steps', () => {
@@ -119,19 +139,20 @@ test('a lone peer evaluates its latest steps', () => {
   });
 });
 
-scenario(
-  'a score that lacks a site never wins, and looks no better to a trainer',
-  { keepsBest: true },
-  async (loops) => {
-    const { model } = await evaluateAll(loops, () => 2);
-    await loops.pop()!.crash();
+scenario('an evaluation that lacks a site is compared on the other sites', { keepsBest: true }, async (loops) => {
+  const evaluate = async (loss: (index: number) => number) => {
     await Promise.all(loops.map((loop) => loop.train(8)));
-    expect(await evaluateAll(loops, () => 1)).toMatchObject({ scores: { loss: 1 }, cappedScore: 2, resetsBest: false });
-    await Promise.all(loops.map((loop) => loop.finish()));
-    expect(loops.map(modelOf)).toEqual([model, model]);
-    expect(loops[0].warnings).toContain('SITES_MISSING');
-  },
-);
+    return evaluateAll(loops, loss);
+  };
+  await evaluate((index) => (index === 2 ? 8 : 2));
+  await loops.pop()!.crash();
+  expect(await evaluate(() => 3)).toMatchObject({ scores: { loss: 3 }, cappedScore: 5, resetsBest: false });
+  const { model, ...result } = await evaluate(() => 1);
+  expect(result).toMatchObject({ scores: { loss: 1 }, cappedScore: 4.5, resetsBest: false });
+  await evaluate(() => 1.5);
+  await Promise.all(loops.map((loop) => loop.finish()));
+  expect(loops.map(modelOf)).toEqual([model, model]);
+});
 
 scenario(
   'a late site makes a higher loss win, also on a peer that has missed it',

@@ -112,7 +112,7 @@ class Evaluation:
         own = poolable(dict(sorted(given.items(), key=lambda score: score[0] != self._keep_best)))
         finite = {name: each for name, each in own.items() if math.isfinite(each)}
         position = {"steps": self._syncs.unsynced_steps, "progress": self._schedule.progress}
-        response = self._request("pool", scores=finite, weight=weight, **position)
+        response = self._request("pool", scores=finite, names=list(own), weight=weight, **position)
         self.release_signals()
         self._schedule.catch_up(response["progress"])
         if self.is_open and self._changing:
