@@ -87,6 +87,8 @@ export class LoopWeights {
   readonly compressor: ReplicaCompressor | null;
   /** The current phase of the `ReplicaSchedule`, if this peer compresses its replica. */
   phase: ReplicaPhase & { readonly isPrivate: boolean } = { isMixed: false, isDense: false, isPrivate: false };
+  /** Whether the loop ends with the weights that it has uploaded last. */
+  keepsLast = false;
 
   constructor(
     { accumulator, pool, start }: LoopWeightsComponents,
@@ -253,6 +255,7 @@ export class LoopWeights {
    * this peer compresses its replica.
    */
   final(offset: number, count: number): Float32Array {
+    if (this.keepsLast) return this.handedOut(offset, count);
     const weights = this.#uncompressed(offset, count);
     this.compressor?.compress(weights, offset);
     return weights;

@@ -56,18 +56,23 @@ export class LoopCompression {
   }
 
   /**
+   * Call before the last upload. A lone peer syncs rarely, and its loop relies on the weights that have regrown since.
+   * If its run ends early, it therefore keeps its weights as they are.
+   */
+  beginLast(isAlone: boolean): void {
+    this.#components.weights.keepsLast = isAlone && this.#isPruned && !this.#isTrained;
+  }
+
+  /**
    * Call once the shared weights are final. If the run has ended early, the replica keeps only the compression that the
    * loop has trained with. Returns null if that is none.
    */
   async conclude(): Promise<CompressedReplica | null> {
     const { compressor, weights, reporter, pause } = this.#components;
-    const { density, bits } = compressor.plan;
     await this.#running;
-    const isDense = weights.phase.isDense && !this.isComplete;
-    const isTrained = !isDense && this.#progress >= (bits === null ? compressor.endsAt : QUANTIZED_FROM);
+    const [isTrained, isPruned] = [this.#isTrained, this.#isPruned];
     if (isTrained) await runInSlices(compressor.refresh(1), pause);
     else {
-      const isPruned = !isDense && density < 1 && this.#refreshedAt >= 0;
       compressor.relax(isPruned);
       const form = isPruned ? 'is only pruned as far as it has trained' : 'stays dense';
       const problem = `the run ended before the compression schedule did, so the replica ${form}, and its file is larger`;
@@ -82,7 +87,25 @@ export class LoopCompression {
       hash.update(bytesOf(values));
       await pause();
     }
-    return { digest: hash.digest('hex'), sparsity: zeros / this.#parameters, bits: isTrained ? bits : null };
+    return {
+      digest: hash.digest('hex'),
+      sparsity: zeros / this.#parameters,
+      bits: isTrained ? compressor.plan.bits : null,
+    };
+  }
+
+  get #isDense(): boolean {
+    return this.#components.weights.phase.isDense && !this.isComplete;
+  }
+
+  get #isPruned(): boolean {
+    return !this.#isDense && this.#components.compressor.plan.density < 1 && this.#refreshedAt >= 0;
+  }
+
+  /** Whether the loop has trained with the final sparsity and bits. */
+  get #isTrained(): boolean {
+    const { plan, endsAt } = this.#components.compressor;
+    return !this.#isDense && this.#progress >= (plan.bits === null ? endsAt : QUANTIZED_FROM);
   }
 
   get #progress(): number {

@@ -254,7 +254,8 @@ export class LoopSync {
   beginLast(steps: number): void {
     this.#jumps.beginLast();
     this.#lastSteps = steps;
-    const { status } = this.#components;
+    const { status, compression, engine } = this.#components;
+    compression?.beginLast(engine.node.members.live().length === 0);
     this.#partitions.planLast({ lastSteps: steps, isRunOver: status.isDone || status.schedule !== null });
   }
 
@@ -331,7 +332,8 @@ export class LoopSync {
     const offset = chunks[0]!.low;
     const { weights, monitor } = this.#components;
     const { compressor, phase } = weights;
-    const freezesPruned = compressor !== null && (phase.isMixed || !regrows(compressor.plan.density));
+    const freezesPruned =
+      compressor !== null && !weights.keepsLast && (phase.isMixed || !regrows(compressor.plan.density));
     let values = freezesPruned ? this.#copyOf(uploaded) : uploaded;
     for (const chunk of chunks) {
       const before = weights.handedOut(chunk.low, chunk.high - chunk.low);

@@ -142,3 +142,15 @@ for (const [fraction, sparsity, isQuantized] of [
     },
   );
 }
+
+scenario(
+  'a lone replica that ends while it is being pruned stays as it is',
+  [{ compression: { sparsity: 0.95 } }],
+  async ([loop]) => {
+    await trainUntil([loop], 0.5);
+    for (let k = 0; k < 64; k++) loop.weights[k]! += 0.001;
+    const before = loop.weights.slice();
+    await loop.finish();
+    expect(loop.weights).toEqual(before);
+  },
+);
