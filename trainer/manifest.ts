@@ -126,6 +126,8 @@ export const manifestSchema = z.strictObject({
     beta2: z.number().min(0).lt(1).optional(),
     /** Fraction of the run over which the learning rate warms up. Defaults to no warm-up. */
     warmup: z.number().min(0).lt(1).optional(),
+    /** Whether rounds that seem to diverge are discarded. Defaults to true. */
+    guard: z.boolean().optional(),
   }),
   exchange: exchangeSchema,
   /**

@@ -172,7 +172,7 @@ export class HostedLearner {
     const traits = await this.call('start', saved);
     await this.#components.reserveModel?.(traits.replicaSize?.bitsPerWeight);
     const probe = traits.hasLossProbe ? this.#lossProbe() : null;
-    this.#started = { traits, guard: new UpdateGuard(host.accumulator, probe) };
+    this.#started = { traits, guard: new UpdateGuard(host.accumulator, probe, this.#config.isUnguarded) };
     if (this.#config.exchange.untrusted) host.detector = createPoisoningDetector(host.accumulator, probe);
     return traits.info;
   }

@@ -93,6 +93,7 @@ export function trainingOf({
   weightDecay,
   beta2,
   warmup,
+  guard,
   ...training
 }: Scenario['training']): Manifest['training'] {
   return {
@@ -101,6 +102,7 @@ export function trainingOf({
     ...(weightDecay !== 0 && { weightDecay }),
     ...(beta2 !== DEFAULT_BETA2 && { beta2 }),
     ...(warmup !== 0 && { warmup }),
+    ...(guard === false && { guard }),
   };
 }
 

@@ -161,6 +161,9 @@ export const scenarioSchema = z.strictObject({
         .unwrap()
         .default(0)
         .meta({ doc: 'Fraction of the run over which the learning rate warms up.' }),
+      guard: training.shape.guard.meta({
+        doc: 'Whether rounds that seem to diverge are discarded. Defaults to true. Numbers that are not finite always are.',
+      }),
     })
     .prefault({}),
   exchange: z

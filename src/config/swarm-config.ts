@@ -123,6 +123,8 @@ export interface SwarmConfig {
   readonly limits: z.infer<typeof limitsSchema>;
   /** Maximum norm of an update, in fixed-point units. Null if peers trust each other. */
   readonly maxUpdateNorm: number | null;
+  /** Whether the update guard rejects only what the shared sum cannot hold. */
+  readonly isUnguarded?: boolean;
   /** The code of the run's own methods, if it has any. */
   readonly code?: MethodCode | undefined;
   /** Compared with other peers in the handshake, and stored in checkpoints. */

@@ -23,6 +23,7 @@ const WITHOUT_EFFECT = {
   backend: 'selects the code that computes the same gradients',
   control: 'adds a second run afterward',
   'exchange.strategy': 'is what the tests differ in',
+  'training.guard': 'only affects runs that diverge',
   'simulation.trace': 'only writes a file',
 };
 

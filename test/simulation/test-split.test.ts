@@ -38,3 +38,7 @@ test('the test labels do not decide which updates are discarded', async () => {
   expect(right.discards).toBe(true);
   expect(await train(1)).toEqual(right);
 });
+
+test('a study can turn the guard off', async () => {
+  expect((await train(0, { guard: false })).discards).toBe(false);
+});

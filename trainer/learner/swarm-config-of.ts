@@ -25,6 +25,7 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
     compresses: manifest.compression.enabled && kindsOfReplica(manifest).some((kind) => kind !== null),
     limits,
     maxUpdateNorm: updateNormLimit(manifest, layout),
+    ...(manifest.training.guard === false && { isUnguarded: true }),
     ...(manifest.code && { code: manifest.code }),
     manifest: withoutSource(manifest),
   };

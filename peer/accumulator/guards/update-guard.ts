@@ -53,6 +53,7 @@ interface LossChange {
 export class UpdateGuard {
   readonly #accumulator: Accumulator;
   readonly #lossProbe: LossProbe | null;
+  readonly #isOff: boolean;
   readonly #largeNorm: number;
   #peakNorm: number | null = null;
   #meanLoss = 0;
@@ -65,10 +66,15 @@ export class UpdateGuard {
   #doublings = 0;
   #lastSpike = 0;
 
-  /** Without a probe, the client should measure its steps for `checkStep`. */
-  constructor(accumulator: Accumulator, lossProbe: LossProbe | null) {
+  /**
+   * Without a probe, the client should measure its steps for `checkStep`.
+   *
+   * @param isOff Whether to reject only numbers that are not finite or would overflow.
+   */
+  constructor(accumulator: Accumulator, lossProbe: LossProbe | null, isOff = false) {
+    this.#isOff = isOff;
     this.#accumulator = accumulator;
-    this.#lossProbe = lossProbe;
+    this.#lossProbe = isOff ? null : lossProbe;
     this.#largeNorm = lossProbe === null ? 0 : LARGE_FRACTION * deltaNorm(accumulator.sum);
   }
 
@@ -109,7 +115,7 @@ export class UpdateGuard {
    * @param assumedPeak Stands for the recent steps until one has been accepted.
    */
   checkStep(size: number, harmless = LARGE_FRACTION, assumedPeak = size): void {
-    if (size === 0) return;
+    if (size === 0 || this.#isOff) return;
     const peak = this.#peakStep ?? assumedPeak;
     const limited = size / 2 ** this.#doublings;
     const isMomentum = size < this.#lastSpike && size > STEP_PEAK_GROWTH * peak;
