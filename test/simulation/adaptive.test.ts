@@ -112,7 +112,7 @@ test('a peer that crashes and restarts, and one that joins late, end with the sa
   ] as const;
   // The log is too short for the joiners, so they need a snapshot, which is no reason for a warning.
   const outcome = await swarm({ faults, checkpointSeconds: 1, logBytes: 200_000 }, { limits: lasting(12) });
-  expectOneModel(outcome, PEERS + 1, ['SHARD_TAKEN']);
+  expectOneModel(outcome, PEERS + 1);
   expect(outcome.events.map(({ type }) => type)).toContain('restored');
 });
 
