@@ -97,13 +97,20 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   try {
     for (const folder of stateFoldersOf(options)) {
       states.push(await StateFolder.open(nodeDisk, folder));
-      await states.at(-1)!.requireSpace(swarmConfigOf(manifest).layout.size);
+      await prepareState(states.at(-1)!, manifest);
     }
     await runAll({ ...options, emit }, threads, states);
   } finally {
     await threads.stop();
     for (const state of states) await state.close();
   }
+}
+
+/** Writes the key before any peer starts, because a later failure would stop the peers that already train. */
+async function prepareState(state: StateFolder, manifest: Manifest): Promise<void> {
+  const { identityKey } = await import('../../protocols/transports/libp2p/identity-key.ts');
+  await state.requireSpace(swarmConfigOf(manifest).layout.size);
+  await state.key(identityKey);
 }
 
 function stateFoldersOf({ state, shards }: PeersOptions): string[] {
