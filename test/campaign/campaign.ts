@@ -4,6 +4,8 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { applicableTo, checkers } from './checkers.ts';
 import { drawSwarm } from './draw-swarm.ts';
+import { drawJob } from './exit-codes/draw-job.ts';
+import type { Tally } from './exit-codes/success-rate.ts';
 import { attemptLoops } from './own-loops/loop-trial.ts';
 import { attempt, type Violation } from './trial.ts';
 import type { Workload } from './workload.ts';
@@ -44,6 +46,20 @@ export function runCampaign(workload: Workload, init: CampaignInit): Promise<num
 /** Like `runCampaign`, for own loops with the default exchange. */
 export function runLoopCampaign(init: CampaignInit): Promise<number> {
   return countPassed(init, (seed) => attemptLoops(seed, init.trace));
+}
+
+/** Simulates one job per seed. Returns how many passed, and how many of each kind had a process that exited with 0. */
+export async function runExitCodeCampaign(init: CampaignInit): Promise<{ passed: number; tally: Tally }> {
+  // Imported on demand, because the other campaigns need no TensorFlow.js.
+  const { attemptJob } = await import('./exit-codes/job-trial.ts');
+  const tally: Tally = [];
+  const passed = await countPassed(init, async (seed) => {
+    const job = drawJob(seed);
+    const { violations, hasSucceeded } = await attemptJob(job, init.trace);
+    tally.push({ job, hasSucceeded });
+    return violations;
+  });
+  return { passed, tally };
 }
 
 async function countPassed(

@@ -1,7 +1,7 @@
 /**
  * The fault campaign: simulates random swarms under random faults and checks their invariants.
  *
- * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops]`.
+ * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops | --exit-codes]`.
  * Trace one seed with `npm run simulate -- --first S --seeds 1 --trace`.
  */
 import '../../src/system/polyfill.ts';
@@ -9,7 +9,8 @@ import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { type Failure, runCampaign, runLoopCampaign, type Seeds } from './campaign.ts';
+import { type Failure, runCampaign, runExitCodeCampaign, runLoopCampaign, type Seeds } from './campaign.ts';
+import { successRates, type Tally } from './exit-codes/success-rate.ts';
 import { syntheticWorkload } from './synthetic-workload.ts';
 
 /** The minimum number of seeds per process. */
@@ -23,7 +24,7 @@ const MIN_SEEDS = 20;
 const V8_FLAGS = ['--max-semi-space-size=64', '--single-threaded-gc', '--always-sparkplug'];
 
 /** A message from a worker process. */
-type WorkerMessage = { readonly failure: Failure } | { readonly passed: number };
+type WorkerMessage = { readonly failure: Failure } | { readonly passed: number; readonly tally?: Tally };
 
 const { values } = parseArgs({
   options: {
@@ -33,13 +34,15 @@ const { values } = parseArgs({
     real: { type: 'boolean', default: false },
     /** Simulate the peers of own loops instead of the built-in trainer. */
     'own-loops': { type: 'boolean', default: false },
+    /** Check the models of whole jobs against their exit codes. */
+    'exit-codes': { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     /** The distance between two seeds. */
     step: { type: 'string', default: '1' },
   },
 });
-const { real, trace, 'own-loops': ownLoops } = values;
-const kindFlags = [...(real ? ['--real'] : []), ...(ownLoops ? ['--own-loops'] : [])];
+const { real, trace, 'own-loops': ownLoops, 'exit-codes': exitCodes } = values;
+const kindFlags = (['real', 'own-loops', 'exit-codes'] as const).flatMap((kind) => (values[kind] ? `--${kind}` : []));
 const seeds: Seeds = { first: Number(values.first), count: Number(values.seeds), step: Number(values.step) };
 
 async function runHere(send: (message: WorkerMessage) => void): Promise<void> {
@@ -47,6 +50,7 @@ async function runHere(send: (message: WorkerMessage) => void): Promise<void> {
   if (!trace) Error.stackTraceLimit = 3;
   const onFailure = (failure: Failure) => send({ failure });
   const init = { seeds, onFailure, trace: trace ? console.log : null };
+  if (exitCodes) return send(await runExitCodeCampaign(init));
   if (ownLoops) return send({ passed: await runLoopCampaign(init) });
   const workload = real ? await (await import('./digits-workload.ts')).digitsWorkload() : syntheticWorkload;
   send({ passed: await runCampaign(workload, init) });
@@ -69,9 +73,12 @@ async function runInProcesses(count: number, send: (message: WorkerMessage) => v
 
 let passed = 0;
 let failed = 0;
+const tally: Tally = [];
 function report(message: WorkerMessage): void {
-  if ('passed' in message) passed += message.passed;
-  else {
+  if ('passed' in message) {
+    passed += message.passed;
+    tally.push(...(message.tally ?? []));
+  } else {
     failed++;
     const { seed, violations } = message.failure;
     for (const { checker, problem } of violations) console.log(`seed ${seed}: ${checker}: ${problem}`);
@@ -89,6 +96,8 @@ if (process.send !== undefined) {
   else await runHere(report);
   const elapsed = (performance.now() - startMs) / 1000;
   console.log(`${elapsed.toFixed(1)} s, ${(seeds.count / elapsed).toFixed(1)} seeds per second`);
+  const rates = successRates(tally);
+  for (const { text } of rates) console.log(text);
   console.log(`${passed} passed, ${failed} failed`);
-  process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
+  process.exitCode = failed === 0 && passed > 0 && rates.every(({ isEnough }) => isEnough) ? 0 : 1;
 }

@@ -1,0 +1,26 @@
+/** @module-tag slow */
+import { expect, test } from 'vitest';
+import { type Failure, runExitCodeCampaign } from '../campaign/campaign.ts';
+import { drawJob } from '../campaign/exit-codes/draw-job.ts';
+import { successRates } from '../campaign/exit-codes/success-rate.ts';
+
+/** A small part of what `npm run simulate -- --exit-codes` does. Each of these has once exited with 0 and a wrong model. */
+const SEEDS = [98, 99, 107, 124, 178, 183];
+
+test('a job that exits with 0 has saved a good model, and most jobs do', async () => {
+  const failures: Failure[] = [];
+  const onFailure = (failure: Failure) => failures.push(failure);
+  const tally = [];
+  for (const first of SEEDS)
+    tally.push(...(await runExitCodeCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null })).tally);
+  expect(failures).toEqual([]);
+  expect(successRates(tally).filter(({ isEnough }) => !isEnough)).toEqual([]);
+});
+
+test('a product that refuses all scenarios does not pass', () => {
+  const jobs = Array.from({ length: 20 }, (_, seed) => drawJob(seed));
+  expect(successRates(jobs.map((job) => ({ job, hasSucceeded: job.kind === 'own loop' })))).toEqual([
+    { text: 'own loop: 10 of 10 jobs exited with 0', isEnough: true },
+    { text: 'scenario: 0 of 10 jobs exited with 0, which is too few', isEnough: false },
+  ]);
+});
