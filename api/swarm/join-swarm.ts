@@ -3,6 +3,7 @@ import type { LogLevel } from '../../runner/sidecar/loop-log.ts';
 import { type Responses, SIDECAR_PROTOCOL_VERSION } from '../../runner/sidecar/messages.ts';
 import { type ChunkSlots, TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { BufferFile } from './buffer-file.ts';
 import { releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
 import { type LayersModelLike, listTensors } from './loop-tensors.ts';
@@ -168,7 +169,8 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     const overwrites = new OverwriteCheck();
     await overwrites.around(weights, () => transfer!.download('weights', weights));
     await loopModel.remember();
-    const parts = { client, transfer, overwrites, model: loopModel, weightNames: opening.regions.weights };
+    const buffers = await BufferFile.open(joined.state, () => listTensors({ model, tensors }));
+    const parts = { buffers, client, transfer, overwrites, model: loopModel, weightNames: opening.regions.weights };
     const stopFitting = () => {
       if (model !== undefined) model.stopTraining = true;
     };

@@ -17,6 +17,20 @@ export interface SavedRun {
 const savedFingerprints = new Map<string, string>();
 
 export async function saveWeights(path: string, all: readonly LoopTensor[], run: SavedRun): Promise<void> {
+  const { fingerprint } = run;
+  const previous = savedFingerprints.get(resolve(path));
+  // A loop may save after every epoch, so its own file needs no backup, unless it is the final model of another run.
+  await writeTensors(path, all, run, previous === '' || previous === fingerprint);
+  savedFingerprints.set(resolve(path), fingerprint);
+}
+
+/** @param isOwn Whether an existing file may be replaced without a backup. */
+export async function writeTensors(
+  path: string,
+  all: readonly LoopTensor[],
+  run: SavedRun,
+  isOwn: boolean,
+): Promise<void> {
   const grids = new Map(Object.entries(run.grids));
   const tensors = all.map(({ name, shape, outputAxis }) => ({
     name,
@@ -28,12 +42,7 @@ export async function saveWeights(path: string, all: readonly LoopTensor[], run:
   async function* elements(): AsyncGenerator<Uint8Array> {
     for (const tensor of all) yield asBytes(await tensor.read());
   }
-  const { fingerprint } = run;
-  const previous = savedFingerprints.get(resolve(path));
-  // A loop may save after every epoch, so its own file needs no backup, unless it is the final model of another run.
-  const isOwn = previous === '' || previous === fingerprint;
-  await writeNamedModelFile(path, { fingerprint, tensors }, new ByteStream(elements()), isOwn);
-  savedFingerprints.set(resolve(path), fingerprint);
+  await writeNamedModelFile(path, { fingerprint: run.fingerprint, tensors }, new ByteStream(elements()), isOwn);
 }
 
 /**
@@ -43,7 +52,12 @@ export async function saveWeights(path: string, all: readonly LoopTensor[], run:
  *   stay as they are.
  */
 export async function loadWeights(source: WeightSource, path: string): Promise<void> {
-  const own = new Map(listTensors(source).map((tensor) => [tensor.name, tensor]));
+  await loadTensors(listTensors(source), path);
+}
+
+/** See `loadWeights`. */
+export async function loadTensors(tensors: readonly LoopTensor[], path: string): Promise<void> {
+  const own = new Map(tensors.map((tensor) => [tensor.name, tensor]));
   const file = await openNamedModelFile(path);
   const stored = new Map(file.tensors.map((tensor) => [tensor.name, tensor]));
   for (const name of new Set([...own.keys(), ...stored.keys()])) {

@@ -3,6 +3,7 @@ import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
 import type { LoopSummary, Responses } from '../../runner/sidecar/messages.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { BufferFile } from './buffer-file.ts';
 import { type EvaluateOptions, evaluateShared, type PooledScores, type ScoreFunction } from './evaluation.ts';
 import { register, unregister } from './live-swarms.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
@@ -22,6 +23,7 @@ interface SwarmParts {
   readonly transfer: TensorTransfer;
   readonly overwrites: OverwriteCheck;
   readonly model: LoopModel;
+  readonly buffers: BufferFile | null;
   /** Lists the current tensors, including any buffers that the peers do not share. */
   readonly allTensors: () => readonly LoopTensor[];
   /** The trainable tensors, in the order of the transfers. */
@@ -163,6 +165,7 @@ export class Swarm {
       if (isDue) await this.#reportRate(options?.learningRate ?? this.#parts.learningRate());
       if (isDue) await overwrites.around(weights, () => this.#sync(weights));
       else if (collects) await transfer.collect(weights);
+      if (this.#parts.buffers?.isDue) await this.#saveBuffers();
     });
   }
 
@@ -242,6 +245,7 @@ export class Swarm {
       });
       if (result.hasShared) await transfer.download('shared', weights);
       await transfer.download('buffers', model.named(result.buffers));
+      await this.#saveBuffers();
       this.#isMain = result.isMain;
       this.#result = result;
       await this.#leaveBecause('the run has finished');
@@ -271,6 +275,7 @@ export class Swarm {
    * @throws MurmurError with the code SAVE_FAILED if the last checkpoint cannot be written
    */
   async leave(): Promise<void> {
+    if (this.#closed === null && !this.#isSyncing) await this.#saveBuffers();
     await this.#leaveBecause('the script called leave');
     const { saveFailure } = this.#parts.client;
     if (saveFailure) throw saveFailure;
@@ -283,6 +288,14 @@ export class Swarm {
       unregister(this);
     });
     return this.#closed;
+  }
+
+  /** Only warns, because the next write may succeed, and the loop still has its model. */
+  async #saveBuffers(): Promise<void> {
+    await this.#parts.buffers?.save().catch((error: Error) => {
+      this.#warnings.add('STATE_UNUSABLE');
+      this.#parts.warn(error.message);
+    });
   }
 
   async #reportRate(learningRate: number): Promise<void> {

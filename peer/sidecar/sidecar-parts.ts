@@ -79,6 +79,10 @@ export interface SidecarInit {
   readonly isAccelerated?: boolean | undefined;
   /** Whether a supervisor has started the script again after a failure. Defaults to false. */
   readonly isRestarted?: boolean;
+  /** See `Resumption`. Defaults to false. */
+  readonly isReplay?: boolean | undefined;
+  /** The steps at which the loop's trainer ends, if it has one. */
+  readonly plannedSteps?: number | null | undefined;
   readonly shard: OwnShard;
   readonly identity: Identity;
   readonly join: readonly string[];
@@ -140,12 +144,28 @@ export function createSidecarParts(
   const priority = new LoopPriority(clock, yieldToIo);
   const { pause } = priority;
   const tensors = new SharedTensors(model, createSpool);
-  const state =
+  const lastStep = (): number => {
+    // The steps of the last upload are in no sync.
+    schedule?.advance(0);
+    return Math.floor(schedule?.progress.steps ?? engine.steps);
+  };
+  const resumption = {
+    step: launch.step,
+    limit: maxSteps ?? init.plannedSteps ?? null,
+    isReplay: init.isReplay ?? false,
+  };
+  const state: LoopState | null =
     init.state === null
       ? null
-      : new LoopState({ disk: components.disk!, createSpool, tensors, pause }, init.state, launch.name);
+      : new LoopState(
+          { disk: components.disk!, createSpool, tensors, pause, lastStep },
+          init.state,
+          launch.name,
+          resumption,
+        );
   const client: AccumulatorClient = {
     start: async (checkpoint) => {
+      if (checkpoint !== null) state!.requireContinuation(checkpoint.head);
       if (checkpoint !== null) warnOfConstants(engine.node, await state!.restoreTensors(checkpoint.head.run));
       return { backend: framework, shardSamples: 0, testSamples: 0, dataDigest: null };
     },

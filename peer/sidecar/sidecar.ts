@@ -122,6 +122,11 @@ export class Sidecar {
     return this.#parts.monitor.finishedSite.isOver;
   }
 
+  /** Whether the peer has resumed from its state folder. */
+  get isRestored(): boolean {
+    return this.#parts.state?.isRestored ?? false;
+  }
+
   get name(): PeerName {
     return this.#components.network.self;
   }
@@ -169,10 +174,6 @@ export class Sidecar {
     node.tasks.every(CHECKPOINT_POLL_MS, () => {
       if (!this.#failure.signal.aborted) this.#supervise(engine.checkpoints.saveIfDue());
     });
-    if (this.#parts.state?.isFinished) {
-      const problem = `${this.#init.state} holds a finished run, whose weights and step count replace those of the script`;
-      node.reporter.warn('RUN_FINISHED', `${problem}; to start a new run, use an empty state folder`);
-    }
     const { schedule } = this.status;
     if (schedule !== null) this.#stepOffset = Math.floor(schedule.progress.steps) - node.metrics.swarm.own;
     await this.evaluation.start(this.tensors.regions.start!.digest);

@@ -81,7 +81,7 @@ def test_a_snapshot_that_cannot_be_written_or_stored(tmp_path, monkeypatch, capl
     train(model, optimizer, 2)
     swarm.finish()
     # After a restart, the update log no longer reaches back to the start, so a joiner needs a snapshot.
-    swarm, _, _ = join(state=tmp_path, listen=first["listen"])
+    swarm, _, _ = join(state=tmp_path, step=2, listen=first["listen"])
     [source] = _sidecar._running
     limit_files(source.pid, 1)
     limit_before(monkeypatch, "join")

@@ -95,7 +95,7 @@ def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path):
     optimizer = sgd(model)
     with murmuration.join(model, optimizer, state=tmp_path):
         train(model, optimizer, 10)
-    with murmuration.join(restarted, sgd(restarted), state=tmp_path) as swarm:
+    with murmuration.join(restarted, sgd(restarted), state=tmp_path, max_steps=11) as swarm:
         assert swarm.steps == 10
     torch.testing.assert_close(restarted.state_dict(), model.state_dict(), rtol=0, atol=1e-3)
     assert len(events_in(tmp_path / "events.jsonl", "restored")) == 1

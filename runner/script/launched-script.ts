@@ -1,5 +1,6 @@
 import { relative } from 'node:path';
 import { runNameOf, type ScriptScenario } from '../../scenarios/resolution/script-scenario.ts';
+import { RESUMED_VARIABLE } from '../../src/system/supervision.ts';
 import { localModules } from '../local/local-modules.ts';
 import { RUN_PLACEHOLDER } from '../sidecar/loop-options.ts';
 import { sourceDigest } from '../ssh/agent/check-script.ts';
@@ -21,11 +22,12 @@ export function launchedScript(scenario: ScriptScenario, workdir: string | null)
     sources,
     files: new Map(),
     inputsOf: () => [],
-    invocationOf: ({ shard, state }) => ({
+    invocationOf: ({ shard, state, isResumed }) => ({
       command,
       variables: {
         ...copyVariables(scenario, shard),
         MURMUR_STATE: `${state}/run-${RUN_PLACEHOLDER}`,
+        ...(isResumed && { [RESUMED_VARIABLE]: '1' }),
       },
     }),
   };

@@ -7,7 +7,7 @@ const PREFIX = 'MURMUR_';
 /** The variables that other parts of the package and its tests read. */
 const OTHER_VARIABLES = [
   ...['KEY', 'INVITE', 'LOG_LEVEL', 'LOCAL_RANK', 'DEBUG', 'PYTHON', 'TENSORFLOW', 'DATASETS', 'THREADS'],
-  ...['SEED', 'STARTING', 'RESTARTS', 'SIMULATOR', 'WHEEL_PLATFORM', 'WINE_HOME', 'DIVERGENCE_SEEDS'],
+  ...['SEED', 'STARTING', 'RESTARTS', 'RESUMED', 'SIMULATOR', 'WHEEL_PLATFORM', 'WINE_HOME', 'DIVERGENCE_SEEDS'],
 ];
 
 /** Returns a variable without the quotes that cmd.exe and Docker's env files keep, or undefined if it is empty. */

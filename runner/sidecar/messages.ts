@@ -67,6 +67,10 @@ export const requestSchema = z.discriminatedUnion('op', [
     isAccelerated: z.boolean().optional(),
     /** How many runs the client's process has finished. */
     finishedRuns: count.optional(),
+    /** See `SidecarInit`. */
+    plannedSteps: count.nullable().optional(),
+    /** Whether an earlier process of the script has begun the run after this one. */
+    hasLaterRun: z.boolean().optional(),
     options: loopOptionsSchema,
     tensors: tensorsSchema,
   }),
@@ -239,6 +243,8 @@ export interface Responses {
     /** See `LoopStart`. */
     readonly earlierSteps: number;
     readonly hasNewConstants: boolean;
+    /** Where the client keeps its part of a checkpoint. It restores that only if the peer has restored its own. */
+    readonly state: { readonly folder: string; readonly isRestored: boolean } | null;
     readonly next: SyncPlan;
     readonly done: boolean;
     readonly progress: SwarmProgress | null;

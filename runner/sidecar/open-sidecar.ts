@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lastCheckpointError } from '../../peer/checkpoint/checkpoint-store.ts';
@@ -19,7 +20,7 @@ import { nodeDisk } from '../../src/system/disk.ts';
 import { FileSpool } from '../../src/system/file-spool.ts';
 import { privateDisk } from '../../src/system/private-files.ts';
 import { memoryOfProcess } from '../../src/system/process-memory.ts';
-import { arePeersStarting, isRestarted } from '../../src/system/supervision.ts';
+import { arePeersStarting, isRestarted, isRetry } from '../../src/system/supervision.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { allowedPeers } from '../keys/allowed-peers.ts';
 import { INVITATION_VARIABLE, type Invitation, readInvitation } from '../keys/invitation.ts';
@@ -62,7 +63,10 @@ export async function openSidecar(
   const invitation = invite ? await readInvitation(expandHome(invite), 'invite') : null;
   const resolved = resolveLoopOptions(given, process.env, inGroup, invitation);
   const options = { ...resolved, ...(await claimJobPort(resolved)) };
-  options.state &&= options.state.replaceAll(RUN_PLACEHOLDER, String(1 + (request.finishedRuns ?? 0)));
+  const folderOf = (run: number) =>
+    resolved.state?.replaceAll(RUN_PLACEHOLDER, String(run + (request.finishedRuns ?? 0)));
+  options.state = folderOf(1);
+  const hasLaterRun = request.hasLaterRun || (folderOf(2) !== options.state && existsSync(folderOf(2)!));
   const sharedKey = await keyOf(options, invitation);
   const allowed = options.allow === undefined ? null : await allowedPeers(options.allow);
   const pool = await startSidecarPool(model.trainable.size, process.env);
@@ -119,6 +123,7 @@ export async function openSidecar(
         identity,
         emit,
         isRestarted: isRestarted(),
+        isReplay: hasLaterRun || isRetry(),
       },
     );
     const close = async () => {

@@ -218,7 +218,19 @@ export class Session {
     this.#log.joined({ name: options.name, state: options.state, shard, peers, source }, () => sidecar.activity);
     const { step, earlierSteps, tensors, dataShare: share } = sidecar;
     const { hasNewConstants } = tensors;
-    return { shard, peers, share, step, earlierSteps, addresses: addresses(), hasNewConstants, ...this.#outlook };
+    const state =
+      options.state === undefined ? null : { folder: resolve(options.state), isRestored: sidecar.isRestored };
+    return {
+      shard,
+      peers,
+      share,
+      step,
+      earlierSteps,
+      addresses: addresses(),
+      hasNewConstants,
+      state,
+      ...this.#outlook,
+    };
   }
 
   async #finish(timeoutSeconds: number | null, sharesData: boolean): Promise<Responses['finish']> {

@@ -6,7 +6,7 @@ import type { RequestOf } from './messages.ts';
 
 /** Returns the settings that follow from a loop's `open` request, wherever its sidecar runs. Throws CONFIG_INVALID. */
 export function sidecarSettingsOf(
-  { script, framework, broadcastsBuffers, isAccelerated, options }: Omit<RequestOf<'open'>, 'tensors'>,
+  { script, framework, broadcastsBuffers, isAccelerated, plannedSteps, options }: Omit<RequestOf<'open'>, 'tensors'>,
   model: ModelLayout,
   peers: number,
 ): Omit<SidecarInit, 'shard' | 'identity' | 'join' | 'emit'> {
@@ -31,6 +31,7 @@ export function sidecarSettingsOf(
     isAccelerated,
     budget: options.budget ?? null,
     maxSteps: options.maxSteps ?? null,
+    plannedSteps,
     batchSize: options.batchSize ?? null,
     compression: compressionOf(model, options),
     keepBest: criterionOf(options),

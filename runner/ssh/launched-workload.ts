@@ -10,6 +10,8 @@ export interface PeerPlacement {
   readonly localRank: number;
   /** The absolute path of its own state folder. */
   readonly state: string;
+  /** Whether the launch resumes an earlier one. */
+  readonly isResumed: boolean;
 }
 
 /** What the launcher needs to start the trainer or a script. */

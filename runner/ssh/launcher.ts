@@ -296,7 +296,8 @@ export class Launcher {
         sshAddresses: sshAddresses[index]!,
       }),
     );
-    files.set(FILES.start, jsonOf(peerStarts(this.#init.workload, hosts[run.hosts.indexOf(host)]!, hosts, this.#init)));
+    const settings = { ...this.#init, isResumed: this.#init.resumed !== null };
+    files.set(FILES.start, jsonOf(peerStarts(this.#init.workload, hosts[run.hosts.indexOf(host)]!, hosts, settings)));
     await host.folder.upload(files, this.#showingProgress(host.folder.host));
   }
 

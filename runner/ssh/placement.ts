@@ -22,7 +22,11 @@ export function peerStarts(
   workload: Pick<LaunchedWorkload, 'invocationOf'>,
   own: PlacedHost,
   hosts: readonly PlacedHost[],
-  { state, relays }: { readonly state: string | null; readonly relays: readonly string[] },
+  {
+    state,
+    relays,
+    isResumed,
+  }: { readonly state: string | null; readonly isResumed: boolean; readonly relays: readonly string[] },
 ): PeerStart[] {
   const all = hosts.flatMap((host) => host.shards.map((shard, rank) => ({ host, shard, rank })));
   const targets = all
@@ -41,6 +45,7 @@ export function peerStarts(
       shard,
       localRank,
       host: own.ready,
+      isResumed,
       state: `${pathFromHome(own.ready.home, state ?? `${own.folder}/${FILES.state}`)}/${shard}`,
     }),
   }));

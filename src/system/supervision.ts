@@ -5,6 +5,8 @@ import { existsSync } from 'node:fs';
 export const STARTING_VARIABLE = 'MURMUR_STARTING';
 /** How often this process has been restarted. */
 export const RESTARTS_VARIABLE = 'MURMUR_RESTARTS';
+/** Set in a launch that resumes an earlier one. */
+export const RESUMED_VARIABLE = 'MURMUR_RESUMED';
 
 /** Whether the missing peers are only slow to start, and worth waiting for beyond the usual timeout. */
 export function arePeersStarting(): boolean {
@@ -13,6 +15,11 @@ export function arePeersStarting(): boolean {
 
 export function isRestarted(): boolean {
   return Number(process.env[RESTARTS_VARIABLE]) > 0;
+}
+
+/** Whether this process repeats one of the same job that was interrupted. */
+export function isRetry(): boolean {
+  return isRestarted() || process.env[RESUMED_VARIABLE] === '1' || Number(process.env['SLURM_RESTART_COUNT']) > 0;
 }
 
 /** Whether a supervisor reads this process's events and decides where its model goes. */

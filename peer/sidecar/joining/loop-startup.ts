@@ -7,7 +7,9 @@ import type { Engine } from '../../engine/engine.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import type { OwnLoopRun } from '../../events/events.ts';
 import type { Member } from '../../membership/member.ts';
+import { MAX_STEPS } from '../../planner/round-plan.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
+import { olderStateError } from '../storage/resume-checks.ts';
 import { discoverMembers } from './member-discovery.ts';
 import { type AgreementComponents, agreeOnStart } from './start-agreement.ts';
 
@@ -88,7 +90,7 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
     { run: init.run },
   );
   const source = sourceOf(components, { isLate, isRestoring, sourceShard, ownStep });
-  warnOfReplacedWeights(components, init, source);
+  checkReplacedWeights(components, init, source);
   const loadedSteps = isRestoring || status.schedule !== null ? 0 : launch.step;
   return { source, earlierSteps: ownStep - loadedSteps + stepsOfPredecessors(node) };
 }
@@ -116,7 +118,8 @@ function sourceOf(
   return sourceShard === null ? { kind: 'own' } : { kind: 'shard', shard: sourceShard };
 }
 
-function warnOfReplacedWeights(components: LoopStartupComponents, init: LoopStartupInit, source: StartSource): void {
+/** Throws STATE_UNUSABLE if the state folder would replace much later weights. Those of a running swarm get a warning. */
+function checkReplacedWeights(components: LoopStartupComponents, init: LoopStartupInit, source: StartSource): void {
   const { node, status } = components;
   const { launch, state } = init;
   if (launch.step === 0 || source.kind === 'own') return;
@@ -124,6 +127,9 @@ function warnOfReplacedWeights(components: LoopStartupComponents, init: LoopStar
   const step = status.schedule?.progress.steps ?? Math.max(node.metrics.swarm.own, ...others);
   // The latest of a loop's periodic checkpoints has over half of the run's steps, so this is an ordinary resume.
   if (launch.step > step / 2 && step > launch.step / 2) return;
+  // A checkpoint lacks the steps since the last sync.
+  if (source.kind === 'checkpoint' && step + MAX_STEPS < launch.step && !status.hasMetRunningPeer)
+    throw olderStateError(state!, Math.floor(step), launch.step);
   const loaded = `the weights of step ${formatCount(launch.step)} that this peer has loaded`;
   const owner = source.kind === 'shard' ? `shard ${source.shard}` : source.kind === 'swarm' ? 'the swarm' : state;
   const hint = 'to roll back, stop all peers, and start them from the same checkpoint with empty state folders';

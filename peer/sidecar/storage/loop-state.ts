@@ -3,7 +3,7 @@ import type { Description, RegionName } from '../../../protocols/tensors/message
 import { type CreateSpool, contentOfFile, piecesOf, type ReadableBytes } from '../../../src/support/spool.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { type Region, RegionWriter } from '../../accumulator/region.ts';
-import { invalidCheckpoint, type SavedRun } from '../../checkpoint/checkpoint.ts';
+import { type CheckpointHead, invalidCheckpoint, type SavedRun } from '../../checkpoint/checkpoint.ts';
 import {
   type CheckpointStore,
   checkpointFile,
@@ -13,6 +13,7 @@ import {
 } from '../../checkpoint/checkpoint-store.ts';
 import type { SharedTensors } from '../joining/shared-tensors.ts';
 import { firstDifference } from '../model-layout.ts';
+import { type Resumption, type RunEnd, requireContinuation } from './resume-checks.ts';
 import { describeRun, readRunRecord, writeRunRecord } from './run-record.ts';
 
 /** These regions never change after the start, so each is written once, to a file of its own. */
@@ -24,13 +25,18 @@ export interface LoopStateComponents {
   readonly tensors: SharedTensors;
   /** See `StreamedReplicaComponents`. */
   readonly pause: () => Promise<void>;
+  /** Returns the step at which the loop has finished, or with `maxSteps` the swarm's progress. */
+  readonly lastStep: () => number;
 }
 
 /** The state folder of an own loop. Beside the checkpoint, it holds the initial weights and the run record. */
 export class LoopState implements CheckpointStore {
   readonly place: string;
-  /** Whether the folder holds a finished run. The next checkpoint records this. */
-  isFinished = false;
+  /** Whether the peer has resumed from the folder. */
+  isRestored = false;
+  #isFinished = false;
+  #end: RunEnd | undefined;
+  readonly #resumption: Resumption;
   readonly #components: LoopStateComponents;
   readonly #folder: string;
   readonly #name: string | null;
@@ -38,12 +44,22 @@ export class LoopState implements CheckpointStore {
   /** The digests of the regions that are on disk. */
   readonly #stored = new Map<RegionName, string>();
 
-  constructor(components: LoopStateComponents, folder: string, name: string | null) {
+  constructor(components: LoopStateComponents, folder: string, name: string | null, resumption: Resumption) {
+    this.#resumption = resumption;
     this.#components = components;
     this.#folder = folder;
     this.#name = name;
     this.#file = checkpointFile(components.disk, folder);
     this.place = this.#file.place;
+  }
+
+  /** Whether the folder holds a finished run. The next checkpoint records this. */
+  set isFinished(isFinished: boolean) {
+    const { limit } = this.#resumption;
+    this.#isFinished = isFinished;
+    this.#end = isFinished
+      ? { step: Math.min(this.#components.lastStep(), limit ?? Number.POSITIVE_INFINITY), limit }
+      : undefined;
   }
 
   /** Throws STATE_UNUSABLE if the folder belongs to a run of another name. */
@@ -54,14 +70,19 @@ export class LoopState implements CheckpointStore {
       const problem = `belongs to ${describeRun(record.name)}, but this peer joins ${describeRun(this.#name)}`;
       throw stateError(this.#folder, problem, 'give each run its own state folder');
     }
-    this.isFinished = record?.finished ?? false;
+    this.#isFinished = record?.finished ?? false;
+    this.#end = record?.end;
     return file;
   }
 
   async save(checkpoint: EncodedCheckpoint): Promise<number> {
     for (const region of STORED_REGIONS) await this.#saveRegion(region);
     const bytes = await this.#file.save(checkpoint);
-    await writeRunRecord(this.#components.disk, this.#folder, { name: this.#name, finished: this.isFinished });
+    await writeRunRecord(this.#components.disk, this.#folder, {
+      name: this.#name,
+      finished: this.#isFinished,
+      end: this.#end,
+    });
     return bytes;
   }
 
@@ -75,6 +96,15 @@ export class LoopState implements CheckpointStore {
     return run.description;
   }
 
+  /** Throws STATE_UNUSABLE if the checkpoint is that of a finished run, and the loop does not continue it. */
+  requireContinuation({ run, samples, samplesOfOthers }: CheckpointHead): void {
+    const { peers } = this.requireSameModel(run);
+    if (!this.#isFinished) return;
+    const mean = Math.ceil(samplesOfOthers.reduce((sum, [, count]) => sum + count, samples) / peers);
+    const end = this.#end ?? { step: this.#resumption.limit === null ? samples : mean, limit: null };
+    requireContinuation(this.#folder, end, this.#resumption);
+  }
+
   /** Adopts the stored initial weights and constants. See `SharedTensors.adoptStart`. */
   async restoreTensors(run: SavedRun): Promise<readonly string[]> {
     const { tensors } = this.#components;
@@ -82,6 +112,7 @@ export class LoopState implements CheckpointStore {
     const fetch = (region: RegionName) => this.#loadRegion(region, regions[region].digest!);
     const differing = await tensors.adoptStart({ regions, fetch }, 'the state folder');
     tensors.precedence = 'restored';
+    this.isRestored = true;
     return differing;
   }
 

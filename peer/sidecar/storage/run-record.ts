@@ -12,6 +12,8 @@ const schema = z.object({
   version: z.literal(1),
   name: z.string().max(MAX_RUN_NAME_LENGTH).nullable(),
   finished: z.boolean(),
+  /** See `RunEnd`. Earlier releases did not record it. */
+  end: z.object({ step: z.int().min(0), limit: z.int().min(0).nullable() }).optional(),
 });
 
 /** Which run the checkpoint in a state folder belongs to, and whether that run has finished. */

@@ -16,6 +16,7 @@ from ._core.arguments import JoinOptions, require_known
 from ._core.errors import unsplit_error
 from ._core.evaluation import with_direction
 from ._core.membership import Summary
+from ._core.state_file import planning
 from ._keras import batches
 from ._keras.gradient_hook import GradientHook
 from ._keras.optimizer_schedule import OptimizerSchedule, has_schedule
@@ -147,7 +148,9 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if (keep_best := options.get("keep_best")) is not None and fit is not None:
             require_same_metric(fit.callbacks, keep_best)
             options = with_direction(options, directions_of(self.model, fit.callbacks, keep_best))
-        swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
+        has_later_fit = bool(state) and os.path.exists(os.path.join(state, f"fit-{self._finished_fits + 2}"))
+        with planning(self.params["epochs"] * (per_epoch or 0) // self._accumulation, has_later_fit):
+            swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
         self._hook = GradientHook(self.model, variables, swarm)
         swarm._correction_hint = "pass the gradients to Keras's own apply method of model.optimizer"
         if variables.replaced_layers:

@@ -77,7 +77,6 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
         # With several optimizers, `global_step` counts the steps of each.
         step = trainer.global_step // max(1, len(trainer.optimizers))
         is_shared = self._max_steps is not None
-        planned_steps = trainer.estimated_stepping_batches if self._max_steps == "auto" else 0
         model = owner_of_weights(module, trainer.model)
         keep_best = self._options.get("keep_best")
         if keep_best is not None:
@@ -88,7 +87,7 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
                 model,
                 trainer.optimizers,
                 loaded_step,
-                planned_steps,
+                trainer.estimated_stepping_batches,
                 _batch_size_of(trainer),
                 directions_of(trainer, keep_best),
             )

@@ -14,6 +14,7 @@ from mlx_lm.tuner import trainer
 from ._core.arguments import JoinOptions
 from ._core.errors import MurmurationError
 from ._core.membership import Summary
+from ._core.state_file import planning
 from .mlx import Swarm, join
 
 if TYPE_CHECKING:
@@ -46,7 +47,9 @@ def train(
     args = args or trainer.TrainingArgs()
     accumulation, max_steps = args.grad_accumulation_steps, options.get("max_steps")
     options.setdefault("batch_size", args.batch_size * accumulation)
-    with join(model, optimizer, **options) as swarm:
+    with planning(args.iters // accumulation):
+        swarm = join(model, optimizer, **options)
+    with swarm:
         # The trainer compiles its step, so its user cannot add `correct`.
         swarm._correction_hint = "mix the data, or write a loop with murmuration.mlx.join and swarm.correct"
         # One peer may have to do all the shared work.

@@ -257,3 +257,15 @@ MISTAKES = {
 def test_a_mistake_is_named(message):
     with pytest.raises((murmuration.MurmurationError, TypeError), match=message):
         MISTAKES[message]()
+
+
+@pytest.mark.parametrize("broadcast_buffers", [True, False])
+def test_a_state_folder_restores_the_buffers(broadcast_buffers, tmp_path):
+    for _ in range(2):
+        params = {"w": jnp.ones(3), "state": {"count": jnp.array(0), "sum": jnp.zeros((2, 3))}}
+        swarm = murmuration.jax.join(params, buffers="state.*", state=tmp_path, broadcast_buffers=broadcast_buffers)
+        for _ in range(5):
+            state = jax.tree.map(lambda each: each + 1, swarm.params["state"])
+            swarm.step({"w": 0.99 * swarm.params["w"], "state": state})
+        swarm.leave()
+    assert swarm.params["state"]["count"] == swarm.params["state"]["sum"].min() == 10

@@ -15,6 +15,7 @@ from safetensors.torch import load_file
 from transformers import EarlyStoppingCallback, Trainer, TrainerCallback, TrainingArguments, default_data_collator
 
 import murmuration
+from batch_norm_task import assert_within_spread, classifier, samples
 from language_model import tiny_gpt2
 from murmuration.transformers import SwarmCallback
 from support import (
@@ -35,10 +36,10 @@ DATASET = [{"input_ids": [index] * 8, "labels": [index] * 8} for index in range(
 
 
 def trainer_of(model, folder, callback, seen=None, **settings):
-    def collate(samples):
+    def collate(batch):
         if seen is not None:
-            seen.extend(sample["input_ids"][0] for sample in samples)
-        return default_data_collator(samples)
+            seen.extend(sample["input_ids"][0] for sample in batch)
+        return default_data_collator(batch)
 
     defaults = {"max_steps": 6, "per_device_train_batch_size": 2, "learning_rate": 0.01, "save_strategy": "no"}
     args = TrainingArguments(folder, use_cpu=True, disable_tqdm=True, logging_steps=1, **{**defaults, **settings})
@@ -136,14 +137,14 @@ def test_a_restarted_peer_follows_the_swarms_step(tmp_path):
     with murmuration.join(model, optimizer, state=tmp_path / "state"):
         for _ in range(4):
             optimizer.step()
-    all_samples, samples = [], []
+    all_samples, seen = [], []
     plain = trainer_of(tiny_gpt2(), tmp_path, None, all_samples)
     plain.train()
     callback = SwarmCallback(state=tmp_path / "state")
-    trainer = trainer_of(tiny_gpt2(), tmp_path, callback, samples)
+    trainer = trainer_of(tiny_gpt2(), tmp_path, callback, seen)
     trainer.train()
     assert (callback.summary["steps"], callback.swarm.steps) == (2, 6)
-    assert samples[:4] == all_samples[8:12]
+    assert seen[:4] == all_samples[8:12]
     for actual, expected in zip(trainer.state.log_history[:2], plain.state.log_history[4:6], strict=True):
         assert actual["learning_rate"] == pytest.approx(expected["learning_rate"])
         assert actual["loss"] == pytest.approx(expected["loss"], rel=0.3)
@@ -153,11 +154,63 @@ def test_resuming_from_a_checkpoint_publishes_no_jump(tmp_path):
     trainer_of(tiny_gpt2(seed=1), tmp_path, None, max_steps=2, learning_rate=0, save_strategy="steps").train()
     model = tiny_gpt2()
     swarm_weights = state_of(model)
-    murmuration.join(model, sgd(model), state=tmp_path / "state").finish()
+    optimizer = sgd(model)
+    with murmuration.join(model, optimizer, state=tmp_path / "state"):
+        for _ in range(2):
+            optimizer.step()
     callback = SwarmCallback(state=tmp_path / "state")
     trainer_of(model, tmp_path, callback, learning_rate=0).train(resume_from_checkpoint=True)
     assert callback.summary["steps"] == 4
     assert_same_bits(model.state_dict(), swarm_weights)
+
+
+class Classifier(torch.nn.Module):
+    def __init__(self, seed):
+        super().__init__()
+        self.net = classifier(seed)
+
+    def forward(self, inputs, labels):
+        return {"loss": torch.nn.functional.cross_entropy(self.net(inputs), labels)}
+
+
+class Preemption(TrainerCallback):
+    """Records the learning rate after each step of the swarm, and ends the process at one of them."""
+
+    def __init__(self, callback, rates, step):
+        self.callback, self.rates, self.step = callback, rates, step
+
+    def on_step_begin(self, args, state, control, optimizer, **_):
+        steps = state.global_step if self.callback is None else self.callback.swarm.steps
+        self.rates[steps] = optimizer.param_groups[0]["lr"]
+        if steps == self.step:
+            sys.exit()
+
+
+def test_a_trainer_that_is_preempted_three_times_ends_like_an_uninterrupted_one(tmp_path):
+    data = [{"inputs": inputs, "labels": label} for inputs, label in zip(*samples(640, 0), strict=True)]
+
+    def trainer_with(seed, callback, rates, preempt_at=None):
+        settings = {"per_device_train_batch_size": 16, "learning_rate": 0.01, "save_strategy": "no", "seed": seed}
+        args = TrainingArguments(tmp_path, use_cpu=True, disable_tqdm=True, num_train_epochs=4, **settings)
+        callbacks = [Preemption(callback, rates, preempt_at), *([callback] if callback else [])]
+        return Trainer(Classifier(seed), args, train_dataset=data, callbacks=callbacks)
+
+    expected, rates = {}, {}
+    plain = [trainer_with(seed, None, expected) for seed in range(4)]
+    for each in plain:
+        each.train()
+    for step in (45, 90, 150):
+        with pytest.raises(SystemExit):
+            trainer_with(0, SwarmCallback(state=tmp_path / "state"), rates, step).train()
+    callback = SwarmCallback(state=tmp_path / "state")
+    trainer = trainer_with(0, callback, rates)
+    trainer.train()
+    assert callback.swarm.steps == 160
+    assert rates == pytest.approx(expected)
+    assert all(each["step"] >= 160 for each in trainer.optimizer.state.values())
+    assert_within_spread(trainer.model.net, [each.model.net for each in plain])
+    with pytest.raises(murmuration.MurmurationError, match="finished at step 160"):
+        trainer_with(0, SwarmCallback(state=tmp_path / "state"), rates).train()
 
 
 def test_fsdp1_around_the_whole_model_is_refused(tmp_path):

@@ -17,8 +17,9 @@ async function withReleased(body: (world: LoopWorld) => Promise<void>, folder = 
   await world.run(() => body(world));
 }
 
-const problemOf = async (world: LoopWorld, init: Partial<LoopInit> = {}) =>
-  (await failureOf(world.join('p0', { ...alone, ...init }), 'STATE_UNUSABLE')).message;
+const leave = ({ sidecar }: SimulatedLoop) => sidecar.leave('the test says so');
+const problemOf = async (world: LoopWorld, init: Partial<LoopInit> = {}, name = 'p0') =>
+  (await failureOf(world.join(name, { ...alone, ...init }), 'STATE_UNUSABLE')).message;
 
 test.each(['own-loop-1/state', 'checkpoint-4/own-loop'])(
   '%s restores the weights, the frozen tensors and the step count',
@@ -68,23 +69,34 @@ test('a released run record names the run and marks it as finished', () =>
   withReleased(async (world) => {
     world.files.set('/data/state/run.json', releasedRecord);
     expect(await problemOf(world, { name: 'other' })).toMatch(/belongs to the run "sample", but this peer joins/);
-    const loop = await world.join('again', { ...alone, name: 'sample' });
-    expect([loop.sidecar.step, loop.warnings]).toEqual([30, ['RUN_FINISHED']]);
+    expect(await problemOf(world, { name: 'sample', maxSteps: 30 }, 'same')).toMatch(/finished at step 30/);
+    const loop = await world.join('again', { ...alone, name: 'sample', maxSteps: 40 });
+    expect([loop.sidecar.step, loop.warnings]).toEqual([30, []]);
   }));
 
-test('a run counts as finished until it is trained further', () =>
+test('a finished run is refused until it is trained further', () =>
   withReleased(async (world) => {
-    const warningsAfter = async (name: string, end: (loop: SimulatedLoop) => Promise<unknown>) => {
-      const loop = await world.join(name, alone);
-      await end(loop);
-      return loop.warnings;
-    };
-    expect([
-      await warningsAfter('a', (loop) => loop.finish(1)),
-      await warningsAfter('b', (loop) => loop.sidecar.leave('the test says so')),
-      await warningsAfter('c', (loop) => loop.train(4).then(() => loop.sidecar.leave('the test says so'))),
-      await warningsAfter('d', (loop) => loop.finish()),
-    ]).toEqual([[], ['RUN_FINISHED'], ['RUN_FINISHED'], []]);
+    await (await world.join('a', alone)).finish(1);
+    expect(await problemOf(world, {}, 'b')).toMatch(/holds a run that finished at step 31; use an empty state folder/);
+    await leave(await world.join('c', { ...alone, step: 31 }));
+    expect(await problemOf(world, {}, 'd')).toMatch(/finished at step 31/);
+    const continued = await world.join('e', { ...alone, step: 31 });
+    await continued.train(4);
+    await leave(continued);
+    expect((await world.join('f', alone)).warnings).toEqual([]);
+  }));
+
+test('a run that was stopped early is refused unless its limit is raised', () =>
+  withReleased(async (world) => {
+    await (await world.join('a', { ...alone, maxSteps: 100 })).finish(1);
+    expect(await problemOf(world, { maxSteps: 100 }, 'b')).toMatch(/finished at step 31/);
+    expect((await world.join('c', { ...alone, maxSteps: 101 })).sidecar.step).toBe(31);
+  }));
+
+test('an unfinished run is refused if the loop has loaded much later weights, and stays as it is', () =>
+  withReleased(async (world) => {
+    expect(await problemOf(world, { step: 2000 })).toMatch(/holds step 30, which would replace .* of step 2,000/);
+    expect((await world.join('again', { ...alone, step: 35 })).sidecar.step).toBe(30);
   }));
 
 test('a corrupt run record is refused', () =>

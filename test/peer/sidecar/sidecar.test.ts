@@ -276,8 +276,7 @@ describe('during training', () => {
     // After a restart, the update log no longer reaches back to the start.
     const init = { peers: 1, shard: 0, size, state: 'state' };
     await (await world.join('p0', init)).finish(2);
-    const first = await world.join('p0', init);
-    expect(first.warnings).toEqual(['RUN_FINISHED']);
+    const first = await world.join('p0', { ...init, step: 2 });
     first.events.length = 0;
     await first.train(1);
     await world.pass(5_000);

@@ -14,6 +14,7 @@ from .._core.seeds import own_seed, seed_python
 from .._core.share import Splitter
 from . import model_file
 from .backend import Backend, Model
+from .buffer_file import restore_buffers
 from .layout import Layout
 from .split import split
 from .weights import ArrayWeights
@@ -57,6 +58,9 @@ class ArraySwarm(Membership):
         probe = None if untrusted is None else LossProbe(untrusted, self._evaluating)
         super().__init__(self._weights, SingleProcess(), probe, options)
         self._join(held, options, has_buffers)
+        if self._state is not None:
+            with self._requesting():
+                self._state_file = restore_buffers(self._state, self._weights)
         self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"
         self._splitter = Splitter(split, *self._share)
         if seed is not None:

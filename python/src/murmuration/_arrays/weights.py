@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -12,7 +12,7 @@ import numpy as np
 from .._core.concatenation import Concatenation, Slice
 from .._core.errors import changed_model_error, unfrozen_error
 from .._core.weights import Change, GradientRows, Partition, Region
-from .backend import Backend, Model, Role
+from .backend import Backend, Floats, Model, Role
 from .control_variates import ControlVariates
 from .layout import Layout
 from .regions import ModelRegion
@@ -85,6 +85,25 @@ class ArrayWeights:
 
     def changed(self) -> list[str]:
         return [each.name for each in self._untrained if each.checksum() != self._checksums.get(each.name)]
+
+    def changed_buffers(self) -> dict[str, Floats]:
+        """Returns the values of the arrays in `changed`, and of the buffers that this peer keeps for itself."""
+        changed = set(self.changed())
+        return {
+            each.name: each.to_host()
+            for each in self._with_local_buffers()
+            if each.name in changed or each.role == "local"
+        }
+
+    def restore_buffers(self, values: Mapping[str, Floats]) -> None:
+        tensors = [each for each in self._with_local_buffers() if each.name in values]
+        for each in tensors:
+            if len(values[each.name]) == each.size:
+                each.from_host(values[each.name])
+        if tensors:
+            self._model.store({each.key: each.array for each in tensors})
+        for each in tensors:
+            each.is_modified = False
 
     def region(self, names: Sequence[str]) -> Region:
         by_name = {each.name: each for each in self._by_key.values()}
@@ -170,6 +189,11 @@ class ArrayWeights:
     @property
     def _untrained(self) -> list[SharedTensor]:
         return [each for each in self._by_key.values() if each.role != "trainable"]
+
+    def _with_local_buffers(self) -> list[SharedTensor]:
+        arrays = {} if self._has_buffers else self._arrays(has_extras=True)
+        local = [self._share(key, array, role) for key, (array, role) in arrays.items() if role == "local"]
+        return [*(each for each in self._untrained if each.role != "local"), *local]
 
     def _release(self, tensor: SharedTensor) -> None:
         """Lets the model free a large array before the next one is copied. The loop has yet to see the new one."""

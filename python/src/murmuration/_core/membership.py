@@ -23,6 +23,7 @@ from .loss_probe import LossProbe
 from .peer import BestModel
 from .results import ResultLog
 from .schedule import Schedule
+from .state_file import StateFile
 from .syncs import Syncs
 from .weights import Site, Weights
 
@@ -101,6 +102,8 @@ class Membership:
         self._cleanup = contextlib.ExitStack()
         self._cleanup.callback(self._evaluation.release_signals)
         self._is_untrusted = probe is not None
+        # The leader has one if there is a state folder.
+        self._state_file: StateFile | None = None
 
     @property
     def progress(self) -> int:
@@ -203,12 +206,22 @@ class Membership:
                 return
             self._departure = Departure(reason, is_acknowledged)
             try:
+                # In the middle of a sync or an evaluation, the model is not the loop's own.
+                if not (self._is_busy or self._ended.is_set() or self._evaluation.is_open):
+                    self._save_state(is_last=True)
                 self._end_training()
                 if self._syncs.peer is not None:
                     self._syncs.peer.close(reason)
             finally:
                 self._cleanup.close()
                 live_swarms.unregister(self)
+
+    def _save_state(self, is_last: bool = False) -> None:
+        if self._state_file is None or (problem := self._state_file.save()) is None:
+            return
+        self._warn("STATE_UNUSABLE", problem)
+        if is_last and self._syncs.peer is not None:
+            self._syncs.peer.sidecar.save_failure = MurmurationError("SAVE_FAILED", problem)
 
     def _before_exit(self) -> None:
         """Runs if the script ends without an error while this peer is still a member."""
@@ -248,6 +261,7 @@ class Membership:
             joined = self._syncs.join(options, broadcast_buffers)
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
         self._share: tuple[int, int] = (joined["share"]["index"], joined["share"]["count"])
+        self._state: dict[str, Any] | None = joined["state"]
         self._earlier_steps: int = joined["earlierSteps"]
         self.addresses, self.done = joined["addresses"], joined["done"]
         self.is_main = self.shard == 0 and self._site.is_leader
@@ -268,6 +282,8 @@ class Membership:
             self._syncs.advance(steps)
         self._schedule.advance(self.steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
         self.done = self.done or self._schedule.is_complete
+        if self._state_file is not None and self._state_file.count(steps):
+            self._save_state()
         self._steps_after_done += self.done
         if self._steps_after_done == STEPS_AFTER_DONE:
             warn("the run is over, and the other peers are waiting for this one; end the loop once swarm.done is true")
@@ -328,6 +344,7 @@ class Membership:
             self._evaluation.end()
             self._end_training()
             result = self._syncs.finish(timeout, best, self._shares_data)
+        self._save_state()
         self.is_main = result["isMain"] and self._site.is_leader
         summary, self._grids = result["summary"], result["grids"]
         self._best_loss = result["bestLoss"]

@@ -13,6 +13,7 @@ from typing import Any
 from .control_variates import BytesRegion
 from .loss_probe import LossProbe
 from .sidecar import PROTOCOL_VERSION, Sidecar
+from .state_file import trainer_plan
 from .stream import Stream
 from .transfer import Transfer
 from .weights import Region, Weights
@@ -60,6 +61,7 @@ class Peer:
             inGroup=in_group,
             isAccelerated=self._weights.is_accelerated,
             finishedRuns=Peer._finished_runs,
+            **(trainer_plan.get() or {}),
             options=options,
             tensors=self._weights.describe(is_end=False),
         )

@@ -182,6 +182,7 @@ def join(
         batches = length_of(loader)
         split_loader(loader, *swarm._share, seed or 0)
         swarm._check_data(loader, loader)
+        swarm._track(loader)
         if 0 < length_of(loader) < batches and max_steps is None:
             found = schedulers_of(optimizers) if scheduler is None else schedulers
             swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm._warn)

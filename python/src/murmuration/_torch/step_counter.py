@@ -19,6 +19,7 @@ from .._core.logging import warn
 from .._core.once import once
 from . import departures
 from .device import is_capturing
+from .loop_state import LoopState
 from .manual_steps import ManualSteps
 from .model import parameters_of
 from .step_size import StepSize
@@ -50,6 +51,7 @@ class StepCounter:
         """Whether the loop counts its steps itself."""
         self.has_started = self.has_counted = False
         self.step_size = step_size
+        self.loop_state: LoopState | None = None
         self._manual_steps = ManualSteps(step_size)
         self._has_optimizer_stepped = False
         self._model = model
@@ -89,11 +91,15 @@ class StepCounter:
     def before_step(self, optimizer: Optimizer) -> None:
         if self._updates_model(optimizer):
             self._manual_steps.cancel()
+            if self.loop_state is not None and not self.loop_state.admit_step(optimizer):
+                return
             self._has_optimizer_stepped = True
             self.step_size.before_step()
 
     def after_step(self, optimizer: Optimizer) -> None:
         if not self._updates_model(optimizer):
+            return
+        if self._ignores_step(is_over=not self.is_manual and self._counted in (optimizer, None)):
             return
         steps = 1 if optimizer is self._counted else self._consider(optimizer)
         self.step_size.after_step(optimizer)
@@ -106,6 +112,9 @@ class StepCounter:
 
     def step_manually(self) -> None:
         """Ends a step that the loop counts itself."""
+        if self._ignores_step(is_over=True):
+            self.is_manual = True
+            return
         is_counted = self.has_counted and not self.is_manual
         self.is_manual = True
         self._manual_steps.end_step()
@@ -115,6 +124,12 @@ class StepCounter:
         self._has_optimizer_stepped = False
         if not is_counted:
             self._on_steps(1)
+
+    def _ignores_step(self, is_over: bool) -> bool:
+        if self.loop_state is None or not self.loop_state.ignores_step:
+            return False
+        self.loop_state.ignores_step = not is_over
+        return True
 
     def _updates_model(self, optimizer: Optimizer) -> bool:
         if optimizer is self._counted:

@@ -19,9 +19,10 @@ from . import departures, model_file
 from .averages import MovingAverage
 from .data.data_check import DataCheck
 from .data.data_sketch import Rows
-from .data.split import split
+from .data.split import inner_loader, split
 from .gradient_hook import GradientHook
 from .group import Group
+from .loop_state import LoopState
 from .privacy import Privacy, shared_noise_error, shared_records_error
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
@@ -77,6 +78,10 @@ class Swarm(Membership):
         parameters = [each.tensor for each in self._model.trainable]
         with following([] if average is None else average.pairs()):
             self._join(parameters, options, broadcast_buffers)
+        self._loop_state: LoopState | None = None
+        if self._state is not None:
+            with self._requesting():
+                self._resume(self._state, group, has_own_checkpoint=options.get("step", 0) > 0)
         self._privacy.reseed()
         self._privacy.account_for(self._earlier_steps)
         self._splitter = Splitter(split, *self._share)
@@ -105,6 +110,7 @@ class Swarm(Membership):
         share = self._splitter.split(data, more, seed)
         self._shares_data |= not self._privacy.is_active
         self._check_data(Rows([data, *more]) if isinstance(share, tuple) else data, share)
+        self._track(share)
         return share
 
     def step(self) -> None:
@@ -122,6 +128,24 @@ class Swarm(Membership):
         """
         model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
         self._after_saving(path)
+
+    def _resume(self, state: dict[str, Any], group: Group, has_own_checkpoint: bool) -> None:
+        copies, schedule = self._weights.copies, self._schedule
+        loop = LoopState(state, self._model, copies, group, lambda: schedule.progress, has_own_checkpoint)
+        self._loop_state = self._counter.loop_state = loop
+        self._state_file = loop.file if group.is_leader else None
+        self._cleanup.callback(loop.release)
+
+    def _track(self, data: Any) -> None:
+        """Makes a loader resume where it was. A private one has no order, and its every step adds noise."""
+        loader = inner_loader(data)
+        if self._loop_state is not None and loader is not None and not (self._privacy.is_active or self._has_left):
+            self._loop_state.track(loader)
+
+    def _count(self, steps: int) -> None:
+        if self._loop_state is not None:
+            self._loop_state.after_step()
+        super()._count(steps)
 
     def _refuse_shared_records(self, argument: str, fix: str) -> None:
         """Call it before dealing training data to the peers."""
@@ -141,6 +165,9 @@ class Swarm(Membership):
         self._data_check = DataCheck(data, share, post)
 
     def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
+        if self._loop_state is not None and not self._ended.is_set():
+            with self._requesting():
+                self._loop_state.before_finish(self.done)
         if self._summary is None and self._schedule_check is not None:
             self._schedule_check.at_end()
         if self._data_check is not None and not self._ended.is_set():

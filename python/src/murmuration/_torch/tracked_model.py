@@ -60,6 +60,16 @@ class TrackedModel:
         """Returns the names of the tensors that are not trainable, and are new or have changed. Reads all of them."""
         return [each.name for each in self.untrained if checksum(each.data) != self._checksums.get(each.name)]
 
+    def state_tensors(self, only_changed: bool) -> dict[str, Tensor]:
+        """Returns the values of the whole tensors that are not trainable, including averages and local buffers."""
+        untrained = [each for each in [*self._list(), *self._extras()] if each.name not in self._formats]
+        whole = {each.name: each.data for each in untrained if not each.is_sharded}
+        return {
+            name: each
+            for name, each in whole.items()
+            if not only_changed or checksum(each) != self._checksums.get(name)
+        }
+
     def require_untrained(self, changed: Sequence[str]) -> None:
         """Raises an error if one of these tensors has changed because it was unfrozen."""
         for each in self.named(changed):

@@ -56,6 +56,10 @@ class WeightCopies:
         """All optimizers that have updated the model and still exist."""
         return list(self._searches)
 
+    @property
+    def exist(self) -> bool:
+        return bool(self._pairs())
+
     def watch(self, optimizer: Optimizer) -> None:
         if optimizer not in self._searches:
             self._searches[optimizer] = _Search()

@@ -33,7 +33,7 @@ def split(data: Any, shard: int, peers: int, seed: int) -> Any:
     if isinstance(data, DataLoader):
         loader = copy.copy(data)
         if "base_dataloader" in vars(loader):
-            vars(loader)["base_dataloader"] = copy.copy(_base_of(loader))
+            vars(loader)["base_dataloader"] = copy.copy(base_of(loader))
         split_loader(loader, shard, peers, seed)
         return loader
     if (name := _loader_attribute(data)) is not None:
@@ -92,7 +92,7 @@ def cycle_loader(loader: Any, shard: int, peers: int, seed: int, skipped_batches
 
 def is_splittable(loader: Any) -> bool:
     """A loader that has started an iterator of its own would keep using it."""
-    attributes = vars(_base_of(loader)).items()
+    attributes = vars(base_of(loader)).items()
     return not any(isinstance(value, Iterator) for name, value in attributes if name not in ("_iterator", "dataset"))
 
 
@@ -102,7 +102,7 @@ def is_stream(loader: Any) -> bool:
 
 def split_stream(loader: Any, shard: int, peers: int, unit: int = 1) -> None:
     """Replaces the iterable dataset of a loader with this peer's share, in runs of `unit` samples."""
-    base = _base_of(loader)
+    base = base_of(loader)
     vars(base).update(dataset=_share_of_stream(base.dataset, shard, peers, unit), _iterator=None)
 
 
@@ -165,7 +165,7 @@ def _unsplit(sampler: Any) -> Any:
     return sampler.sampler if isinstance(sampler, ShardSampler) else sampler
 
 
-def _base_of(loader: Any) -> Any:
+def base_of(loader: Any) -> Any:
     """Accelerate wraps a loader."""
     return vars(loader).get("base_dataloader", loader)
 
@@ -173,7 +173,7 @@ def _base_of(loader: Any) -> Any:
 def _replace_sampler(loader: Any, wrap: Callable[[Any, int, int], ShardSampler]) -> None:
     """Calls `wrap` with a loader's sampler, its unit, and its number of items per batch, and installs the result."""
     # DataLoader forbids assigning to these attributes. Persistent workers would keep the old sampler.
-    attributes = vars(_base_of(loader))
+    attributes = vars(base_of(loader))
     attributes["_iterator"] = None
     if attributes["batch_sampler"] is None:
         attributes["sampler"] = wrap(_unsplit(attributes["sampler"]), 1, 1)

@@ -14,6 +14,7 @@ from torch.utils.data import DataLoader
 from ..._core.errors import MurmurationError, unsplit_error
 from ..._core.evaluation import with_direction
 from ..._core.membership import Summary
+from ..._core.state_file import planning
 from ..data.sampler import length_of
 from ..data.split import cycle_loader, is_splittable, is_stream, split_loader, split_stream
 from ..join import join
@@ -57,7 +58,8 @@ class JoiningCallback:
             self.swarm._leave("the trainer has begun again")
         self.summary = None
         options = with_direction({"batch_size": batch_size, **self._options}, directions)
-        self.swarm = join(model, optimizers, step=step, max_steps=max_steps, **options)
+        with planning(planned_steps):
+            self.swarm = join(model, optimizers, step=step, max_steps=max_steps, **options)
         # The trainer knows best what a step is. Some of its optimizers update the weights in the backward pass.
         self.swarm._counter.is_manual = True
         if self._split is not False:
