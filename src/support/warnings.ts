@@ -80,7 +80,7 @@ export const PEER_WARNINGS = {
   },
   STEP_SIZE_DIFFERS: {
     meaning:
-      'The named peer takes far larger steps than another peer. Use the same learning rate and schedule on all peers.',
+      'The named peer takes far larger steps than another peer, and scales them down if no peer takes similar ones. Use the same learning rate and schedule on all peers.',
   },
   LINK_TOO_SLOW: {
     meaning:

@@ -62,6 +62,8 @@ export class StepMonitor {
   /** The factor by which the steps of the current sync are scaled down. */
   #scale = 1;
   #isScaling = false;
+  /** Whether a peer that began with the others has compared its steps with theirs. */
+  #hasCompared = false;
 
   /** For each chunk, by its offset and length, the root mean square before the last sync that was not a spike. */
   readonly #calmNorms = new Map<string, number>();
@@ -162,7 +164,7 @@ export class StepMonitor {
 
   #scaleFor(measured: number): number {
     const { members, reporter, shard } = this.#node;
-    if (!this.isLate || (this.stepSize !== null && !this.#isScaling)) return 1;
+    if (!this.#isScaling && !this.#isComparisonDue()) return 1;
     const others = members.live().filter((member) => this.#isScaling || this.#isNearby(member));
     const sizes = others.flatMap(({ status }) => status?.loop?.stepSize ?? []);
     const ratio = sizes.length === 0 ? 0 : measured / Math.max(...sizes);
@@ -177,6 +179,17 @@ export class StepMonitor {
     }
     this.#isScaling = true;
     return 1 / ratio;
+  }
+
+  /**
+   * A late joiner compares its first steps with the swarm's. A peer that began with the others does so once, as soon as it
+   * knows the step sizes of all, so that it never yields to a later joiner.
+   */
+  #isComparisonDue(): boolean {
+    if (this.isLate) return this.stepSize === null;
+    if (this.#hasCompared || this.stepSize === null) return false;
+    this.#hasCompared = this.#node.members.everyLive(({ status }) => (status?.loop?.stepSize ?? null) !== null);
+    return this.#hasCompared;
   }
 
   #isNearby({ status }: Member): boolean {

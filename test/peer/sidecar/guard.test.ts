@@ -26,6 +26,11 @@ function noisyStep({ weights, name }: SimulatedLoop, rate: number, shift = 0): (
     );
 }
 
+function randomStep({ weights }: SimulatedLoop): () => void {
+  const random = seededRandom('walk');
+  return () => weights.set(weights.map((value) => value + 0.3 * random.normal()));
+}
+
 describe.each([true, false])('a bad step of a loop that measures its steps: %s', (measuresSteps) => {
   const spike =
     ({ weights }: SimulatedLoop) =>
@@ -119,6 +124,26 @@ scenario('a late joiner with a far higher learning rate is named, and its steps 
       expect.stringMatching(/^shard 1 .*takes steps about \d+ times/),
     ]);
   }
+});
+
+for (const peers of [2, 3]) {
+  scenario(`one of ${peers} peers that start together has its far larger steps scaled down`, async (world) => {
+    const loops = await world.joinAll(peers, () => ({ initial: 0.5 }));
+    const stepOf = (loop: SimulatedLoop) => (loop === loops.at(-1) ? randomStep(loop) : noisyStep(loop, 0.002));
+    await Promise.all(loops.map((loop) => loop.train(20, stepOf(loop))));
+    const before = loops[0]!.weights.slice();
+    await Promise.all(loops.map((loop) => loop.train(20, stepOf(loop))));
+    expect(Math.max(...before.map((value, i) => Math.abs(value - loops[0]!.weights[i]!)))).toBeLessThan(0.15);
+    expect(
+      loops.map((loop) => messagesOf(loop, 'STEP_SIZE_DIFFERS').some((text) => text.includes('scaled down'))),
+    ).toEqual(loops.map((loop) => loop === loops.at(-1)));
+  });
+}
+
+scenario('one peer with far smaller steps does not slow down the majority', async (world) => {
+  const loops = await world.joinAll(3, () => ({ initial: 0.5 }));
+  await Promise.all(loops.map((loop, shard) => loop.train(60, noisyStep(loop, shard === 0 ? 1e-4 : 0.1))));
+  expect(loops[1]!.error).toBeLessThan(0.05);
 });
 
 describe('weights that move far', () => {
