@@ -151,10 +151,6 @@ export const PEER_WARNINGS = {
     meaning:
       'The loop never changed the model that it passed to `join`. The loop may have trained a copy of that model.',
   },
-  STATISTICS_REPLACED: {
-    meaning:
-      "A [Keras](../guides/frameworks.md#keras) peer's statistics from `adapt()` were replaced with another peer's statistics.",
-  },
   CLASSES_DIFFER: { meaning: "An Ultralytics peer's class names differ from the swarm's." },
   GRADIENTS_UNCORRECTED: {
     meaning:

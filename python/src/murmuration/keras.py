@@ -135,7 +135,8 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
 
     def _join(self, epoch: int) -> ArraySwarm:
         require_single_process(self.model)
-        variables = Variables(self.model)
+        fit = RunningFit.find()
+        variables = Variables(self.model, 0 if fit is None else batches.sample_count(fit.epoch_iterator))
         self._optimizer = variables.optimizer
         self._accumulation, self._accumulated = self._optimizer.gradient_accumulation_steps or 1, 0
         per_epoch = self.params["steps"]
@@ -144,7 +145,6 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if state and self._finished_fits > 0:
             # Each fit is a run of its own, and may train other layers.
             options["state"] = os.path.join(state, f"fit-{self._finished_fits + 1}")
-        fit = RunningFit.find()
         if (keep_best := options.get("keep_best")) is not None and fit is not None:
             require_same_metric(fit.callbacks, keep_best)
             options = with_direction(options, directions_of(self.model, fit.callbacks, keep_best))
@@ -153,9 +153,6 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
             swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
         self._hook = GradientHook(self.model, variables, swarm)
         swarm._correction_hint = "pass the gradients to Keras's own apply method of model.optimizer"
-        if variables.replaced_layers:
-            problem = f"the statistics of {variables.replaced_layers[0]} were replaced with those of another peer"
-            swarm._warn("STATISTICS_REPLACED", f"{problem}; if the sites differ in scale, normalize outside the model")
         if fit is not None:
             first = keras.callbacks.Callback()
             first.on_test_begin = first.on_epoch_end = self._finish_after_last_epoch

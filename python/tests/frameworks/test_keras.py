@@ -131,6 +131,23 @@ def test_with_max_steps_the_optimizers_schedule_follows_the_swarm():
     assert np.median(np.abs(rates - 0.1 - np.array(progress) / 1000)) < 1e-4
 
 
+def test_adapted_sites_pool_their_statistics_by_sample_count():
+    import keras
+
+    def fit(place, model, inputs):
+        model.fit(inputs, inputs, verbose=0, callbacks=[murmuration.keras.SwarmCallback(split=False, **place)])
+
+    sites = [X, 3 * X[: len(X) // 4 + 1] + 5]
+    models = [keras.Sequential([keras.Input([4]), keras.layers.Normalization(), keras.layers.Dense(4)]) for _ in sites]
+    for model, inputs in zip(models, sites):
+        model.layers[0].adapt(inputs)
+        model.compile("sgd", "mse")
+    in_threads(fit, places(2), models, sites)
+    for model in models:
+        normalized = keras.ops.convert_to_numpy(model.layers[0](np.concatenate(sites)))
+        assert np.allclose([normalized.mean(0), normalized.std(0) - 1], 0, atol=1e-4)
+
+
 def test_adapted_sites_with_data_of_unknown_length_predict_alike_from_their_last_checkpoints(tmp_path):
     import keras
 
@@ -147,11 +164,11 @@ def test_adapted_sites_with_data_of_unknown_length_predict_alike_from_their_last
         batches = ((each + place.get("shard", 0), each) for each in np.split(X, 10))
         model.fit(batches, shuffle=False, verbose=0, callbacks=[keras.callbacks.ModelCheckpoint(path), callback])
         callback.swarm.save(path.with_suffix(".mur"))
-        return callback.summary
 
     models, paths = [build_for(X + site) for site in range(3)], [tmp_path / f"{site}.keras" for site in range(2)]
-    summaries = in_threads(fit, places(2), models[:2], paths)
-    assert ["STATISTICS_REPLACED" in each["warnings"] for each in summaries] == [False, True]
+    in_threads(fit, places(2), models[:2], paths)
+    both = np.concatenate([X, X + 1])
+    assert np.allclose(models[1].layers[0].get_weights()[:2], [both.mean(0), both.var(0)], atol=1e-5)
     murmuration.keras.load(models[2], tmp_path / "1.mur")
     first, *others = (each.predict(X, verbose=0) for each in [*models, *map(keras.saving.load_model, paths)])
     assert all(np.array_equal(first, each) for each in others)

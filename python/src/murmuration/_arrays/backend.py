@@ -63,6 +63,8 @@ class Naming:
     """For the weights of a linear layer or a convolution, the array's axis of the outputs."""
     scale: float | None = None
     """For a factor of a LoRA layer, the number by which the layer multiplies its output."""
+    statistic: Mapping[str, int | str] | None = None
+    """For a mean or variance that the peers pool when they start, its `layer`, `moment` and `samples`."""
 
 
 class Model(Protocol):

@@ -38,7 +38,7 @@ class SharedTensor:
         self.shape: Shape = tuple(array.shape[axis] for axis in naming.axes)
         self.size = math.prod(self.shape)
         self.output_axis = _output_axis(naming)
-        self._scale = naming.scale
+        self._scale, self._statistic = naming.scale, naming.statistic
         self._backend = backend
         self._axes = naming.axes
         self._inverse = tuple(np.argsort(naming.axes).tolist())
@@ -73,6 +73,7 @@ class SharedTensor:
             "probe": [float(each) for each in probe],
             **({} if self.output_axis is None else {"outputAxis": self.output_axis}),
             **({} if self._scale is None else {"scale": self._scale}),
+            **({} if self._statistic is None else {"statistic": self._statistic}),
         }
 
     def checksum(self) -> int:

@@ -15,6 +15,14 @@ def holds_arrays(epoch_iterator: Any) -> bool:
     return type(epoch_iterator.data_adapter).__name__ == "ArrayDataAdapter"
 
 
+def sample_count(epoch_iterator: Any) -> int:
+    """Returns 0 if it is unknown, as for a generator."""
+    adapter = epoch_iterator.data_adapter
+    if not adapter.num_batches or not adapter.batch_size:
+        return 0
+    return int((adapter.num_batches - 1) * adapter.batch_size + (adapter.partial_batch_size or adapter.batch_size))
+
+
 def deal(epoch_iterator: Any, shard: int, peers: int) -> None:
     """Keeps the length of an epoch, which then makes `peers` passes over the data and takes a share of each."""
     whole, adapter = epoch_iterator._get_iterator, epoch_iterator.data_adapter

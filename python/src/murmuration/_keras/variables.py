@@ -45,12 +45,16 @@ class Variables:
 
     sync_hint = "let no other callback restore the weights after each step"
 
-    def __init__(self, model: Any) -> None:
+    def __init__(self, model: Any, samples: int = 0) -> None:
+        """`samples` is the size of this peer's data, or 0 if it is unknown."""
         self._model = model
         self._adapted = [each for each in model._flatten_layers() if isinstance(each, keras.layers.Normalization)]
         self._statistics = [[each.copy() for each in layer.get_weights()] for layer in self._adapted]
-        self.replaced_layers: list[str] = []
-        """The names of the `Normalization` layers whose statistics have been replaced."""
+        self._moments: dict[int, Mapping[str, int | str]] = {
+            id(variable): {"layer": index, "moment": moment, "samples": samples}
+            for index, layer in enumerate(self._adapted)
+            for moment, variable in zip(("mean", "variance"), layer.weights)
+        }
         optimizer: Any = getattr(model, "optimizer", None)
         # A loss scale wraps the optimizer.
         self.optimizer = getattr(optimizer, "inner_optimizer", optimizer)
@@ -73,7 +77,8 @@ class Variables:
 
     def naming(self, key: str, shape: Shape) -> Naming:
         is_layer = key.endswith("kernel") and len(shape) > 1
-        return Naming(key, tuple(range(len(shape))), len(shape) - 1 if is_layer else None)
+        statistic = self._moments.get(id(self._variables[key][0]))
+        return Naming(key, tuple(range(len(shape))), len(shape) - 1 if is_layer else None, statistic=statistic)
 
     def store(self, arrays: Mapping[str, Any]) -> None:
         for key, array in arrays.items():
@@ -106,7 +111,6 @@ class Variables:
                 continue
             known[:] = [each.copy() for each in layer.get_weights()]
             layer.finalize_state()
-            self.replaced_layers.append(layer.name)
             self._model.predict_function = None
             retrace(self._model, "train")
             retrace(self._model, "test")
